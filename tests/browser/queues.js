@@ -10,7 +10,9 @@ describe("queues", () => {
 
   const open = async (address = "queues", options = {}) => {
     const page = await openAt(cluster.address(`/console#${address}`), options);
-    await page.waitForFunction(() => /nodes answer/.test(document.getElementById("state").textContent));
+    await page.waitForFunction(() =>
+      /nodes answer/.test(document.getElementById("state").textContent),
+    );
     return page;
   };
 
@@ -39,7 +41,9 @@ describe("queues", () => {
     await page.getByLabel("Body").fill("one pair of shoes");
     await page.getByRole("button", { name: "Send" }).click();
     await bodies(page).filter({ hasText: "one pair of shoes" }).waitFor();
-    await page.locator("#queue-story strong", { hasText: /^1 waits, the oldest message is/ }).waitFor();
+    await page
+      .locator("#queue-story strong", { hasText: /^1 waits, the oldest message is/ })
+      .waitFor();
     await listed(page, "orders").locator(".number", { hasText: /^1$/ }).waitFor();
     await page.getByRole("button", { name: "Purge" }).click();
     await page.getByRole("button", { name: "Purge 1 messages?" }).click();
@@ -63,7 +67,10 @@ describe("queues", () => {
     await link.focus();
     const { Messages } = await cluster.sqs("ReceiveMessage", { QueueUrl });
     await page.locator("#messages td", { hasText: /^with a consumer for \d+ s more$/ }).waitFor();
-    assert.ok(await link.evaluate((node) => node === document.activeElement), "what has the focus keeps it");
+    assert.ok(
+      await link.evaluate((node) => node === document.activeElement),
+      "what has the focus keeps it",
+    );
     await cluster.sqs("DeleteMessage", { QueueUrl, ReceiptHandle: Messages[0].ReceiptHandle });
     await link.waitFor({ state: "detached" });
     await cluster.sqs("DeleteQueue", { QueueUrl });
@@ -81,7 +88,8 @@ describe("queues", () => {
       answer = done;
     });
     const answers = [];
-    const ofEarly = (request) => request.url().includes("/early") || (request.postData() ?? "").includes("/early");
+    const ofEarly = (request) =>
+      request.url().includes("/early") || (request.postData() ?? "").includes("/early");
     await page.route(
       () => true,
       (route) => {
@@ -112,8 +120,14 @@ describe("queues", () => {
     const names = Array.from({ length: 90 }, (_, number) => `many-${number}`);
     await Promise.all(names.map((name) => create(name)));
     const graves = await create("zz-graves");
-    const { Attributes } = await cluster.sqs("GetQueueAttributes", { QueueUrl: graves, AttributeNames: ["QueueArn"] });
-    const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: Attributes.QueueArn, maxReceiveCount: 1 });
+    const { Attributes } = await cluster.sqs("GetQueueAttributes", {
+      QueueUrl: graves,
+      AttributeNames: ["QueueArn"],
+    });
+    const RedrivePolicy = JSON.stringify({
+      deadLetterTargetArn: Attributes.QueueArn,
+      maxReceiveCount: 1,
+    });
     const QueueUrl = await create("zz-work", { RedrivePolicy, VisibilityTimeout: "0" });
     await send(QueueUrl, "dead");
     await cluster.sqs("ReceiveMessage", { QueueUrl });
@@ -126,7 +140,10 @@ describe("queues", () => {
     await page.keyboard.press("/");
     await page.keyboard.type("NY-8");
     await page.waitForFunction(() => document.querySelectorAll("#queue-list li").length === 11);
-    assert.deepEqual(await page.locator("#queue-list b").allTextContents(), [8, 80, 81, 82, 83, 84, 85, 86, 87, 88, 89].map((number) => `many-${number}`));
+    assert.deepEqual(
+      await page.locator("#queue-list b").allTextContents(),
+      [8, 80, 81, 82, 83, 84, 85, 86, 87, 88, 89].map((number) => `many-${number}`),
+    );
     await page.getByLabel("Find a queue").fill("");
     await page.getByRole("button", { name: /^Dead letters 1$/ }).click();
     await page.waitForFunction(() => document.querySelectorAll("#queue-list li").length === 1);
@@ -141,7 +158,11 @@ describe("queues", () => {
       "X-Amz-Target": "AmazonSQS.CreateQueue",
       Authorization: `AWS4-HMAC-SHA256 Credential=${scope}, SignedHeaders=host, Signature=0`,
     };
-    const made = await fetch(cluster.address("/"), { method: "POST", headers, body: JSON.stringify({ QueueName: "twice" }) });
+    const made = await fetch(cluster.address("/"), {
+      method: "POST",
+      headers,
+      body: JSON.stringify({ QueueName: "twice" }),
+    });
     assert.ok(made.ok);
     const page = await open();
     await page.getByLabel("Find a queue").fill("twice");
@@ -175,7 +196,10 @@ describe("queues", () => {
   test("what is sent and deleted is drawn as a curve, also after a change of the leader", async () => {
     const load = cluster.load(300);
     const page = await open();
-    await page.locator("#queue-list a", { hasText: /deleted per second|are deleted$/ }).first().click();
+    await page
+      .locator("#queue-list a", { hasText: /deleted per second|are deleted$/ })
+      .first()
+      .click();
     // The height of the scale is more than nothing.
     const flows = () => Number(document.querySelectorAll("#rate-curve text")[2]?.textContent) > 1;
     await page.waitForFunction(flows);
@@ -183,8 +207,14 @@ describe("queues", () => {
     const before = await page.locator("#rate-curve polyline.sent").getAttribute("points");
     const leads = /n(\d) leads/.exec(await page.locator("#state").textContent())[1];
     cluster.zonemq("fault", "isolate", "leader", "--for", "2s");
-    await page.waitForFunction((old) => /n(\d) leads/.exec(document.getElementById("state").textContent)?.[1] !== old, leads);
-    await page.waitForFunction((old) => document.querySelector("#rate-curve polyline.sent").getAttribute("points") !== old, before);
+    await page.waitForFunction(
+      (old) => /n(\d) leads/.exec(document.getElementById("state").textContent)?.[1] !== old,
+      leads,
+    );
+    await page.waitForFunction(
+      (old) => document.querySelector("#rate-curve polyline.sent").getAttribute("points") !== old,
+      before,
+    );
     assert.ok(await page.evaluate(flows), "the new leader has not led before");
     cluster.loads.at(-1).kill("SIGKILL");
     await load;
@@ -193,20 +223,36 @@ describe("queues", () => {
 
   test("a FIFO queue says which message group is locked", async () => {
     const QueueUrl = await create("groups.fifo", { FifoQueue: "true", VisibilityTimeout: "3600" });
-    for (const [group, body] of [["red", "1"], ["red", "2"], ["blue", "3"]]) {
+    for (const [group, body] of [
+      ["red", "1"],
+      ["red", "2"],
+      ["blue", "3"],
+    ]) {
       await send(QueueUrl, body, { MessageGroupId: group, MessageDeduplicationId: body });
     }
     const { Messages } = await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 1 });
     const page = await open("queue=groups.fifo");
     await page.locator("#groups tbody tr").nth(1).waitFor();
-    const rows = await page.locator("#groups tbody tr").evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent)));
+    const rows = await page
+      .locator("#groups tbody tr")
+      .evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent)));
     const head = Messages[0].MessageId.slice(0, 8);
-    assert.deepEqual(rows.map(([name, , , count]) => [name, count]), [["red", "2"], ["blue", "1"]]);
+    assert.deepEqual(
+      rows.map(([name, , , count]) => [name, count]),
+      [
+        ["red", "2"],
+        ["blue", "1"],
+      ],
+    );
     assert.match(rows[0][2], new RegExp(`^locked for \\d+ s more by the receiver of ${head}$`));
     assert.equal(rows[1][2], "free");
     // The last one that is free is received too.
     await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 1 });
-    await page.locator("#queue-story", { hasText: /2 message groups are locked|red is locked for 60 min more/ }).waitFor();
+    await page
+      .locator("#queue-story", {
+        hasText: /2 message groups are locked|red is locked for 60 min more/,
+      })
+      .waitFor();
     await close(page);
   });
 
@@ -215,20 +261,29 @@ describe("queues", () => {
     await create("dead");
     const page = await open("queue=work");
     await page.getByText("Settings").click();
-    await page.waitForFunction(() => document.querySelector("#settings input[name=VisibilityTimeout]").value === "30");
+    await page.waitForFunction(
+      () => document.querySelector("#settings input[name=VisibilityTimeout]").value === "30",
+    );
     await page.getByLabel("Visibility time-out").fill("0");
     await page.getByLabel("Dead letters to").fill("dead");
     await page.getByLabel("after so many receives").fill("1");
     await page.getByRole("button", { name: "Save" }).click();
     await page.getByText("The settings of work are saved.").waitFor();
-    const { Attributes } = await cluster.sqs("GetQueueAttributes", { QueueUrl, AttributeNames: ["All"] });
+    const { Attributes } = await cluster.sqs("GetQueueAttributes", {
+      QueueUrl,
+      AttributeNames: ["All"],
+    });
     assert.equal(Attributes.VisibilityTimeout, "0");
     assert.match(Attributes.RedrivePolicy, /:dead".*"maxReceiveCount":1/);
     for (const body of ["first", "second", "third"]) await send(QueueUrl, body);
     // Received once, and then once more in vain, each goes to the dead letters.
-    for (const _ of [1, 2]) await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 10 });
+    for (const _ of [1, 2])
+      await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 10 });
     await page.goto(cluster.address("/console#queue=dead"));
-    await page.locator("#messages td", { hasText: "work delivered it 1×, and nobody deleted it" }).nth(2).waitFor();
+    await page
+      .locator("#messages td", { hasText: "work delivered it 1×, and nobody deleted it" })
+      .nth(2)
+      .waitFor();
     await page.locator("#messages tr", { hasText: "second" }).getByRole("checkbox").check();
     await page.getByRole("button", { name: "Move 1 chosen back" }).click();
     await page.getByText("1 of 1 messages moved").waitFor();
@@ -244,7 +299,10 @@ describe("queues", () => {
     const QueueUrl = await create("haystack");
     const ids = [];
     for (let batch = 0; batch < 13; batch += 1) {
-      const Entries = Array.from({ length: 10 }, (_, at) => ({ Id: String(at), MessageBody: `straw ${batch * 10 + at}` }));
+      const Entries = Array.from({ length: 10 }, (_, at) => ({
+        Id: String(at),
+        MessageBody: `straw ${batch * 10 + at}`,
+      }));
       const { Successful } = await cluster.sqs("SendMessageBatch", { QueueUrl, Entries });
       ids.push(...Successful.map(({ MessageId }) => MessageId));
     }

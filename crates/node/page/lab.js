@@ -53,17 +53,35 @@ async function drawMenu() {
   const known = JSON.stringify([possible, leader()?.id, faults().map(({ number }) => number)]);
   if (known === foretold) return;
   foretold = known;
-  say(byId("lab-chosen"), target.length === 1 ? `Node ${nameOf(target)}` : `Link ${nameOf(target)}`);
-  keep(byId("lab-acts"), possible, (fault) => fault.name, makeAct, (item, fault) => {
-    const [button] = item.children;
-    say(button, fault.name);
-    button.onclick = () => breakNow(fault);
-  });
+  say(
+    byId("lab-chosen"),
+    target.length === 1 ? `Node ${nameOf(target)}` : `Link ${nameOf(target)}`,
+  );
+  keep(
+    byId("lab-acts"),
+    possible,
+    (fault) => fault.name,
+    makeAct,
+    (item, fault) => {
+      const [button] = item.children;
+      say(button, fault.name);
+      button.onclick = () => breakNow(fault);
+    },
+  );
   const commands = commandsFor(target);
   byId("lab-commands").hidden = commands.length === 0;
-  keep(byId("lab-commands-list"), commands, (line) => line, (line) => element("li", {}, element("code", { class: "id" }, line)), () => {});
+  keep(
+    byId("lab-commands-list"),
+    commands,
+    (line) => line,
+    (line) => element("li", {}, element("code", { class: "id" }, line)),
+    () => {},
+  );
   for (const [place, fault] of possible.entries()) {
-    const words = await predict(fault.effects).then(([first]) => first, (error) => error.message);
+    const words = await predict(fault.effects).then(
+      ([first]) => first,
+      (error) => error.message,
+    );
     if (foretold !== known) return;
     say(byId("lab-acts").children[place].children[1], words);
   }
@@ -77,7 +95,8 @@ function choose(wanted) {
 
 function drawTargets() {
   const targets = targetsAmong(cluster.picture.nodes);
-  const make = (one) => element("button", { type: "button", click: () => choose(one) }, nameOf(one));
+  const make = (one) =>
+    element("button", { type: "button", click: () => choose(one) }, nameOf(one));
   keep(byId("lab-targets"), targets, nameOf, make, (button, one) => {
     button.setAttribute("aria-pressed", String(target !== null && nameOf(one) === nameOf(target)));
   });
@@ -94,14 +113,28 @@ export function drawLab() {
   drawMenu();
   const active = faults();
   byId("no-faults").hidden = active.length > 0;
-  keep(byId("faults"), active, (fault) => fault.number, (fault) =>
-    element("li", {}, element("strong"), element("span"), element("button", { type: "button", click: () => tell(undo(fault.number)) }, "Undo")),
-  (item, fault) => {
-    const [words, facts] = item.children;
-    const left = fault.left_millis === null || fault.left_millis === undefined ? "until it is undone" : `${Math.ceil(fault.left_millis / 1000)} s left`;
-    say(words, `#${fault.number} ${fault.words}`);
-    say(facts, `${left} · on ${fault.on.map((id) => `n${id}`).join(", ")}`);
-  });
+  keep(
+    byId("faults"),
+    active,
+    (fault) => fault.number,
+    (fault) =>
+      element(
+        "li",
+        {},
+        element("strong"),
+        element("span"),
+        element("button", { type: "button", click: () => tell(undo(fault.number)) }, "Undo"),
+      ),
+    (item, fault) => {
+      const [words, facts] = item.children;
+      const left =
+        fault.left_millis === null || fault.left_millis === undefined
+          ? "until it is undone"
+          : `${Math.ceil(fault.left_millis / 1000)} s left`;
+      say(words, `#${fault.number} ${fault.words}`);
+      say(facts, `${left} · on ${fault.on.map((id) => `n${id}`).join(", ")}`);
+    },
+  );
 }
 
 byId("heal").addEventListener("click", () => tell(healAll()));

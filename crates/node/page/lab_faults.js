@@ -1,6 +1,6 @@
 // What can be done to a node or to a link, from this page and beside it.
 
-import { HELD, both, isolated } from "./breaking.js";
+import { both, HELD, isolated } from "./breaking.js";
 
 const oneWay = (from, to) => [{ on: "link", from, to, rule: HELD }];
 
@@ -32,10 +32,7 @@ export const faultsFor = (target, millis) =>
 // A page cannot end a process. Links have none.
 export const commandsFor = (target) =>
   target.length === 1
-    ? [
-        `zonemq fault kill n${target[0]} --for 20s`,
-        `zonemq fault pause n${target[0]} --for 20s`,
-      ]
+    ? [`zonemq fault kill n${target[0]} --for 20s`, `zonemq fault pause n${target[0]} --for 20s`]
     : [];
 
 // All nodes, and then the links between them.

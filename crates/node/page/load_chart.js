@@ -57,10 +57,22 @@ export function drawLoadChart(times) {
     return [at, at < first ? null : (sent * 1000) / INTERVAL_MILLIS];
   });
   const shades = known.map((fault) => ({ from: fault.from, to: fault.to ?? now }));
-  drawChart(byId("load-curve"), { from, to, curves: [{ class: "sent", values }], shades, time: clock });
-  keep(byId("load-gaps"), [...known].reverse(), (fault) => fault.from, () => element("li"), (item, fault) => {
-    const end = Math.min(now, (fault.to ?? now) + AFTER_MILLIS);
-    const gap = (longestGap(times, fault.from, end) / 1000).toFixed(1);
-    say(item, `${fault.words}: at most ${gap} s without an acknowledged send`);
+  drawChart(byId("load-curve"), {
+    from,
+    to,
+    curves: [{ class: "sent", values }],
+    shades,
+    time: clock,
   });
+  keep(
+    byId("load-gaps"),
+    [...known].reverse(),
+    (fault) => fault.from,
+    () => element("li"),
+    (item, fault) => {
+      const end = Math.min(now, (fault.to ?? now) + AFTER_MILLIS);
+      const gap = (longestGap(times, fault.from, end) / 1000).toFixed(1);
+      say(item, `${fault.words}: at most ${gap} s without an acknowledged send`);
+    },
+  );
 }

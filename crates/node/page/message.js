@@ -90,7 +90,12 @@ function nodeRow(row, { id: node, zone, why, trace }) {
   const entry =
     place === null
       ? "unknown"
-      : `${place.index}: ${steps.filter(([step]) => place[step]).map(([, words]) => words).join(", ") || "not on disk yet"}`;
+      : `${place.index}: ${
+          steps
+            .filter(([step]) => place[step])
+            .map(([, words]) => words)
+            .join(", ") || "not on disk yet"
+        }`;
   const holds = trace?.message === null ? "no" : `in ${trace?.queue}`;
   cells(row, [`n${node}`, zone, trace === null ? why : entry, trace === null ? "" : holds]);
 }
@@ -107,20 +112,40 @@ async function ask() {
     const traces = nodes.map((node) => node.trace).filter((trace) => trace !== null);
     const now = Math.max(...traces.map((trace) => trace.now_millis));
     const holder = traces.find((trace) => trace.message !== null);
-    const reach = since === null ? "" : ` The nodes know what has happened since ${clock(since)}, ${duration((now - since) / 1000)} ago.`;
+    const reach =
+      since === null
+        ? ""
+        : ` The nodes know what has happened since ${clock(since)}, ${duration((now - since) / 1000)} ago.`;
     const copies = traces.find((trace) => trace.copies.length > 0)?.copies ?? [];
     const queue = byId("message-queue");
     queue.hidden = holder === undefined;
     queue.href = `#queue=${holder?.queue}`;
     say(queue, `Show the queue ${holder?.queue}`);
-    const state = holder !== undefined ? `It is in the queue ${holder.queue}.`
-      : copies.length > 0 ? `It was published to a topic: ${copies.join(", ")} have copies.`
-      : life.length > 0 ? "No queue holds it any more." : "No queue holds it, and nothing is known of it.";
+    const state =
+      holder !== undefined
+        ? `It is in the queue ${holder.queue}.`
+        : copies.length > 0
+          ? `It was published to a topic: ${copies.join(", ")} have copies.`
+          : life.length > 0
+            ? "No queue holds it any more."
+            : "No queue holds it, and nothing is known of it.";
     say(byId("found"), `${state}${reach}`, "");
-    keep(byId("life"), life, (event) => `${event.at_millis} ${event.says}`, makeEvent, (item, event) => drawEvent(item, event, now));
+    keep(
+      byId("life"),
+      life,
+      (event) => `${event.at_millis} ${event.says}`,
+      makeEvent,
+      (item, event) => drawEvent(item, event, now),
+    );
     drawContent(message);
     byId("holders").hidden = false;
-    keep(byId("holders").tBodies[0], nodes, (node) => node.id, () => element("tr"), nodeRow);
+    keep(
+      byId("holders").tBodies[0],
+      nodes,
+      (node) => node.id,
+      () => element("tr"),
+      nodeRow,
+    );
   } catch (error) {
     byId("life").replaceChildren();
     byId("holders").hidden = true;

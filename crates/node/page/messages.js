@@ -40,7 +40,10 @@ function drawMessage(row, message, now) {
   const isDead = queue.dead_letter_sources.length > 0;
   chosen.hidden = !isDead;
   const body = message.body === null ? message.body_problem : visible(message.body);
-  say(link, body.length > BODY_CHARACTERS ? `${body.slice(0, BODY_CHARACTERS)}…` : body || "(empty)");
+  say(
+    link,
+    body.length > BODY_CHARACTERS ? `${body.slice(0, BODY_CHARACTERS)}…` : body || "(empty)",
+  );
   const attributes = Object.entries(message.message_attributes);
   const named = attributes.map(([name, it]) => `${name}: ${visible(it.value)}`).join(", ");
   cells(row, [
@@ -59,26 +62,51 @@ const makeRow = (message) =>
   element(
     "tr",
     {},
-    element("td", {}, element("input", { type: "checkbox", name: "chosen", value: message.id, "aria-label": `Choose ${message.id}` })),
+    element(
+      "td",
+      {},
+      element("input", {
+        type: "checkbox",
+        name: "chosen",
+        value: message.id,
+        "aria-label": `Choose ${message.id}`,
+      }),
+    ),
     element("td", { "data-head": "body" }, element("a", { href: `#message=${message.id}` })),
   );
 
 function draw(told) {
   const { messages, more, node, searched, now_millis: now } = told;
   last = told.last;
-  const count = search === "" ? `${messages.length} messages` : `${messages.length} of ${searched} messages contain it`;
-  say(byId("messages-said"), `${count}${more ? ", and there are more" : ""}. n${node} tells them; nobody receives them by this.`, "quiet");
+  const count =
+    search === ""
+      ? `${messages.length} messages`
+      : `${messages.length} of ${searched} messages contain it`;
+  say(
+    byId("messages-said"),
+    `${count}${more ? ", and there are more" : ""}. n${node} tells them; nobody receives them by this.`,
+    "quiet",
+  );
   byId("messages-next").hidden = !more;
   say(byId("messages-next"), search === "" ? "Next" : "Search further");
   byId("messages-first").hidden = after === null;
   showGroups(after === null && search === "" ? messages : [], now);
   const table = byId("messages");
   const has = (what) => messages.some(what);
-  table.classList.toggle("no-attributes", !has((it) => Object.keys(it.message_attributes).length > 0));
+  table.classList.toggle(
+    "no-attributes",
+    !has((it) => Object.keys(it.message_attributes).length > 0),
+  );
   table.classList.toggle("no-groups", !has((it) => it.message_group !== null));
   table.classList.toggle("no-choice", queue.dead_letter_sources.length === 0);
   table.hidden = messages.length === 0;
-  keep(table.tBodies[0], messages, (message) => message.id, makeRow, (row, message) => drawMessage(row, message, now));
+  keep(
+    table.tBodies[0],
+    messages,
+    (message) => message.id,
+    makeRow,
+    (row, message) => drawMessage(row, message, now),
+  );
   noteChosen();
 }
 
@@ -120,7 +148,10 @@ export function drawMessages() {
 
 function noteChosen() {
   const chosen = byId("messages").querySelectorAll("input:checked");
-  choose([...chosen].map((box) => box.value), lookAgain);
+  choose(
+    [...chosen].map((box) => box.value),
+    lookAgain,
+  );
 }
 
 byId("messages").addEventListener("change", noteChosen);

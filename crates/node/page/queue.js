@@ -27,11 +27,16 @@ const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slice(1)}.`
 function story(told) {
   const { visible, in_flight: taken, delayed, reason } = told;
   if (visible + taken + delayed === 0) return ["The queue is empty.", ""];
-  const oldest = told.oldest_age_seconds === null ? "" : `, the oldest message is ${duration(told.oldest_age_seconds)} old`;
+  const oldest =
+    told.oldest_age_seconds === null
+      ? ""
+      : `, the oldest message is ${duration(told.oldest_age_seconds)} old`;
   const head = `${visible} ${visible === 1 ? "waits" : "wait"}${oldest}.`;
   const others = [];
-  if (taken > 0 && visible > 0) others.push(`${taken} ${taken === 1 ? "is" : "are"} with consumers.`);
-  if (delayed > 0 && visible + taken > 0) others.push(`${delayed} ${delayed === 1 ? "is" : "are"} delayed.`);
+  if (taken > 0 && visible > 0)
+    others.push(`${taken} ${taken === 1 ? "is" : "are"} with consumers.`);
+  if (delayed > 0 && visible + taken > 0)
+    others.push(`${delayed} ${delayed === 1 ? "is" : "are"} delayed.`);
   return [head, [reason === "" ? "" : sentence(reason), ...others].join(" ")];
 }
 
@@ -40,9 +45,14 @@ function drawFacts() {
   const [strong, why] = byId("queue-story").children;
   say(strong, head);
   say(why, ` ${rest}`);
-  const facts = [`${queue.waiting_receivers} waiting receivers`, queue.region, `account ${queue.account}`];
+  const facts = [
+    `${queue.waiting_receivers} waiting receivers`,
+    queue.region,
+    `account ${queue.account}`,
+  ];
   if (queue.dead_letter_queue !== null) facts.push(`dead letters go to ${queue.dead_letter_queue}`);
-  if (queue.dead_letter_sources.length > 0) facts.push(`gets dead letters of ${queue.dead_letter_sources.join(", ")}`);
+  if (queue.dead_letter_sources.length > 0)
+    facts.push(`gets dead letters of ${queue.dead_letter_sources.join(", ")}`);
   say(byId("queue-facts"), facts.join(" · "));
   byId("queue").dataset.visible = queue.visible;
   const canChange = own()?.faults_enabled ?? false;
@@ -62,11 +72,23 @@ async function drawCurves(mine) {
   if (shownQueue() !== mine) return;
   const to = from + interval * curves.visible.length;
   const at = (values) => values.map((value, place) => [from + interval * (place + 1), value]);
-  const known = (values) => values.map((value, place) => (curves.visible[place] === null ? null : value));
+  const known = (values) =>
+    values.map((value, place) => (curves.visible[place] === null ? null : value));
   const of = { from, to, time: (moment) => clock(moment).replace(/:\d\d(?=\D*$)/, "") };
-  drawChart(byId("waiting-curve"), { ...of, curves: [{ class: "waiting", values: at(curves.visible) }] });
-  const [sent, deleted] = [curves.sent, curves.deleted].map((counts) => at(known(rateOf(counts, interval))));
-  drawChart(byId("rate-curve"), { ...of, curves: [{ class: "sent", values: sent }, { class: "deleted", values: deleted }] });
+  drawChart(byId("waiting-curve"), {
+    ...of,
+    curves: [{ class: "waiting", values: at(curves.visible) }],
+  });
+  const [sent, deleted] = [curves.sent, curves.deleted].map((counts) =>
+    at(known(rateOf(counts, interval))),
+  );
+  drawChart(byId("rate-curve"), {
+    ...of,
+    curves: [
+      { class: "sent", values: sent },
+      { class: "deleted", values: deleted },
+    ],
+  });
 }
 
 function tell(text, isBad = false) {
@@ -133,7 +155,8 @@ export function drawQueue() {
   const now = performance.now();
   if (asked === null && now - askedAt > LOOK_MILLIS) look();
   if (queue === null) return;
-  if (now - drawnAt > CURVE_MILLIS) drawCurves(shownQueue()).catch((error) => tell(error.message, true));
+  if (now - drawnAt > CURVE_MILLIS)
+    drawCurves(shownQueue()).catch((error) => tell(error.message, true));
   drawMessages();
 }
 
@@ -148,16 +171,25 @@ async function doing(what, work) {
 
 const messages = () => queue.visible + queue.in_flight + queue.delayed;
 byId("queue-actions").append(
-  sureButton("Purge", () => `Purge ${messages()} messages?`, () =>
-    doing(`${queue.name} is purged.`, () => sqs("PurgeQueue", { QueueUrl: addressOf(queue) }))),
-  sureButton("Delete", () => `Delete ${queue.name}?`, () =>
-    doing("", () => sqs("DeleteQueue", { QueueUrl: addressOf(queue) }))),
+  sureButton(
+    "Purge",
+    () => `Purge ${messages()} messages?`,
+    () =>
+      doing(`${queue.name} is purged.`, () => sqs("PurgeQueue", { QueueUrl: addressOf(queue) })),
+  ),
+  sureButton(
+    "Delete",
+    () => `Delete ${queue.name}?`,
+    () => doing("", () => sqs("DeleteQueue", { QueueUrl: addressOf(queue) })),
+  ),
 );
 
 byId("send").addEventListener("submit", (event) => {
   event.preventDefault();
   const { body, group } = event.target.elements;
-  const fifo = queue.fifo ? { MessageGroupId: group.value || "console", MessageDeduplicationId: crypto.randomUUID() } : {};
+  const fifo = queue.fifo
+    ? { MessageGroupId: group.value || "console", MessageDeduplicationId: crypto.randomUUID() }
+    : {};
   doing(`Sent to ${queue.name}.`, async () => {
     await sqs("SendMessage", { QueueUrl: addressOf(queue), MessageBody: body.value, ...fifo });
     body.value = "";

@@ -63,11 +63,19 @@ function draw(page) {
   for (const queue of page.queues) {
     // Names alone do not tell queues of several regions and accounts apart.
     const same = page.queues.filter(({ name }) => name === queue.name);
-    const parts = ["region", "account"].filter((part) => same.some((it) => it[part] !== queue[part]));
+    const parts = ["region", "account"].filter((part) =>
+      same.some((it) => it[part] !== queue[part]),
+    );
     queue.place = parts.map((part) => queue[part]).join(", ");
     queue.isElsewhere = same.length > 1;
   }
-  keep(byId("queue-list"), page.queues, (queue) => `${queue.account}/${queue.region}/${queue.name}`, makeRow, drawRow);
+  keep(
+    byId("queue-list"),
+    page.queues,
+    (queue) => `${queue.account}/${queue.region}/${queue.name}`,
+    makeRow,
+    drawRow,
+  );
   const rest = page.matching - page.queues.length;
   byId("more-queues").hidden = rest <= 0;
   say(byId("more-queues"), `Show more of ${page.matching}`);
