@@ -114,7 +114,7 @@ async fn a_mixed_load_tells_rates_latencies_and_a_timeline_and_removes_its_queue
     let svg = std::fs::read_to_string(plot).expect("the plot");
     assert!(svg.starts_with("<svg") && svg.trim_end().ends_with("</svg>"));
     // Over time and by percentile.
-    assert_eq!(svg.matches("<polyline class=\"send\"").count(), 2);
+    assert_eq!(svg.matches("<polyline data-name=\"send\"").count(), 2);
     assert_eq!(queues_left(cluster).await, 0);
 }
 

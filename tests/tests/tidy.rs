@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The picture of crates/README.md: each crate, and the crates of ours that it may depend on.
-const ARROWS: [(&str, &[&str]); 24] = [
+const ARROWS: [(&str, &[&str]); 25] = [
     ("zonemq-planted", &[]),
     ("zonemq-keys", &[]),
     ("zonemq-policy", &[]),
@@ -53,10 +53,14 @@ const ARROWS: [(&str, &[&str]); 24] = [
             "zonemq-world",
         ],
     ),
-    ("zonemq-bench", &["zonemq-keys", "zonemq-signature"]),
+    ("zonemq-plot", &[]),
+    (
+        "zonemq-bench",
+        &["zonemq-keys", "zonemq-plot", "zonemq-signature"],
+    ),
     ("zonemq-history", &[]),
     ("zonemq-lessons", &[]),
-    ("zonemq-report", &["zonemq-recording"]),
+    ("zonemq-report", &["zonemq-plot", "zonemq-recording"]),
     ("zonemq-scenario", &["zonemq-history"]),
     (
         "zonemq-workload",

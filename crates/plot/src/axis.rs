@@ -1,0 +1,133 @@
+//! Maps numbers to positions on an axis, and chooses its labels.
+
+/// A logarithmic axis draws smaller values at this one.
+const SMALLEST: f64 = 0.001;
+
+/// The range of an axis, and its labels.
+#[derive(Clone, Debug)]
+pub struct Axis {
+    least: f64,
+    most: f64,
+    is_logarithmic: bool,
+    pub(crate) ticks: Vec<(f64, String)>,
+}
+
+impl Axis {
+    /// A linear axis that includes zero and these values, and ends at round numbers.
+    pub fn linear(values: impl IntoIterator<Item = f64>) -> Axis {
+        const STEPS: f64 = 6.0;
+        let (least, most) = range(values.into_iter().chain([0.0]));
+        let rough = (most - least) / STEPS;
+        let power = 10_f64.powf(rough.log10().floor());
+        let mut steps = [1.0, 2.0, 5.0].into_iter().map(|factor| factor * power);
+        let step = steps.find(|step| *step >= rough).unwrap_or(10.0 * power);
+        let ticks = whole_numbers(least / step, most / step).map(|number| number * step);
+        Axis::labelled(ticks.map(|tick| (tick, short(tick))).collect())
+    }
+
+    /// A logarithmic axis that covers these values with whole powers of ten.
+    pub fn logarithmic(values: impl IntoIterator<Item = f64>) -> Axis {
+        let (least, most) = range(values.into_iter().map(exponent));
+        let ticks = whole_numbers(least, most).map(|power| 10_f64.powf(power));
+        Axis {
+            least: least.floor(),
+            most: most.ceil(),
+            is_logarithmic: true,
+            ticks: ticks.map(|tick| (tick, short(tick))).collect(),
+        }
+    }
+
+    /// A linear axis from the smallest to the largest of these values, each with its label.
+    pub fn labelled(ticks: Vec<(f64, String)>) -> Axis {
+        let (least, most) = range(ticks.iter().map(|(value, _)| *value));
+        Axis {
+            least,
+            most,
+            is_logarithmic: false,
+            ticks,
+        }
+    }
+
+    /// An axis with these names at the values 0, 1, 2 and so on, and a margin at both ends.
+    pub fn categories(names: impl IntoIterator<Item = String>) -> Axis {
+        let ticks: Vec<_> = (0_u32..).map(f64::from).zip(names).collect();
+        Axis {
+            least: -0.5,
+            most: ticks.last().map_or(0.0, |(last, _)| *last) + 0.5,
+            is_logarithmic: false,
+            ticks,
+        }
+    }
+
+    /// The position of a value, if the axis is drawn from `from` to `to`.
+    pub(crate) fn place(&self, value: f64, from: f64, to: f64) -> f64 {
+        let value = if self.is_logarithmic {
+            exponent(value)
+        } else {
+            value
+        };
+        let part = (value - self.least) / (self.most - self.least);
+        from + part.clamp(0.0, 1.0) * (to - from)
+    }
+}
+
+fn exponent(value: f64) -> f64 {
+    value.max(SMALLEST).log10()
+}
+
+/// A range that contains all finite values, and is never empty.
+fn range(values: impl Iterator<Item = f64>) -> (f64, f64) {
+    let ranges = values
+        .filter(|value| value.is_finite())
+        .map(|value| (value, value));
+    let range = ranges.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)));
+    let (least, most) = range.unwrap_or_default();
+    (least, if most > least { most } else { least + 1.0 })
+}
+
+/// The whole numbers that enclose a range, and all between them.
+fn whole_numbers(least: f64, most: f64) -> impl Iterator<Item = f64> {
+    let numbers = (0..=u8::MAX).map(move |count| least.floor() + f64::from(count));
+    numbers.take_while(move |number| *number <= most.ceil())
+}
+
+/// Formats a number for an axis: `12k`, `0.5`.
+fn short(value: f64) -> String {
+    let (value, unit) = if value.abs() >= 1e6 {
+        (value / 1e6, "M")
+    } else if value.abs() >= 1e3 {
+        (value / 1e3, "k")
+    } else {
+        (value, "")
+    };
+    let digits = format!("{value:.5}");
+    let digits = digits.trim_end_matches('0').trim_end_matches('.');
+    format!("{digits}{unit}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn labels(axis: &Axis) -> Vec<&str> {
+        axis.ticks.iter().map(|(_, label)| label.as_str()).collect()
+    }
+
+    #[test]
+    fn ticks_are_round_and_few() {
+        let ticks = |value| labels(&Axis::linear([value])).join(" ");
+        assert_eq!(ticks(72_000.0), "0 20k 40k 60k 80k");
+        assert_eq!(ticks(1.0), "0 0.2 0.4 0.6 0.8 1");
+        assert_eq!(ticks(0.0), ticks(1.0));
+        assert_eq!(ticks(2_400_000.0), "0 500k 1M 1.5M 2M 2.5M");
+        assert_eq!(ticks(-1_900.0), "-2k -1.5k -1k -500 0");
+    }
+
+    #[test]
+    fn a_logarithmic_axis_spans_whole_powers_of_ten() {
+        let axis = Axis::logarithmic([0.4, 31.0]);
+        assert_eq!(labels(&axis), ["0.1", "1", "10", "100"]);
+        let places = [0.1, 100.0].map(|value| short(axis.place(value, 100.0, 0.0)));
+        assert_eq!(places, ["100", "0"]);
+    }
+}
