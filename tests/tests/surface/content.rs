@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use aws_sdk_sns::types::Tag;
 use aws_sdk_sqs::types::MessageAttributeValue;
 use serde_json::{Value, json};
 use zonemq_tests::client::connect_for_topics;
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::raw_http::Api;
 
 /// All names begin with [`super::shape::OURS`].
 const QUEUES: &str = r#"
@@ -90,6 +92,7 @@ impl Content {
         assert!(made.status.success(), "{made:?}");
         let of_queues = [dead, delayed, step].map(|sent| sent.message_id);
         let ids = of_queues.into_iter().chain([published]);
+        wait_for_history(cluster).await;
         cluster.caught_up().await;
         Content {
             messages: ids.flatten().collect(),
@@ -110,4 +113,23 @@ impl Content {
             examples.collect()
         })
     }
+}
+
+/// Curves have no numbers until the nodes have recorded the queues, which they do every few seconds.
+async fn wait_for_history(cluster: &TestCluster) {
+    let api = Api::of(cluster, cluster.leader().await);
+    let mut polls = tokio::time::interval(Duration::from_millis(100));
+    for _ in 0..600 {
+        polls.tick().await;
+        let history = api.get("/admin/queues/our-orders/history").await.value();
+        if history["visible"]
+            .as_array()
+            .expect("a curve")
+            .iter()
+            .any(Value::is_number)
+        {
+            return;
+        }
+    }
+    panic!("the queues were never recorded");
 }
