@@ -142,7 +142,7 @@ describe("console", () => {
     const life = await page.locator("#life li span").allTextContents();
     assert.deepEqual(life, ["sent to traced, and committed", "received, delivery 1, and hidden for 30 s", "deleted"]);
     // Its send is played on the stage.
-    await page.locator("#life").getByRole("link", { name: "Replay" }).first().click();
+    await page.locator("#life").getByRole("link", { name: "Watch the nodes" }).first().click();
     await page.locator("#replay svg").waitFor();
     await close(page);
   });
@@ -180,9 +180,7 @@ describe("console", () => {
       await page.waitForFunction((most) => Number(document.getElementById("count-acknowledged").textContent) > most, from + more);
     };
     await acknowledged(20);
-    // Not the one that shows the page, so that its clients go on.
-    const leads = /n(\d) leads/.exec(await page.locator("#state").textContent())[1];
-    const broken = leads === "1" ? "3" : leads;
+    const broken = /n(\d) leads/.exec(await page.locator("#state").textContent())[1];
     await page.getByRole("button", { name: `n${broken}`, exact: true }).click();
     await page.getByText(`zonemq fault kill n${broken}`).waitFor();
     // Before it is done, it is told what would follow.
@@ -190,9 +188,9 @@ describe("console", () => {
     await act.filter({ hasText: "stay connected" }).waitFor();
     const foretold = await act.locator("span").textContent();
     await act.getByRole("button").click();
-    const expected = leads === "1" ? /^2 of 3 voters \(nodes whose votes count\) stay connected: n1 keeps leading, and writes go on/ : /^2 of 3 voters \(nodes whose votes count\) stay connected: writes go on after an election/;
+    const expected = /^2 of 3 voters \(nodes whose votes count\) stay connected: writes go on after an election/;
     assert.match(foretold, expected);
-    const seen = leads === "1" ? /^n1 leads in term \d+, as before\.$/ : /^n\d leads in term \d+.*; before, n\d leads in term \d+\.$/;
+    const seen = /^n\d leads in term \d+.*; before, n\d leads in term \d+\.$/;
     await page.waitForFunction((text) => new RegExp(text).test(document.getElementById("observed").textContent), seen.source);
     await acknowledged(20);
     await page.locator("#load-gaps li", { hasText: `isolate n${broken}: at most` }).waitFor();
@@ -206,8 +204,22 @@ describe("console", () => {
     assert.equal(await count("received"), await count("acknowledged"));
     await page.goto(cluster.address("/console#map"));
     // Drawn with the next picture.
-    if (leads !== "1") await page.locator("#terms", { hasText: `n${leads} was cut off from` }).waitFor();
+    await page.locator("#terms", { hasText: `n${broken} was cut off from` }).waitFor();
     await close(page);
+  });
+
+  test("two labs do not take each other's messages, and leave no queue behind", async () => {
+    const queues = async () => (await cluster.sqs("ListQueues", { QueueNamePrefix: "lab" })).QueueUrls ?? [];
+    const before = await queues();
+    const pages = [await open("lab"), await openAt(cluster.address("/console#lab", 2))];
+    for (const page of pages) await page.locator("#count-received", { hasText: /\d\d/ }).waitFor();
+    for (const page of pages) {
+      await page.getByRole("button", { name: "Stop" }).click();
+      await page.getByText("The load has ended").waitFor();
+      assert.equal(await page.locator("#count-lost").textContent(), "0");
+      await page.close();
+    }
+    assert.deepEqual((await queues()).filter((url) => !before.includes(url)), []);
   });
 
   test("a leader that hears no majority is told by shape and in words, whether another leads or nobody", async () => {
@@ -245,6 +257,7 @@ describe("console", () => {
     }
     await page.keyboard.press("3");
     const row = page.locator("#queue-list a", { hasText: "kept" });
+    await row.waitFor();
     await row.focus();
     await cluster.sqs("SendMessage", { QueueUrl: await create("kept"), MessageBody: "one" });
     await row.locator(".number", { hasText: /^1$/ }).waitFor();
@@ -281,7 +294,7 @@ describe("console", () => {
 
   test("the page is small", async () => {
     const page = await open("map");
-    const parts = [...new Set(page.requests)].filter((request) => !request.endsWith("/events"));
+    const parts = [...new Set(page.requests)].filter((request) => !new URL(request).pathname.endsWith("/events"));
     let bytes = 0;
     for (const part of parts) bytes += gzipSync(Buffer.from(await (await fetch(part)).arrayBuffer())).length;
     console.log(`the page is ${parts.length} parts of ${bytes} bytes compressed`);

@@ -244,7 +244,7 @@ describe("queues", () => {
         ["blue", "1"],
       ],
     );
-    assert.match(rows[0][2], new RegExp(`^locked for \\d+ s more by the receiver of ${head}$`));
+    assert.match(rows[0][2], new RegExp(`^locked for \\d+ min more by the receiver of ${head}$`));
     assert.equal(rows[1][2], "free");
     // The last one that is free is received too.
     await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 1 });
@@ -279,16 +279,23 @@ describe("queues", () => {
     // Received once, and then once more in vain, each goes to the dead letters.
     for (const _ of [1, 2])
       await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 10 });
-    await page.goto(cluster.address("/console#queue=dead"));
+    const search = async (text) => {
+      await page.getByRole("searchbox", { name: "Messages" }).fill(text);
+      await page.getByRole("button", { name: "Search" }).click();
+    };
+    await search("second");
+    await page.getByRole("link", { name: "Search its dead letters in dead" }).click();
+    await page.getByText("1 of 3 messages contain it").waitFor();
+    await search("");
     await page
       .locator("#messages td", { hasText: "work delivered it 1×, and nobody deleted it" })
       .nth(2)
       .waitFor();
     await page.locator("#messages tr", { hasText: "second" }).getByRole("checkbox").check();
-    await page.getByRole("button", { name: "Move 1 chosen back" }).click();
+    await page.getByRole("button", { name: "Move 1 selected back" }).click();
     await page.getByText("1 of 1 messages moved").waitFor();
     await bodies(page).filter({ hasText: "second" }).waitFor({ state: "detached" });
-    await page.getByRole("button", { name: "Move all back" }).click();
+    await page.getByRole("button", { name: "Move all back to work" }).click();
     await page.getByText("completed: 2 of 2 messages moved").waitFor();
     await page.goto(cluster.address("/console#queue=work"));
     await page.locator("#queue-story strong", { hasText: /^3 wait/ }).waitFor();

@@ -4,9 +4,9 @@ import { drawn } from "./elements.js";
 
 const HEIGHT = 130;
 const MARGIN = { left: 42, right: 6, top: 8, bottom: 20 };
-const STEPS = [1, 2, 5, 10];
+const STEPS = [2, 4, 6, 10];
 
-// A round number that is not smaller.
+// A round number that is not smaller, and whose half is whole.
 export function ceiling(value) {
   const size = 10 ** Math.floor(Math.log10(Math.max(value, 1)));
   return size * STEPS.find((step) => step * size >= value);

@@ -2,15 +2,13 @@
 
 import { breakIt, healAll, healAtOnce, renew } from "./breaking.js";
 import { cluster, committed, faults, leader, seen, votes } from "./cluster.js";
+import { removeAbandoned, scratchPrefix } from "./scratch_queues.js";
 import { deleteAtOnce, sqs, sqsAt } from "./sqs.js";
 
 // Whatever is so by now is in the picture by then.
 const PICTURE_MILLIS = 300;
 const REMOVE_TRIES = 3;
 const QUEUE_MILLIS = 10_000;
-// No lesson takes so long.
-const ABANDONED_SECONDS = 86_400;
-const OF_LESSON = /\/learn-[0-9a-f]{8}-(letters|orders\.fifo)$/;
 // What is broken stays so while the page is there, and ends by itself when it is not. Browsers let a page that is
 // out of sight do something once a minute.
 const FAULT_MILLIS = 150_000;
@@ -34,7 +32,7 @@ export function hindrance(course, lesson) {
 export class Classroom {
   constructor(course) {
     this.course = course;
-    this.prefix = `learn-${crypto.randomUUID().slice(0, 8)}-`;
+    this.prefix = scratchPrefix("learn");
     // Addresses by the names that the lesson uses.
     this.queues = new Map();
     // Nodes that reach no other.
@@ -100,20 +98,8 @@ export class Classroom {
     return `${this.prefix}${queue.name}`;
   }
 
-  // Queues of lessons whose browser was killed.
-  async removeAbandoned() {
-    const { QueueUrls } = await sqs("ListQueues", { QueueNamePrefix: "learn-" });
-    for (const QueueUrl of QueueUrls ?? []) {
-      if (!OF_LESSON.test(QueueUrl)) continue;
-      const asked = { QueueUrl, AttributeNames: ["CreatedTimestamp"] };
-      const { Attributes } = await sqs("GetQueueAttributes", asked);
-      const age = Date.now() / 1000 - Number(Attributes.CreatedTimestamp);
-      if (age > ABANDONED_SECONDS) await sqs("DeleteQueue", { QueueUrl });
-    }
-  }
-
   async createQueues(queues) {
-    await this.removeAbandoned();
+    await removeAbandoned("learn");
     for (const queue of queues) {
       const kind = queue.fifo ? { FifoQueue: "true" } : {};
       const Attributes = { VisibilityTimeout: String(queue.visibility_seconds), ...kind };

@@ -26,6 +26,7 @@ export function say(node, text, classes) {
 // One child for each item, kept as long as the item's key stays: what has the focus keeps it.
 export function keep(parent, items, key, make, update) {
   const old = new Map([...parent.children].map((child) => [child.dataset.key, child]));
+  const focused = document.activeElement;
   let place = parent.firstElementChild;
   for (const item of items) {
     const name = String(key(item));
@@ -40,6 +41,8 @@ export function keep(parent, items, key, make, update) {
     update(child, item);
   }
   for (const gone of old.values()) gone.remove();
+  // Moving an element takes the focus from it.
+  if (focused !== document.activeElement && parent.contains(focused)) focused.focus({ preventScroll: true });
 }
 
 // Cells of a row, by their place. Each knows the heading of its column, for phones.
@@ -76,9 +79,6 @@ export function sureButton(name, sure, act) {
   }, name);
   return button;
 }
-
-// How long it is until a moment, in words.
-export const left = (until, now) => `for ${Math.max(0, Math.round((until - now) / 1000))} s more`;
 
 // Characters that a reader could not see, or that would turn the text around, by their names.
 export function visible(text) {

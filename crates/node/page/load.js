@@ -1,19 +1,21 @@
-// The lab's own load: ordered messages in and out through the node that shows this page, and what
+// The lab's own load: ordered messages in and out of a queue of its own, and what
 // became of each. `zonemq run` judges every promise; this counts the four that everybody asks for.
 
-import { cluster } from "./cluster.js";
+import { cluster, faults, leader, seen } from "./cluster.js";
 import { byId, say } from "./elements.js";
 import { drawLoadChart } from "./load_chart.js";
-import { sqs } from "./sqs.js";
+import { removeAbandoned, scratchPrefix } from "./scratch_queues.js";
+import { NoAnswer, deleteAtOnce, sqs, sqsAt } from "./sqs.js";
 
-const QUEUE = "lab.fifo";
-const GROUPS = 4;
-const RECEIVERS = 2;
+// A browser opens six connections to a node. While the senders of all groups and the receiver wait for a broken
+// cluster, some must remain for the event stream, and to undo the fault.
+const GROUPS = 2;
+const CALL_MILLIS = 15_000;
 // What is remembered of a load is bounded: then it ends by itself.
 const MOST = 50_000;
 const RETRY_MILLIS = 200;
 // Each group sends so often: gaps can be seen, and a cluster with other work hardly notices.
-const PACE_MILLIS = 100;
+const PACE_MILLIS = 50;
 // Longer than what the curve shows.
 const KEPT_MILLIS = 90_000;
 // The load ends when nobody looks at the lab any more.
@@ -28,7 +30,11 @@ const pause = (millis) => new Promise((done) => setTimeout(done, millis));
 
 class Load {
   constructor() {
-    this.name = crypto.randomUUID().slice(0, 8);
+    this.queue = `${scratchPrefix("lab")}load.fifo`;
+    this.url = null;
+    // The node that gets the requests. Nodes on other machines cannot be reached from this page.
+    this.through = cluster.picture.from;
+    this.reachesOthers = true;
     this.sends = true;
     this.receives = true;
     this.acknowledged = 0;
@@ -46,6 +52,7 @@ class Load {
     this.times = [];
     this.lastAcknowledged = performance.now();
     this.longestGap = 0;
+    this.hasEnded = false;
     this.lost = null;
     this.trouble = "";
   }
@@ -61,33 +68,58 @@ class Load {
     }
   }
 
+  // Calls a follower, so that cutting off the leader shows an election. During a fault, it stays with its node.
+  async call(operation, input) {
+    const { from } = cluster.picture;
+    if (this.reachesOthers && faults().length === 0) {
+      const followers = seen().map(({ id }) => id).filter((id) => id !== leader()?.id);
+      this.through = followers.includes(from) ? from : (followers[0] ?? from);
+    }
+    if (this.through === from) return sqs(operation, input);
+    try {
+      return await sqsAt(this.through, operation, input, CALL_MILLIS);
+    } catch (error) {
+      if (error instanceof NoAnswer) throw error;
+      const answer = await sqs(operation, input);
+      [this.through, this.reachesOthers] = [from, false];
+      return answer;
+    }
+  }
+
   async run() {
-    let url = null;
-    while (url === null && this.sends) {
-      url = await this.attempt(async () => {
+    while (this.url === null && this.sends) {
+      this.url = await this.attempt(async () => {
+        await removeAbandoned("lab");
         const Attributes = { FifoQueue: "true", VisibilityTimeout: String(VISIBILITY_SECONDS) };
-        return (await sqs("CreateQueue", { QueueName: QUEUE, Attributes })).QueueUrl;
+        return (await sqs("CreateQueue", { QueueName: this.queue, Attributes })).QueueUrl;
       });
     }
-    if (url === null) return;
+    if (this.url !== null) await this.work(this.url);
+    this.hasEnded = true;
+  }
+
+  async work(url) {
     const senders = Array.from({ length: GROUPS }, (_, group) => this.send(url, group));
-    const receivers = Array.from({ length: RECEIVERS }, () => this.receive(url));
+    const receiver = this.receive(url);
     await Promise.all(senders);
     this.sends = false;
+    const { unanswered } = this;
     const end = performance.now() + DRAIN_MILLIS;
     while (this.onTheWay.size > 0 && performance.now() < end) await pause(100);
     this.receives = false;
-    await Promise.all(receivers);
-    this.lost = this.onTheWay.size;
+    await receiver;
+    // During a fault, a missing message may only be out of reach.
+    if (this.onTheWay.size === 0 || (faults().length === 0 && this.unanswered === unanswered)) this.lost = this.onTheWay.size;
+    await this.attempt(() => sqs("DeleteQueue", { QueueUrl: url }));
   }
 
   // One after the other, each again under its name until it is acknowledged.
   async send(QueueUrl, group) {
     for (let number = 1; this.sends && this.acknowledged < MOST; number += 1) {
-      const body = `${this.name}-${group}-${number}`;
+      const body = `${group}-${number}`;
       const message = { QueueUrl, MessageBody: body, MessageGroupId: `g${group}`, MessageDeduplicationId: body };
       let told = null;
-      while (told === null && this.sends) told = await this.attempt(() => sqs("SendMessage", message));
+      while (told === null && this.sends) told = await this.attempt(() => this.call("SendMessage", message));
       if (told === null) return;
       const now = performance.now();
       this.longestGap = Math.max(this.longestGap, now - this.lastAcknowledged);
@@ -102,12 +134,12 @@ class Load {
 
   async receive(QueueUrl) {
     while (this.receives) {
-      const told = await this.attempt(() => sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 1 }));
+      const told = await this.attempt(() => this.call("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 1 }));
       const messages = told?.Messages ?? [];
       for (const message of messages) this.note(message);
       if (messages.length === 0) continue;
       const Entries = messages.map(({ ReceiptHandle }, at) => ({ Id: String(at), ReceiptHandle }));
-      const deleted = await this.attempt(() => sqs("DeleteMessageBatch", { QueueUrl, Entries }));
+      const deleted = await this.attempt(() => this.call("DeleteMessageBatch", { QueueUrl, Entries }));
       for (const { Id } of deleted?.Successful ?? []) {
         const known = this.received.get(messages[Number(Id)].Body);
         if (known !== undefined) known.deleted = true;
@@ -116,9 +148,7 @@ class Load {
   }
 
   note({ Body, MessageId }) {
-    const [name, group, number] = Body.split("-");
-    // Of a load before this one.
-    if (name !== this.name) return;
+    const [group, number] = Body.split("-");
     const known = this.received.get(Body);
     if (known !== undefined) {
       if (known.id !== MessageId) this.duplicates += 1;
@@ -133,8 +163,8 @@ class Load {
 }
 
 const state = () => {
-  if (load.lost !== null) return "The load has ended, and the queue was drained.";
-  return load.sends ? `Sends to ${QUEUE} in ${GROUPS} message groups, and receives, through this node (n${cluster.picture.from}): while it is cut off, the load waits.` : "Drains what is left.";
+  if (load.hasEnded) return load.lost === null ? "The load has ended before the queue could be drained." : "The load has ended, and the queue was drained.";
+  return load.sends ? `A client of n${load.through} uses the queue ${load.queue}. If n${load.through} is cut off, it waits.` : "Drains what is left.";
 };
 
 function start() {
@@ -151,9 +181,9 @@ export function drawLoad() {
   const isBack = performance.now() - seenAt > UNSEEN_MILLIS;
   seenAt = performance.now();
   // It runs from the start, unless somebody has stopped it.
-  if (isBack && (load === null || load.lost !== null)) start();
+  if (isBack && (load === null || load.hasEnded)) start();
   drawLoadChart(load.times);
-  const runs = load !== null && load.lost === null;
+  const runs = !load.hasEnded;
   say(byId("load-said"), state());
   byId("load-start").disabled = runs;
   byId("load-stop").disabled = !runs || !load.sends;
@@ -170,7 +200,7 @@ export function drawLoad() {
   };
   const broken = { lost: load.lost > 0, duplicates: load.duplicates > 0, back: load.cameBack > 0, disorder: load.outOfOrder > 0 };
   for (const [name, number] of Object.entries(numbers)) say(byId(`count-${name}`), String(number), broken[name] ? "bad" : "");
-  say(byId("load-trouble"), load.trouble === "" ? "" : `The last answer that was none: ${load.trouble}`);
+  say(byId("load-trouble"), load.trouble === "" ? "" : `Last error: ${load.trouble}`);
 }
 
 byId("load-start").addEventListener("click", () => {
@@ -180,4 +210,9 @@ byId("load-start").addEventListener("click", () => {
 byId("load-stop").addEventListener("click", () => {
   load.sends = false;
   drawLoad();
+});
+addEventListener("pagehide", () => {
+  if (!load?.url || load.hasEnded) return;
+  load.sends = false;
+  deleteAtOnce(load.url);
 });

@@ -5,12 +5,13 @@ import { cluster, follow, isUnheard, leader, leads, own, whenChanged } from "./c
 import { noteTerm } from "./terms.js";
 import { noteOutcome } from "./outlook.js";
 import { drawCluster } from "./cluster_view.js";
-import { drawQueues } from "./queues.js";
-import { drawMessage, showMessage } from "./message.js";
-import { showQueue } from "./queue.js";
 import { replaySince } from "./replay.js";
 
 // They come when somebody looks at them.
+const drawQueues = async () => (await import("./queues.js")).drawQueues();
+const showQueue = async (address) => (await import("./queue.js")).showQueue(address);
+const drawMessage = async () => (await import("./message.js")).drawMessage();
+const showMessage = async (id) => (await import("./message.js")).showMessage(id);
 const drawTopics = async () => (await import("./topics.js")).drawTopics();
 const drawLab = async () => (await import("./lab.js")).drawLab();
 const drawLearn = async () => (await import("./learn.js")).drawLearn();

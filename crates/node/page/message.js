@@ -75,7 +75,7 @@ const makeEvent = () =>
     {},
     element("time"),
     element("span"),
-    element("a", {}, "Replay"),
+    element("a", {}, "Watch the nodes"),
     element("a", { class: "id" }),
   );
 

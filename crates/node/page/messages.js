@@ -1,4 +1,4 @@
-// The messages of a queue as a table, and those that contain a text. Nobody receives them by this.
+// The messages of a queue as a table, and those that contain a text. Looking does not receive them.
 
 import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { showGroups } from "./groups.js";
@@ -20,6 +20,8 @@ let asked = null;
 let search = "";
 let after = null;
 let last = null;
+// A search that continues in the dead-letter queue.
+let continued = "";
 
 const STATES = { visible: "waits", in_flight: "with a consumer", delayed: "delayed" };
 
@@ -76,7 +78,7 @@ const makeRow = (message) =>
   );
 
 function draw(told) {
-  const { messages, more, node, searched, now_millis: now } = told;
+  const { messages, more, searched, now_millis: now } = told;
   last = told.last;
   const count =
     search === ""
@@ -84,7 +86,7 @@ function draw(told) {
       : `${messages.length} of ${searched} messages contain it`;
   say(
     byId("messages-said"),
-    `${count}${more ? ", and there are more" : ""}. n${node} tells them; nobody receives them by this.`,
+    `${count}${more ? ", and there are more" : ""}. Looking at them does not receive them.`,
     "quiet",
   );
   byId("messages-next").hidden = !more;
@@ -130,14 +132,24 @@ export async function lookAgain() {
 
 export function showMessages(of) {
   queue = of;
-  [search, after, last] = ["", null, null];
-  byId("message-search").elements.text.value = "";
+  [search, continued, after, last] = [continued, "", null, null];
+  byId("message-search").elements.text.value = search;
   byId("send").querySelector(".fifo-only").hidden = !queue.fifo;
   byId("messages").tBodies[0].replaceChildren();
   byId("messages").hidden = true;
   showGroups([], 0);
   say(byId("messages-said"), "Looking …", "quiet");
   return lookAgain();
+}
+
+// Follows the settings of the queue that is shown.
+export function updateQueue(latest) {
+  queue = latest;
+  const { account, region, dead_letter_queue: name } = queue;
+  const link = byId("dead-letters");
+  link.hidden = name === null;
+  link.href = `#queue=${account}/${region}/${name}`;
+  say(link, `${search === "" ? "Show" : "Search"} its dead letters in ${name}`);
 }
 
 // What is found by a search stays as it is until it is searched again: it may read many messages.
@@ -154,6 +166,9 @@ function noteChosen() {
   );
 }
 
+byId("dead-letters").addEventListener("click", () => {
+  continued = search;
+});
 byId("messages").addEventListener("change", noteChosen);
 byId("messages-next").addEventListener("click", () => {
   after = last;

@@ -3,11 +3,11 @@
 import { drawChart } from "./chart.js";
 import { own } from "./cluster.js";
 import { byId, element, say, sureButton } from "./elements.js";
-import { drawMessages, lookAgain, showMessages } from "./messages.js";
+import { drawMessages, lookAgain, showMessages, updateQueue } from "./messages.js";
 import { noteFound, pathOf, setShownQueue, shownQueue } from "./queue_address.js";
 import { showRedrive } from "./redrive.js";
 import { saveSettings, showSettings } from "./settings.js";
-import { addressOf, sqs } from "./sqs.js";
+import { addressOf, randomId, sqs } from "./sqs.js";
 import { clock, duration } from "./times.js";
 
 // Each change is on the screen soon, without a question for each.
@@ -56,7 +56,7 @@ function drawFacts() {
   say(byId("queue-facts"), facts.join(" · "));
   byId("queue").dataset.visible = queue.visible;
   const canChange = own()?.faults_enabled ?? false;
-  for (const id of ["send", "settings-of", "queue-actions"]) byId(id).hidden = !canChange;
+  for (const id of ["send-to", "settings-of", "queue-actions"]) byId(id).hidden = !canChange;
   const can = canChange && queue.dead_letter_sources.length > 0;
   if (can !== canRedrive) showRedrive(queue, can);
   canRedrive = can;
@@ -111,6 +111,7 @@ async function look() {
     noteFound(queue);
     if (isFirst) begin();
     drawFacts();
+    updateQueue(queue);
   } catch (error) {
     if (asked === mine) tell(error.message, true);
   }
@@ -188,7 +189,7 @@ byId("send").addEventListener("submit", (event) => {
   event.preventDefault();
   const { body, group } = event.target.elements;
   const fifo = queue.fifo
-    ? { MessageGroupId: group.value || "console", MessageDeduplicationId: crypto.randomUUID() }
+    ? { MessageGroupId: group.value || "console", MessageDeduplicationId: randomId(16) }
     : {};
   doing(`Sent to ${queue.name}.`, async () => {
     await sqs("SendMessage", { QueueUrl: addressOf(queue), MessageBody: body.value, ...fifo });

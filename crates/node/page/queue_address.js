@@ -18,8 +18,8 @@ export function noteFound(queue) {
 export const isShown = ({ name, account, region }) =>
   found?.name === name && found.account === account && found.region === region;
 
-export const addressOfQueue = ({ name, account, region, isElsewhere }) =>
-  isElsewhere ? `${account}/${region}/${name}` : name;
+// In full, since a queue with the same name may be on another page of the list.
+export const addressOfQueue = ({ name, account, region }) => `${account}/${region}/${name}`;
 
 export function pathOf(part = "", parameters = {}) {
   const [name, region, account] = address.split("/").reverse();

@@ -21,9 +21,9 @@ let asked = null;
 function drawRow(row, queue) {
   const link = row.firstElementChild;
   link.href = `#queue=${addressOfQueue(queue)}`;
-  const [words, curve, number, age] = link.children;
-  const [name, reason] = words.children;
+  const [name, curve, number, age, reason] = link.children;
   say(name, queue.name);
+  name.title = queue.name;
   const why = [queue.place, queue.reason].filter((part) => part !== "");
   say(reason, why.join(": "), queue.needs_attention ? "warn" : "");
   curve.replaceWith(spark(queue.curve));
@@ -41,10 +41,11 @@ const makeRow = () =>
     element(
       "a",
       {},
-      element("span", { class: "name" }, element("b"), element("small")),
+      element("b"),
       spark([]),
       element("span", { class: "number" }),
       element("small", { class: "number" }),
+      element("small"),
     ),
   );
 
@@ -67,7 +68,6 @@ function draw(page) {
       same.some((it) => it[part] !== queue[part]),
     );
     queue.place = parts.map((part) => queue[part]).join(", ");
-    queue.isElsewhere = same.length > 1;
   }
   keep(
     byId("queue-list"),
@@ -77,8 +77,14 @@ function draw(page) {
     drawRow,
   );
   const rest = page.matching - page.queues.length;
+  // The node limits the length of a page.
+  const isLimited = rest > 0 && page.queues.length < wanted.limit;
   byId("more-queues").hidden = rest <= 0;
-  say(byId("more-queues"), `Show more of ${page.matching}`);
+  byId("more-queues").disabled = isLimited;
+  say(
+    byId("more-queues"),
+    isLimited ? `Search to find the other ${rest}` : `Show more of ${page.matching}`,
+  );
   const none = page.all === 0 ? "There is no queue yet." : "No queue matches.";
   say(byId("queues-said"), page.matching === 0 ? none : "", "quiet");
 }

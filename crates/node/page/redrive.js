@@ -49,6 +49,8 @@ export function showRedrive(queue, can) {
   // Not before it is known what to move.
   byId("redrive-start").disabled = true;
   if (!can) return;
+  const sources = queue.dead_letter_sources;
+  say(byId("redrive-start"), `Move all back to ${sources.length === 1 ? sources[0] : "their queues"}`);
   attempt(async () => {
     const arn = await arnOf(queue);
     if (shown !== mine) return;
@@ -73,19 +75,21 @@ let whenMoved = null;
 
 export function choose(ids, then) {
   [chosen, whenMoved] = [ids, then];
-  byId("return-chosen").hidden = ids.length === 0;
-  say(byId("return-chosen"), `Move ${ids.length} chosen back`);
+  byId("return-chosen").disabled = ids.length === 0;
+  say(byId("return-chosen"), `Move ${ids.length} selected back`);
 }
 
 byId("return-chosen").addEventListener("click", () => attempt(async () => {
+  // The table may be redrawn without them before the answer arrives.
+  const messages = chosen;
   const answer = await fetch(pathOf("/return"), {
     method: "POST",
     headers: { "Content-Type": "application/json" },
-    body: JSON.stringify({ messages: chosen }),
+    body: JSON.stringify({ messages }),
   });
   if (!answer.ok) throw new Error(await answer.text());
   const { returned } = await answer.json();
-  const rest = returned === chosen.length ? "" : ": the others are with a consumer or gone, or their queue is";
-  say(byId("redrive-said"), `${returned} of ${chosen.length} messages moved${rest}`, "");
+  const rest = returned === messages.length ? "" : ": the others are with a consumer, or they or their queue were deleted";
+  say(byId("redrive-said"), `${returned} of ${messages.length} messages moved${rest}`, "");
   await whenMoved();
 }));

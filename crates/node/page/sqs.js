@@ -58,3 +58,7 @@ export function deleteAtOnce(QueueUrl) {
   const headers = { "Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "AmazonSQS.DeleteQueue" };
   fetch("/", { method: "POST", keepalive: true, headers, body: JSON.stringify({ QueueUrl }) });
 }
+
+// So many random bytes in hexadecimal. `crypto.randomUUID` is missing where a page comes from another host over HTTP.
+export const randomId = (bytes) =>
+  [...crypto.getRandomValues(new Uint8Array(bytes))].map((byte) => byte.toString(16).padStart(2, "0")).join("");

@@ -26,9 +26,12 @@ pub struct ConsolesArgs {
     /// How long each measurement lasts
     #[arg(long, default_value_t = 4, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     pub seconds: u64,
-    /// Queues that the cluster has, beside that of the clients
+    /// Queues that the cluster has, beside those of the clients
     #[arg(long, default_value_t = 0)]
     pub queues: u64,
+    /// Queues that the clients send to, each with at least one client
+    #[arg(long, default_value_t = 1)]
+    pub busy: usize,
     /// What they may cost, in hundredths of the sends without them
     #[arg(long, default_value_t = 5.0, value_name = "PERCENT")]
     pub cost: f64,
@@ -52,7 +55,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
     let case = case.context("the case is in the set")?;
     // What the first run pays for is nobody's.
     let mut runs = 0;
-    sends_per_second(&cluster, case, runs).await?;
+    sends_per_second(&cluster, case, args.busy, runs).await?;
     let seen = Arc::new(Seen::default());
     let mut watched = Duration::ZERO;
     let mut shares = Vec::new();
@@ -71,7 +74,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
             }
             runs += 1;
             let began = Instant::now();
-            *rate = sends_per_second(&cluster, case, runs).await?;
+            *rate = sends_per_second(&cluster, case, args.busy, runs).await?;
             if consoles > 0 {
                 watched += began.elapsed();
             }
@@ -99,9 +102,12 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
 async fn sends_per_second(
     cluster: &TestCluster,
     case: &Case,
+    queues: usize,
     number: usize,
 ) -> anyhow::Result<f64> {
-    let options = at_the_leader(&cluster.caught_up().await, case, number)?;
+    let mut options = at_the_leader(&cluster.caught_up().await, case, number)?;
+    options.queues = queues;
+    options.clients = options.clients.max(queues);
     let results = zonemq_bench::run(&options, std::future::pending(), |_| ()).await?;
     ensure!(results.error_count() == 0, "not all sends succeeded");
     Ok(results.messages_per_second)

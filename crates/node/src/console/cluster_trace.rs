@@ -89,10 +89,15 @@ fn merged_life(nodes: &[NodeTrace]) -> (Vec<LifeEvent>, Option<u64>) {
         .filter_map(|it| events(it).ok())
         .flatten()
         .collect();
-    if !life.iter().any(|event| event.event == "sent") {
+    // A message that was moved back begins with this move.
+    if !life
+        .iter()
+        .any(|event| event.event == "sent" || event.other_id.is_some())
+    {
         let sent = traces().find_map(|trace| {
             let at = trace["message"]["sent_at_millis"].as_u64()?;
-            Some(LifeEvent::sent(at, trace["queue"].as_str()?))
+            let source = trace["message"]["dead_letter_source"].as_str();
+            Some(LifeEvent::sent(at, source.or(trace["queue"].as_str())?))
         });
         life.extend(sent);
     }

@@ -106,16 +106,16 @@ pub(super) fn life_of(
                 let mut event = LifeEvent::new(*at, "moved", queue, String::new());
                 event.says = if moved.message == moved.now {
                     format!(
-                        "moved to {to} as a dead letter, since {from} had delivered it too often"
+                        "moved to {to} as a dead letter, since it reached the maxReceiveCount of {from}"
                     )
                 } else {
-                    let other = if moved.message == id {
-                        moved.now
+                    let (other, whose) = if moved.message == id {
+                        (moved.now, "where it has a new id")
                     } else {
-                        moved.message
+                        (moved.message, "and had another id before")
                     };
                     event.other_id = Some(other.to_string());
-                    format!("moved from {from} back to {to}, where it has a new id")
+                    format!("moved from {from} back to {to}, {whose}")
                 };
                 life.push(event);
             }

@@ -15,69 +15,25 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
 
 const FRAME: &str = include_str!("../../page/console.html");
 
+/// Pairs each name with the file of that name in `page/`. The colours are those of reports.
+macro_rules! parts {
+    ($($name:literal)+) => {
+        &[
+            ("colours.css", include_str!("../../../report/page/colours.css")),
+            $(($name, include_str!(concat!("../../page/", $name))),)+
+        ]
+    };
+}
+
 /// Names and contents of the files that the page refers to.
-const PARTS: [(&str, &str); 45] = [
-    ("icon.svg", include_str!("../../page/icon.svg")),
-    (
-        "colours.css",
-        include_str!("../../../report/page/colours.css"),
-    ),
-    ("console.css", include_str!("../../page/console.css")),
-    ("stage.css", include_str!("../../page/stage.css")),
-    ("queues.css", include_str!("../../page/queues.css")),
-    ("main.js", include_str!("../../page/main.js")),
-    ("elements.js", include_str!("../../page/elements.js")),
-    ("cluster.js", include_str!("../../page/cluster.js")),
-    ("terms.js", include_str!("../../page/terms.js")),
-    (
-        "cluster_view.js",
-        include_str!("../../page/cluster_view.js"),
-    ),
-    ("present.js", include_str!("../../page/present.js")),
-    ("log.js", include_str!("../../page/log.js")),
-    ("sqs.js", include_str!("../../page/sqs.js")),
-    ("groups.js", include_str!("../../page/groups.js")),
-    ("settings.js", include_str!("../../page/settings.js")),
-    ("redrive.js", include_str!("../../page/redrive.js")),
-    ("times.js", include_str!("../../page/times.js")),
-    ("chart.js", include_str!("../../page/chart.js")),
-    ("messages.js", include_str!("../../page/messages.js")),
-    (
-        "queue_address.js",
-        include_str!("../../page/queue_address.js"),
-    ),
-    ("queue.js", include_str!("../../page/queue.js")),
-    ("queues.js", include_str!("../../page/queues.js")),
-    ("message.js", include_str!("../../page/message.js")),
-    ("load.js", include_str!("../../page/load.js")),
-    ("outlook.js", include_str!("../../page/outlook.js")),
-    ("breaking.js", include_str!("../../page/breaking.js")),
-    ("classroom.js", include_str!("../../page/classroom.js")),
-    ("acts.js", include_str!("../../page/acts.js")),
-    ("checks.js", include_str!("../../page/checks.js")),
-    ("learn.js", include_str!("../../page/learn.js")),
-    ("lab.css", include_str!("../../page/lab.css")),
-    ("lab_faults.js", include_str!("../../page/lab_faults.js")),
-    ("load_chart.js", include_str!("../../page/load_chart.js")),
-    ("lab.js", include_str!("../../page/lab.js")),
-    ("recording.js", include_str!("../../page/recording.js")),
-    ("moments.js", include_str!("../../page/moments.js")),
-    ("stage.js", include_str!("../../page/stage.js")),
-    ("player.js", include_str!("../../page/player.js")),
-    ("replay.js", include_str!("../../page/replay.js")),
-    ("lesson.js", include_str!("../../page/lesson.js")),
-    (
-        "lesson_calls.js",
-        include_str!("../../page/lesson_calls.js"),
-    ),
-    ("live_lesson.js", include_str!("../../page/live_lesson.js")),
-    (
-        "recorded_lesson.js",
-        include_str!("../../page/recorded_lesson.js"),
-    ),
-    ("question.js", include_str!("../../page/question.js")),
-    ("topics.js", include_str!("../../page/topics.js")),
-];
+const PARTS: &[(&str, &str)] = parts! {
+    "acts.js" "breaking.js" "chart.js" "checks.js" "classroom.js" "cluster.js" "cluster_view.js" "console.css"
+    "elements.js" "groups.js" "icon.svg" "lab.css" "lab.js" "lab_faults.js" "learn.js" "lesson.js"
+    "lesson_calls.js" "live_lesson.js" "load.js" "load_chart.js" "log.js" "main.js" "message.js" "messages.js"
+    "moments.js" "outlook.js" "player.js" "present.js" "question.js" "queue.js" "queue_address.js"
+    "queues.css" "queues.js" "recorded_lesson.js" "recording.js" "redrive.js" "replay.js" "scratch_queues.js"
+    "settings.js" "sqs.js" "stage.css" "stage.js" "terms.js" "times.js" "topics.js"
+};
 
 /// `GET /console`
 pub(super) async fn page() -> Response {

@@ -142,7 +142,7 @@ fn locked_groups<W: World>(node: &NodeState<W>, queue: &QueueKey) -> Option<Stri
     let (group, left) = locked.first()?;
     Some(match locked.len() {
         1 => format!(
-            "message group {group} is locked for {} more, until its consumer deletes what it has received",
+            "message group {group} is locked for {} more, or until its consumer deletes what it has received",
             duration(*left)
         ),
         count => format!(

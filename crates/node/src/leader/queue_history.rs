@@ -3,7 +3,7 @@
 //! Every few seconds, the queues are recorded that have changed. So idle queues take no memory, and if very many are
 //! busy, the history is shorter.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -206,7 +206,7 @@ impl History {
             }
         }
         if self.before.len() > self.queues.len() {
-            let numbers: Vec<u32> = self.queues.values().map(|known| known.number).collect();
+            let numbers: BTreeSet<u32> = self.queues.values().map(|known| known.number).collect();
             self.before.retain(|number, _| numbers.contains(number));
         }
     }
