@@ -1,7 +1,7 @@
 //! Collects the data of a finished run for its report.
 
 use zonemq_history::event::What;
-use zonemq_report::{Timeline, Verdict as Shown};
+use zonemq_report::{Measurements, Timeline, Verdict as Shown};
 use zonemq_scenario::Scenario;
 use zonemq_workload::calls;
 
@@ -22,6 +22,7 @@ pub(crate) fn timeline(
 ) -> Timeline {
     let mut left_out = Vec::new();
     let mut calls = calls(&finished.events, &finished.client_zones);
+    let measurements = Measurements::of(&calls, &seen.roles);
     limit(&mut calls, MAX_CALLS, "calls of clients", &mut left_out);
     limit(
         &mut seen.progress,
@@ -57,6 +58,7 @@ pub(crate) fn timeline(
         progress: seen.progress,
         rpcs,
         calls,
+        measurements,
         logs: seen.logs,
         coverage: finished.coverage.clone().into_iter().collect(),
         left_out,

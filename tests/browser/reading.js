@@ -9,7 +9,7 @@ test("the headline tells the verdict, the seed to its last digit, and the line t
   assert.equal(await page.locator("h1").textContent(), "leader-power-loss");
   assert.equal(await page.title(), "leader-power-loss: 2 guarantees were broken · zonemq");
   assert.equal(await page.locator(".verdict").textContent(), "2 guarantees were broken");
-  assert.match(await page.locator(".facts").textContent(), /Seed18446744073709551557/);
+  assert.match(await page.locator("#headline .facts").textContent(), /Seed18446744073709551557/);
   assert.match(await page.locator("#replay").textContent(), /^cargo sim run .* --seed 18446744073709551557 --only 1,2$/);
   await page.close();
 });

@@ -1,4 +1,4 @@
-//! `zonemq run`: the simulator's scenarios on real processes, and what it refuses.
+//! `zonemq run` and `zonemq sweep`: the simulator's scenarios on real processes, and what they refuse.
 
 use std::fs;
 use std::path::Path;
@@ -38,12 +38,17 @@ lasts = 1.5
 
 /// Runs `zonemq run` on this text, with `home` for all of its files.
 fn run(home: &Path, text: &str, arguments: &[&str]) -> Output {
+    zonemq("run", home, text, arguments)
+}
+
+fn zonemq(command: &str, home: &Path, text: &str, arguments: &[&str]) -> Output {
     let file = home.join("mine.toml");
     fs::write(&file, text).expect("a file");
     let temporary = home.join("temporary");
     fs::create_dir_all(&temporary).expect("a folder");
     let output = Command::new(binary::path())
-        .arg("run")
+        .arg(command)
+        .current_dir(home)
         .arg(&file)
         .args(arguments)
         .env("TMPDIR", &temporary)
@@ -83,6 +88,8 @@ fn a_scenario_on_real_processes_is_judged_and_its_report_names_the_faults() {
     promised::check("json-of-runs.txt", &shape.lines("run --json"));
     assert_eq!(told["verdict"], "pass");
     assert_eq!(told["engine"], "real");
+    assert!(told["figures"]["elections"].as_u64() >= Some(1));
+    assert!(told["figures"]["longest_gap_millis"].as_f64() > Some(100.0));
     let faults = told["faults"].as_array().expect("a list");
     let words: Vec<&str> = faults
         .iter()
@@ -100,6 +107,55 @@ fn a_scenario_on_real_processes_is_judged_and_its_report_names_the_faults() {
     // The killed leader was seen to be down, and another one to lead.
     assert!(page.contains("\"role\":\"down\""));
     assert!(page.contains("SendMessage"));
+}
+
+const SLOW_DISKS: &str =
+    "run.seconds = 3\n[[fault]]\nkind = 'slow-disk'\ntarget = 'all'\nat = 0\nlasts = 3";
+
+#[test]
+fn a_sweep_measures_each_value_and_links_the_report_of_each_run() {
+    let home = tempfile::tempdir().expect("a folder");
+    let arguments = [
+        "--set",
+        "fault.0.amount=1,100",
+        "--repeat",
+        "1",
+        "--seed",
+        "7",
+    ];
+    let output = zonemq("sweep", home.path(), SLOW_DISKS, &arguments);
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    let read = |name: &str| fs::read_to_string(home.path().join(name)).expect(name);
+    let csv = read("sweep.csv");
+    let rows: Vec<Vec<&str>> = csv.lines().map(|line| line.split(',').collect()).collect();
+    assert_eq!(rows.len(), 3, "{csv}");
+    assert_eq!(rows[1][..3], ["1", "7", "pass"]);
+    assert_eq!(rows[2][..3], ["100", "7", "pass"]);
+    assert_eq!(rows[0][5], "p99_millis");
+    assert!(
+        rows[2][5].parse::<f64>().expect("a number") >= 100.0,
+        "{csv}"
+    );
+    assert!(read("sweep.svg").contains("fault.0.amount"));
+    let report = "sweep.runs/variant-2-seed-7.html";
+    assert!(read("sweep.html").contains(report));
+    assert!(read(report).contains("slow-disk"));
+}
+
+#[test]
+fn a_sweep_checks_its_last_value_before_it_runs_the_first() {
+    let home = tempfile::tempdir().expect("a folder");
+    for (arguments, problem) in [
+        (["--set", "fault.0.target=n1,n9"], "cannot happen to n9"),
+        (["--set", "fault.0.kind=kill,bit-flip"], "--engine sim"),
+        (["--set", "fault.0.at=1,60"], "use a longer run"),
+        (["--repeat", "5000"], "at most 2000 runs"),
+        (["--report", "out.csv"], "must end in .html"),
+    ] {
+        let refused = zonemq("sweep", home.path(), SLOW_DISKS, &arguments);
+        assert_refused(&refused, &[problem]);
+        assert!(refused.stdout.is_empty(), "{refused:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -42,3 +42,16 @@ async fn json_keeps_its_keys_and_types_and_metrics_keep_their_names_and_labels()
     promised::check("json.txt", &lines);
     promised::check("metrics.txt", &metrics);
 }
+
+#[test]
+fn the_manual_explains_every_key_and_word_of_scenarios() {
+    let manual = include_str!("../../docs/scenarios.md");
+    let lines = include_str!("../surface/files.txt").lines();
+    for line in lines.filter_map(|line| line.strip_prefix("scenario: ")) {
+        let name = match line.split_once(" = ") {
+            Some((_, word)) => word.to_owned(),
+            None => line.replace("[]", ".N"),
+        };
+        assert!(manual.contains(&format!("| `{name}")), "{name} has no row");
+    }
+}

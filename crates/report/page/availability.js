@@ -11,14 +11,7 @@ function availabilityOf(zone) {
   const buckets = new Uint32Array(Math.ceil(runEnd / BUCKET));
   for (const moment of acknowledged) buckets[Math.min(Math.floor(moment / BUCKET), buckets.length - 1)] += 1;
   if (sends.length === 0) return null;
-  const tried = sends.reduce((last, call) => Math.max(last, call.from), 0);
-  const moments = [sends[0].from, ...acknowledged.filter((moment) => moment < tried).sort((a, b) => a - b), tried];
-  let gap = { from: moments[0], to: moments[0] };
-  for (let index = 1; index < moments.length; index += 1) {
-    if (moments[index] - moments[index - 1] > gap.to - gap.from) {
-      gap = { from: moments[index - 1], to: moments[index] };
-    }
-  }
+  const gap = run.measurements.gaps[zone];
   return { zone, buckets, gap, sends: sends.length, acknowledged: acknowledged.length };
 }
 

@@ -1,6 +1,7 @@
-//! The report of a run: [`render`] turns a [`Timeline`] into one self-contained HTML page.
+//! The report of a run: [`render`] turns a [`Timeline`] into one self-contained HTML page. A [`Comparison`] and a
+//! [`Sweep`] show the [`Measurements`] of several runs, in pages without a script.
 //!
-//! The page consists of the files in `page/`: the frame `page.html`, the `.css` files, and the `.js` files, which are
+//! The report consists of the files in `page/`: the frame `page.html`, the `.css` files, and the `.js` files, which are
 //! joined into one module in this order, so a file can use definitions of earlier ones:
 //!
 //! | file | purpose |
@@ -30,9 +31,20 @@
 //! `cargo run -p zonemq-report --example sample > page.html` creates a sample page, and `tests/browser` tests it in a
 //! real browser.
 
+mod call;
+mod comparison;
+mod figures;
+mod html;
+mod measurements;
 mod page;
+mod sweep;
 mod timeline;
 
-pub use page::render;
-pub use timeline::{Call, CallEnd, Fault, LogLine, Timeline, Verdict, Violation};
+pub use call::{Call, CallEnd};
+pub use comparison::Comparison;
+pub use html::Table;
+pub use measurements::Measurements;
+pub use page::{read, render};
+pub use sweep::{Sweep, SweepRun};
+pub use timeline::{Fault, LogLine, Timeline, Verdict, Violation};
 pub use zonemq_recording::{Node, Progress, Role, RoleChange, Rpc};

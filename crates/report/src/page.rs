@@ -1,20 +1,17 @@
 //! Assembles the page from its frame, styles, scripts and data, with a strict Content-Security-Policy.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
-use sha2::{Digest as _, Sha256};
 use zonemq_recording::Progress;
 
+use crate::comparison;
+use crate::html::{self, hash};
+use crate::measurements::Measurements;
 use crate::timeline::Timeline;
 
 const FRAME: &str = include_str!("../page/page.html");
 
-const STYLES: [&str; 3] = [
-    include_str!("../page/colours.css"),
-    include_str!("../page/text.css"),
-    include_str!("../page/figures.css"),
-];
+/// The element of the frame that contains the run.
+const DATA: &str = r#"<script type="application/json" id="run">"#;
 
 /// The scripts, in this order: a file can use definitions of earlier ones.
 const SCRIPTS: [&str; 20] = [
@@ -42,7 +39,7 @@ const SCRIPTS: [&str; 20] = [
 
 /// Creates the page of a run: a self-contained HTML file.
 pub fn render(timeline: &Timeline) -> String {
-    let style = STYLES.join("\n");
+    let style = html::style();
     let script = SCRIPTS.join("\n");
     let policy = format!(
         "default-src 'none'; script-src '{}'; style-src '{}'; base-uri 'none'; form-action 'none'",
@@ -54,12 +51,19 @@ pub fn render(timeline: &Timeline) -> String {
         .replacen("{{policy}}", &policy, 1)
         .replacen("{{style}}", &style, 1)
         .replacen("{{script}}", &script, 1)
+        .replacen("{{figures}}", &comparison::single(timeline), 1)
         .replacen("{{run}}", &json(timeline), 1)
 }
 
-/// The hash of an inline script or style for the Content-Security-Policy.
-fn hash(text: &str) -> String {
-    format!("sha256-{}", STANDARD.encode(Sha256::digest(text)))
+/// Reads a run from its page, without log positions and messages between nodes. `None` if the page is not a report.
+pub fn read(page: &str) -> Option<Timeline> {
+    let (data, _) = page.split_once(DATA)?.1.split_once("</script>")?;
+    let mut run: Timeline = serde_json::from_str(data).ok()?;
+    // Reports of version 0.1 contain only the requests.
+    if run.measurements == Measurements::default() {
+        run.measurements = Measurements::of(&run.calls, &run.roles);
+    }
+    Some(run)
 }
 
 /// The run as JSON that cannot close its HTML element.

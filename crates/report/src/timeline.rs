@@ -6,6 +6,9 @@
 use serde::{Deserialize, Serialize};
 use zonemq_recording::{Node, Progress, RoleChange, Rpc};
 
+use crate::call::Call;
+use crate::measurements::Measurements;
+
 /// More messages make the page slow.
 const MAX_RPCS: usize = 60_000;
 
@@ -42,6 +45,9 @@ pub struct Timeline {
     pub rpcs: Vec<Rpc>,
     /// Requests of clients, ordered by start time.
     pub calls: Vec<Call>,
+    /// Rate, latency and gaps of sends.
+    #[serde(default)]
+    pub measurements: Measurements,
     /// Log lines of nodes, ordered by time.
     pub logs: Vec<LogLine>,
     /// Effects of faults with their counts.
@@ -91,6 +97,17 @@ pub enum Verdict {
     },
 }
 
+impl Verdict {
+    /// `pass`, `violation` or `unknown`.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Verdict::Pass => "pass",
+            Verdict::Violation { .. } => "violation",
+            Verdict::Unknown { .. } => "unknown",
+        }
+    }
+}
+
 /// A broken guarantee.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
@@ -117,41 +134,6 @@ pub struct Fault {
     pub from: u64,
     /// End time.
     pub to: u64,
-}
-
-/// A request of a client.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Call {
-    /// Its number in the history.
-    pub number: u64,
-    /// The client.
-    pub client: String,
-    /// The client's zone.
-    pub zone: String,
-    /// The SQS operation: `SendMessage`.
-    pub operation: String,
-    /// The queue and other details, for example bodies and counts.
-    pub words: String,
-    /// Start time.
-    pub from: u64,
-    /// End time; `None` if it never ended.
-    pub to: Option<u64>,
-    /// The kind of result.
-    pub end: CallEnd,
-    /// A short description of the result.
-    pub told: String,
-}
-
-/// The kind of a result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum CallEnd {
-    /// The call succeeded.
-    Ok,
-    /// The call failed, and had no effect.
-    Failed,
-    /// The result is unknown.
-    Unknown,
 }
 
 /// A log line of a node.

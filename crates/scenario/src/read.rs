@@ -48,23 +48,30 @@ pub fn load(
     name: &str,
     read: impl FnOnce(&str) -> io::Result<String>,
 ) -> Result<Scenario, ScenarioError> {
+    parse(name, &source(name, read)?)
+}
+
+/// The text of the scenario that [`load`] would parse.
+pub fn source(
+    name: &str,
+    read: impl FnOnce(&str) -> io::Result<String>,
+) -> Result<String, ScenarioError> {
     if let Some((_, text)) = BUNDLED.iter().find(|(known, _)| *known == name) {
-        return parse(name, text);
+        return Ok((*text).to_owned());
     }
     if let Some(wanted) = name.strip_prefix(PREFIX) {
         let mut kinds = Kind::ALL.into_iter();
         let kind = kinds.find(|kind| wanted == kind.to_string());
         let kind = kind.ok_or_else(|| ScenarioError::NoKind(name.to_owned()))?;
-        return parse(name, &of_kind(kind));
+        return Ok(of_kind(kind));
     }
     if !name.to_ascii_lowercase().ends_with(FILE_END) {
         return Err(ScenarioError::Unknown(name.to_owned()));
     }
-    let text = read(name).map_err(|source| ScenarioError::Unreadable {
+    read(name).map_err(|source| ScenarioError::Unreadable {
         file: name.to_owned(),
         source,
-    })?;
-    parse(name, &text)
+    })
 }
 
 /// Parses a scenario. `file` is its name in errors.
@@ -166,15 +173,17 @@ mod tests {
     }
 
     #[test]
-    fn the_manual_tells_of_each_kind_of_fault_what_its_amount_counts() {
-        let manual = include_str!("../../../sim/README.md");
+    fn the_manual_has_the_amount_and_the_engines_of_each_kind_of_fault() {
+        let manual = include_str!("../../../docs/scenarios.md");
         for kind in Kind::ALL {
-            let unit = kind.amount().map_or("nothing", |amount| amount.unit);
-            let row = manual
-                .lines()
-                .find(|line| line.starts_with(&format!("| {unit} |")));
-            let row = row.unwrap_or_else(|| panic!("no row for {unit}"));
-            assert!(row.contains(&format!("`{kind}`")), "{kind} in {row}");
+            let unit = kind.amount().map_or("|", |amount| amount.unit);
+            let real = if kind.runs_on_processes() {
+                "yes"
+            } else {
+                "no"
+            };
+            let row = format!("| `{kind}` | {real} | {unit}");
+            assert!(manual.contains(&row), "{row}");
         }
     }
 

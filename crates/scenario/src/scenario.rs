@@ -51,18 +51,17 @@ pub struct Size {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenSize {
-    zones: u8,
-    nodes_per_zone: u8,
+    zones: Option<u8>,
+    nodes_per_zone: Option<u8>,
 }
 
 impl TryFrom<WrittenSize> for Size {
     type Error = &'static str;
 
     fn try_from(written: WrittenSize) -> Result<Size, &'static str> {
-        let WrittenSize {
-            zones,
-            nodes_per_zone,
-        } = written;
+        let default = Size::default();
+        let zones = written.zones.unwrap_or(default.zones);
+        let nodes_per_zone = written.nodes_per_zone.unwrap_or(default.nodes_per_zone);
         let nodes = u16::from(zones) * u16::from(nodes_per_zone);
         if zones > 26 || nodes == 0 || nodes > 15 {
             return Err("a cluster has 1 to 26 zones and 1 to 15 nodes");

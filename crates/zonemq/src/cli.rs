@@ -8,9 +8,11 @@ use clap_complete::Shell;
 use crate::client::operator_request::OperatorArgs;
 use crate::lab::bench::BenchArgs;
 use crate::lab::check::CheckArgs;
+use crate::lab::compare::CompareArgs;
 use crate::lab::fault::FaultArgs;
 use crate::lab::learn::LearnArgs;
 use crate::lab::run::RunArgs;
+use crate::lab::sweep::SweepArgs;
 use crate::operate::backup::{BackupArgs, RestoreArgs};
 use crate::operate::check_store::CheckStoreArgs;
 use crate::operate::events::EventsArgs;
@@ -90,6 +92,10 @@ pub(crate) enum Command {
     Learn(LearnArgs),
     /// Run a scenario of clients and faults, and judge whether all guarantees were kept
     Run(RunArgs),
+    /// Repeat a scenario with different values, and plot rate, latency and gaps
+    Sweep(SweepArgs),
+    /// Show the reports of runs side by side
+    Compare(CompareArgs),
     /// Judge a recorded history of client requests
     Check(CheckArgs),
     /// Check whether a node accepts requests

@@ -105,6 +105,8 @@ async fn run_command(command: Command) -> ExitCode {
         }
         Command::Container => operate::container::run(),
         Command::ManualPages { folder } => manual::write_pages(&folder),
+        Command::Compare(args) => lab::compare::run(&args),
+        Command::Sweep(args) => return lab::sweep::run(args).await,
         Command::Run(args) => return lab::run::run(args).await,
         Command::With(args) => {
             return operate::with::run(args)

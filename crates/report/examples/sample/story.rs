@@ -2,8 +2,8 @@
 //! and hostile strings in every place that takes one.
 
 use zonemq_report::{
-    Call, CallEnd, Fault, LogLine, Node, Progress, Role, RoleChange, Rpc, Timeline, Verdict,
-    Violation,
+    Call, CallEnd, Fault, LogLine, Measurements, Node, Progress, Role, RoleChange, Rpc, Timeline,
+    Verdict, Violation,
 };
 
 /// What tries to break out of the page wherever text is shown.
@@ -87,6 +87,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
         faults: faults(),
         progress: progress(),
         rpcs: rpcs_of(rpcs),
+        measurements: Measurements::of(&calls, &roles()),
         calls,
         logs: logs(),
         coverage: vec![

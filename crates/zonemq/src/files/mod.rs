@@ -7,4 +7,5 @@ pub(crate) mod identity;
 pub(crate) mod key_file;
 pub(crate) mod lock;
 pub(crate) mod node_folder;
+pub(crate) mod report_file;
 pub(crate) mod text_file;

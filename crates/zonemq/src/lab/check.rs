@@ -53,7 +53,8 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
 
 fn judged(path: &Path) -> anyhow::Result<Verdict> {
     let shown = path.display();
-    let text = std::fs::read_to_string(path).with_context(|| format!("{shown} cannot be read"))?;
+    let text = std::fs::read(path).and_then(|bytes| zonemq_scenario::decode_text(&bytes));
+    let text = text.with_context(|| format!("{shown} cannot be read"))?;
     let history = read(text.lines()).with_context(|| format!("{shown} is not a history"))?;
     Ok(judge(&history))
 }

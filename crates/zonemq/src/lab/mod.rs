@@ -2,6 +2,8 @@
 
 pub(crate) mod bench;
 pub(crate) mod check;
+pub(crate) mod compare;
 pub(crate) mod fault;
 pub(crate) mod learn;
 pub(crate) mod run;
+pub(crate) mod sweep;

@@ -1,8 +1,10 @@
 //! Options of `zonemq run`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+
+pub(crate) const DEFAULT_SEED: u64 = 1;
 
 /// Options of `zonemq run`.
 #[derive(Args, Clone, Debug)]
@@ -29,7 +31,10 @@ pub(crate) struct RunArgs {
     /// Write the requests of clients and their results to this file, for `zonemq check`
     #[arg(long, value_name = "FILE")]
     pub(crate) history: Option<PathBuf>,
-    /// Print the verdict as JSON
+    /// Print the text of the scenario instead of running it, as a start for your own
+    #[arg(long, requires = "scenario")]
+    pub(crate) print: bool,
+    /// Print the verdict and the figures as JSON
     #[arg(long)]
     pub(crate) json: bool,
     /// Use the running cluster in this folder, with separate queues, and undo all faults at the end [default: a
@@ -39,6 +44,25 @@ pub(crate) struct RunArgs {
 }
 
 impl RunArgs {
+    /// Options for a run on a temporary cluster that prints no progress.
+    pub(crate) fn quiet(scenario: &Path, engine: Engine, seed: u64, report: PathBuf) -> RunArgs {
+        RunArgs {
+            scenario: Some(scenario.display().to_string()),
+            engine,
+            seed: Some(seed),
+            seconds: None,
+            report: Some(report),
+            history: None,
+            print: false,
+            json: true,
+            data: None,
+        }
+    }
+
+    pub(super) fn seed(&self) -> u64 {
+        self.seed.unwrap_or(DEFAULT_SEED)
+    }
+
     /// The name of the scenario.
     pub(super) fn name(&self) -> &str {
         self.scenario.as_deref().unwrap_or_default()

@@ -24,40 +24,77 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow};
 use zonemq_history::{Verdict as Judged, judge};
 use zonemq_report::{Timeline, Verdict, Violation};
-use zonemq_scenario::{BUNDLED, Scenario, plan};
+use zonemq_scenario::{BUNDLED, Scenario, ScenarioError, plan};
 use zonemq_workload::{Names, Recorder, Seeded, Stopwatch};
 use zonemq_world::{Chance, World, real::RealWorld};
 
-use self::args::Engine;
-pub(crate) use self::args::RunArgs;
+pub(crate) use self::args::{DEFAULT_SEED, Engine, RunArgs};
 use self::clients::Clients;
 use self::fault_driver::{ExecutedStep, ScheduledStep};
 use self::observer::Observer;
 use self::report::Ended;
+pub(crate) use self::results::{UNJUDGED, exit_code};
+pub(crate) use self::supported::check_possible;
 use self::test_cluster::TestCluster;
 use crate::failure::Failure;
-use crate::files::text_file;
+use crate::files::{report_file, text_file};
 use crate::http;
 use crate::lab::fault;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::labelled;
 use crate::terminal::stop_signal::StopSignal;
 
-const DEFAULT_SEED: u64 = 1;
-
 /// Runs the scenario. The exit code is 0 if all guarantees were kept.
 pub(crate) async fn run(args: RunArgs) -> ExitCode {
     if args.scenario.is_none() {
         return list();
     }
-    let done = match args.engine {
-        Engine::Real => on_processes(&args).await,
-        Engine::Sim => simulator::run_simulator(&args).await,
-    };
-    done.unwrap_or_else(|failure| {
+    run_and_print(&args).await.unwrap_or_else(|failure| {
         print_error!("{failure}");
-        results::UNJUDGED.into()
+        UNJUDGED.into()
     })
+}
+
+async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
+    if args.print {
+        let (text, _) = load(args.name())?;
+        print_line!("{}", text.trim_end());
+        return Ok(ExitCode::SUCCESS);
+    }
+    if args.engine == Engine::Sim {
+        if !args.is_failure() {
+            scenario(args)?;
+        }
+        return simulator::run_and_print(args).await;
+    }
+    let mut stop = StopSignal::catch().context("cannot handle signals")?;
+    let (timeline, all) = on_processes(args, &mut stop).await?;
+    Ok(results::tell(args, &timeline, &all)?)
+}
+
+/// Runs a scenario, writes its report, and returns what happened.
+pub(crate) async fn once(args: &RunArgs, stop: &mut StopSignal) -> Result<Timeline, Failure> {
+    match args.engine {
+        Engine::Real => Ok(on_processes(args, stop).await?.0),
+        Engine::Sim => tokio::select! {
+            biased;
+            () = stop.received() => Err(interrupted()),
+            captured = simulator::run_captured(args) => Ok(captured?.0),
+        },
+    }
+}
+
+fn interrupted() -> Failure {
+    anyhow!("the run was interrupted").into()
+}
+
+/// Reads a scenario by its name or from a file, and returns it with its text.
+pub(crate) fn load(name: &str) -> Result<(String, Scenario), Failure> {
+    let usage = |error: ScenarioError| Failure::Usage(error.to_string());
+    let text =
+        zonemq_scenario::source(name, |file| text_file::read(Path::new(file))).map_err(usage)?;
+    let scenario = zonemq_scenario::parse(name, &text).map_err(usage)?;
+    Ok((text, scenario))
 }
 
 /// Lists the bundled scenarios with one sentence each.
@@ -76,8 +113,10 @@ fn list() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-async fn on_processes(args: &RunArgs) -> Result<ExitCode, Failure> {
-    let mut stop = StopSignal::catch().context("cannot handle signals")?;
+async fn on_processes(
+    args: &RunArgs,
+    stop: &mut StopSignal,
+) -> Result<(Timeline, Vec<ExecutedStep>), Failure> {
     let scenario = scenario(args)?;
     supported::check(&scenario)?;
     for file in args.report.iter().chain(&args.history) {
@@ -93,13 +132,13 @@ async fn on_processes(args: &RunArgs) -> Result<ExitCode, Failure> {
         test_cluster
     } else {
         supported::check_targets(&scenario, &scenario.cluster.places())?;
-        TestCluster::build(scenario.cluster, &mut stop).await?
+        TestCluster::build(scenario.cluster, stop).await?
     };
-    let seed = args.seed.unwrap_or(DEFAULT_SEED);
+    let seed = args.seed();
     let names = names(&test_cluster);
     let played = tokio::select! {
         played = play(args, &scenario, seed, &test_cluster, &names) => played,
-        () = stop.received() => Err(anyhow!("the run was interrupted").into()),
+        () = stop.received() => Err(interrupted()),
     };
     if !test_cluster.is_temporary() {
         // The user's cluster must be left as it was, however the run has ended.
@@ -109,7 +148,10 @@ async fn on_processes(args: &RunArgs) -> Result<ExitCode, Failure> {
     let closed = test_cluster.close().await;
     let (timeline, all) = played?;
     closed?;
-    Ok(results::tell(args, seed, &timeline, &all)?)
+    if let Some(path) = &args.report {
+        report_file::write(path, &zonemq_report::render(&timeline))?;
+    }
+    Ok((timeline, all))
 }
 
 /// Reads the scenario, and checks that all of its faults begin before the end of the run.
@@ -120,16 +162,13 @@ fn scenario(args: &RunArgs) -> Result<Scenario, Failure> {
             args.name()
         )));
     }
-    let read = |file: &str| text_file::read(Path::new(file));
-    let scenario = zonemq_scenario::load(args.name(), read);
-    let mut scenario = scenario.map_err(|error| Failure::Usage(error.to_string()))?;
+    let (_, mut scenario) = load(args.name())?;
     if let Some(seconds) = args.seconds {
         let wanted = Duration::try_from_secs_f64(seconds);
         scenario.run.seconds =
             wanted.map_err(|error| Failure::Usage(format!("--seconds {seconds}: {error}")))?;
     }
-    let in_time = scenario.check_times();
-    in_time.map_err(|late| Failure::Usage(late.to_string()))?;
+    supported::check_times(&scenario)?;
     Ok(scenario)
 }
 
@@ -181,8 +220,7 @@ async fn play(
     if let Some(file) = &args.history {
         let lines = zonemq_history::write(&recorder.events())
             .context("an event cannot be written as JSON")?;
-        std::fs::write(file, lines)
-            .with_context(|| format!("{} cannot be written", file.display()))?;
+        report_file::write(file, &lines)?;
     }
     let history = recorder.history().context("the history is out of order")?;
     let (verdict, summary) = judged(judge(&history), violations);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zonemq_history::event::{Event, What};
-use zonemq_report::{Fault, Node, Rpc, Timeline, Verdict};
+use zonemq_report::{Fault, Measurements, Node, Rpc, Timeline, Verdict};
 use zonemq_scenario::Scenario;
 use zonemq_workload::calls;
 
@@ -46,6 +46,7 @@ pub(super) fn timeline(
         Vec::new()
     });
     let mut calls = calls(&ended.events, &ended.zones);
+    let measurements = Measurements::of(&calls, &ended.seen.roles);
     if calls.len() > MAX_CALLS {
         left_out.push(format!(
             "{} calls of clients, the last ones",
@@ -87,6 +88,7 @@ pub(super) fn timeline(
         progress: ended.seen.progress,
         rpcs,
         calls,
+        measurements,
         coverage: coverage(all),
         left_out,
         ..Timeline::default()

@@ -1,11 +1,9 @@
-//! Output of a run: progress and verdict as text, JSON, or a report for the browser.
+//! Output of a run: progress and verdict, as text or JSON.
 
-use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Context;
 use serde::Serialize;
 use zonemq_report::{Timeline, Verdict, Violation};
 
@@ -18,7 +16,7 @@ const VIOLATED: u8 = 1;
 /// Exit code if the verdict is unknown.
 const UNKNOWN: u8 = 2;
 /// Exit code if nothing was judged, as in `zonemq check`.
-pub(super) const UNJUDGED: u8 = 3;
+pub(crate) const UNJUDGED: u8 = 3;
 
 /// The output of `--json`, which is a stable format.
 #[derive(Debug, Serialize)]
@@ -31,6 +29,7 @@ struct RunOutput<'t> {
     reason: Option<&'t str>,
     violations: &'t [Violation],
     summary: &'t str,
+    figures: serde_json::Value,
     faults: Vec<Fault<'t>>,
     report: Option<&'t Path>,
 }
@@ -63,30 +62,31 @@ pub(super) fn describe(step: &ExecutedStep) -> String {
     }
 }
 
-/// Prints the verdict and writes the report. Returns the exit code.
+/// Prints the verdict and the figures. Returns the exit code.
 pub(super) fn tell(
     args: &RunArgs,
-    seed: u64,
     timeline: &Timeline,
     all: &[ExecutedStep],
 ) -> anyhow::Result<ExitCode> {
-    if let Some(path) = &args.report {
-        fs::write(path, zonemq_report::render(timeline))
-            .with_context(|| format!("{} cannot be written", path.display()))?;
-    }
     if args.json {
-        print_json(args, seed, timeline, all)?;
+        print_json(args, timeline, all)?;
     } else {
         print_text(args, timeline);
     }
-    Ok(match &timeline.verdict {
+    Ok(exit_code(&timeline.verdict))
+}
+
+/// The exit code of a run with this verdict.
+pub(crate) fn exit_code(verdict: &Verdict) -> ExitCode {
+    match verdict {
         Verdict::Pass => ExitCode::SUCCESS,
         Verdict::Violation { .. } => VIOLATED.into(),
         Verdict::Unknown { .. } => UNKNOWN.into(),
-    })
+    }
 }
 
 fn print_text(args: &RunArgs, timeline: &Timeline) {
+    print_line!("{}", timeline.measurements.summary());
     let summary = &timeline.summary;
     match &timeline.verdict {
         Verdict::Pass => print_line!("pass: {summary}"),
@@ -103,16 +103,11 @@ fn print_text(args: &RunArgs, timeline: &Timeline) {
     }
 }
 
-fn print_json(
-    args: &RunArgs,
-    seed: u64,
-    timeline: &Timeline,
-    all: &[ExecutedStep],
-) -> anyhow::Result<()> {
-    let (verdict, reason, violations) = match &timeline.verdict {
-        Verdict::Pass => ("pass", None, &[][..]),
-        Verdict::Violation { violations } => ("violation", None, violations.as_slice()),
-        Verdict::Unknown { reason } => ("unknown", Some(reason.as_str()), &[][..]),
+fn print_json(args: &RunArgs, timeline: &Timeline, all: &[ExecutedStep]) -> anyhow::Result<()> {
+    let (reason, violations) = match &timeline.verdict {
+        Verdict::Pass => (None, &[][..]),
+        Verdict::Violation { violations } => (None, violations.as_slice()),
+        Verdict::Unknown { reason } => (Some(reason.as_str()), &[][..]),
     };
     let faults = all.iter().map(|step| Fault {
         number: step.number,
@@ -125,11 +120,12 @@ fn print_json(
     let output = RunOutput {
         scenario: args.name(),
         engine: "real",
-        seed,
-        verdict,
+        seed: args.seed(),
+        verdict: timeline.verdict.name(),
         reason,
         violations,
         summary: &timeline.summary,
+        figures: timeline.measurements.figures(),
         faults: faults.collect(),
         report: args.report.as_deref(),
     };

@@ -1,32 +1,73 @@
 //! `zonemq run --engine sim`: starts the simulator, which is a separate program.
 
 use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use serde_json::json;
 use tokio::process::Command;
+use zonemq_report::Timeline;
 
 use super::args::RunArgs;
-use super::results::UNJUDGED;
+use super::results::{UNJUDGED, exit_code};
 use crate::failure::Failure;
-use crate::terminal::output::{self, print_line};
+use crate::files::report_file;
+use crate::terminal::output::print_line;
 
 const PROGRAM: &str = "zonemq-sim";
 /// Its build profile, which is also the name of its target folder.
 const PROFILE: &str = "simulator";
+const CANNOT_RUN: &str = "the simulator cannot be run";
 
 /// Runs the simulator, and forwards its output.
-pub(super) async fn run_simulator(args: &RunArgs) -> Result<ExitCode, Failure> {
+pub(super) async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
+    if !args.json {
+        let status = command(args, args.report.as_deref())?.status().await;
+        let code = status.context(CANNOT_RUN)?.code();
+        let code = code.and_then(|code| u8::try_from(code).ok());
+        return Ok(code.unwrap_or(UNJUDGED).into());
+    }
+    let (timeline, printed) = run_captured(args).await?;
+    let output = json!({
+        "scenario": args.name(),
+        "engine": "sim",
+        "seed": timeline.seed,
+        "verdict": timeline.verdict.name(),
+        "figures": timeline.measurements.figures(),
+        "says": printed.lines().collect::<Vec<_>>(),
+        "report": args.report,
+    });
+    print_line!("{output:#}");
+    Ok(exit_code(&timeline.verdict))
+}
+
+/// Runs the simulator. Returns the run, which is read from its report, and what the simulator printed.
+pub(super) async fn run_captured(args: &RunArgs) -> Result<(Timeline, String), Failure> {
+    let temporary = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
+    let report = args.report.as_deref().unwrap_or(temporary.path());
+    let output = command(args, Some(report))?
+        .output()
+        .await
+        .context(CANNOT_RUN)?;
+    if output
+        .status
+        .code()
+        .is_none_or(|code| code >= UNJUDGED.into())
+    {
+        let reason = String::from_utf8_lossy(&output.stderr);
+        return Err(anyhow!("{PROGRAM} failed ({}): {}", output.status, reason.trim()).into());
+    }
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    Ok((report_file::read(report)?, printed))
+}
+
+fn command(args: &RunArgs, report: Option<&Path>) -> Result<Command, Failure> {
     if args.data.is_some() {
         return Err(Failure::Usage(
             "the simulator cannot use the cluster of --data: omit one of the two options"
                 .to_owned(),
         ));
-    }
-    if !args.is_failure() {
-        super::scenario(args)?;
     }
     let program = find().ok_or_else(|| {
         Failure::Usage(format!(
@@ -42,47 +83,14 @@ pub(super) async fn run_simulator(args: &RunArgs) -> Result<ExitCode, Failure> {
     if let Some(seconds) = args.seconds {
         command.args(["--seconds", &seconds.to_string()]);
     }
-    if let Some(report) = &args.report {
+    if let Some(report) = report {
         command.arg("--report").arg(report);
     }
     if let Some(history) = &args.history {
         command.arg("--history").arg(history);
     }
-    command.stdin(Stdio::null());
-    let failed = || format!("{} cannot be run", program.display());
-    let code = if args.json {
-        let output = command.output().await.with_context(failed)?;
-        let code = output.status.code();
-        if let Some(verdict) = verdict(code) {
-            let says = String::from_utf8_lossy(&output.stdout);
-            let says: Vec<&str> = says.lines().collect();
-            let told = json!({
-                "scenario": args.name(),
-                "engine": "sim",
-                "verdict": verdict,
-                "says": says,
-                "report": args.report,
-            });
-            print_line!("{told:#}");
-        } else {
-            output::error_text(&output.stderr);
-        }
-        code
-    } else {
-        command.status().await.with_context(failed)?.code()
-    };
-    let code = code.and_then(|code| u8::try_from(code).ok());
-    Ok(code.unwrap_or(UNJUDGED).into())
-}
-
-/// The verdict that belongs to an exit code.
-fn verdict(code: Option<i32>) -> Option<&'static str> {
-    match code {
-        Some(0) => Some("pass"),
-        Some(1) => Some("violation"),
-        Some(2) => Some("unknown"),
-        _ => None,
-    }
+    command.stdin(Stdio::null()).kill_on_drop(true);
+    Ok(command)
 }
 
 /// Finds the simulator: next to this program, in its target folder, or in PATH.

@@ -1,12 +1,28 @@
-//! Rejects scenarios that real processes do not support, before anything starts.
+//! Rejects scenarios that cannot run, before anything starts.
 
 use zonemq_scenario::{Kind, Places, Scenario, Store};
 
+use super::args::Engine;
 use crate::failure::Failure;
 use crate::local::cluster::MAX_NODES;
 
 /// More clients are a load test, not a scenario.
 const MAX_CLIENTS: usize = 200;
+
+/// Fails if the engine cannot run the scenario on a cluster of the size that the scenario specifies.
+pub(crate) fn check_possible(scenario: &Scenario, engine: Engine) -> Result<(), Failure> {
+    if engine == Engine::Real {
+        check(scenario)?;
+    }
+    check_targets(scenario, &scenario.cluster.places())?;
+    check_times(scenario)
+}
+
+/// Fails if a fault begins after the end of the run.
+pub(super) fn check_times(scenario: &Scenario) -> Result<(), Failure> {
+    let in_time = scenario.check_times();
+    in_time.map_err(|late| Failure::Usage(late.to_string()))
+}
 
 /// Fails if the scenario needs the simulator.
 pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {

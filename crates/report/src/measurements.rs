@@ -1,0 +1,133 @@
+//! What the senders of a run experienced: rate, latency and gaps. Times are microseconds since the start of the run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use zonemq_recording::{Role, RoleChange};
+
+use crate::call::{Call, CallEnd};
+
+const MIN_INTERVAL: u64 = 200_000;
+/// Longer runs have longer intervals.
+const MAX_INTERVALS: u64 = 200;
+
+/// The measurements of a run. They cover all requests, also those that a report leaves out.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Measurements {
+    /// From the start of the first send to the end of the last one.
+    pub(crate) total: Period,
+    /// The same time in equal parts.
+    pub(crate) intervals: Vec<Period>,
+    /// Sends that failed, or whose result is unknown.
+    pub(crate) unacknowledged: u64,
+    /// The longest time without an acknowledged send, for each zone that has senders.
+    pub(crate) gaps: BTreeMap<String, Gap>,
+    /// Elections that a node won, without the first one.
+    pub(crate) elections: u64,
+}
+
+/// The sends that were acknowledged in a period. A batch counts once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Period {
+    pub(crate) from: u64,
+    pub(crate) to: u64,
+    pub(crate) acknowledged: u64,
+    pub(crate) p50: Option<u64>,
+    pub(crate) p99: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Gap {
+    pub(crate) from: u64,
+    pub(crate) to: u64,
+}
+
+impl Measurements {
+    /// Measures a run by the requests of its clients and the roles of its nodes.
+    pub fn of(calls: &[Call], roles: &[RoleChange]) -> Measurements {
+        let is_send = |call: &&Call| call.operation.starts_with("SendMessage");
+        let sends: Vec<&Call> = calls.iter().filter(is_send).collect();
+        let all = Sends::new(&sends);
+        let zones: BTreeSet<&String> = sends.iter().map(|send| &send.zone).collect();
+        let gaps = zones.into_iter().map(|zone| {
+            let own: Vec<&Call> = sends
+                .iter()
+                .copied()
+                .filter(|send| send.zone == *zone)
+                .collect();
+            (zone.clone(), Sends::new(&own).longest_gap())
+        });
+        let leaders = roles.iter().filter(|change| change.role == Role::Leader);
+        let terms: BTreeSet<u64> = leaders.map(|change| change.term).collect();
+        Measurements {
+            total: all.period(all.from, all.to),
+            intervals: all.intervals(),
+            unacknowledged: (sends.len() - all.acknowledged.len()) as u64,
+            gaps: gaps.collect(),
+            elections: terms.len().saturating_sub(1) as u64,
+        }
+    }
+}
+
+struct Sends {
+    from: u64,
+    to: u64,
+    /// End time and latency, ordered by time.
+    acknowledged: Vec<(u64, u64)>,
+}
+
+impl Sends {
+    fn new(sends: &[&Call]) -> Sends {
+        let succeeded = sends.iter().filter(|send| send.end == CallEnd::Ok);
+        let mut acknowledged: Vec<(u64, u64)> = succeeded
+            .filter_map(|send| send.to.map(|to| (to, to.saturating_sub(send.from))))
+            .collect();
+        acknowledged.sort_unstable();
+        let times = sends
+            .iter()
+            .flat_map(|send| send.to.into_iter().chain([send.from]));
+        Sends {
+            from: times.clone().min().unwrap_or_default(),
+            to: times.max().unwrap_or_default(),
+            acknowledged,
+        }
+    }
+
+    /// The sends that were acknowledged after `from`, up to and including `to`.
+    fn period(&self, from: u64, to: u64) -> Period {
+        let until = |time| self.acknowledged.partition_point(|(at, _)| *at <= time);
+        let within = &self.acknowledged[until(from)..until(to)];
+        let mut latencies: Vec<u64> = within.iter().map(|(_, latency)| *latency).collect();
+        latencies.sort_unstable();
+        // By nearest rank, so that each percentile is a latency that a client saw.
+        let percentile = |percent: usize| {
+            let rank = (latencies.len() * percent).div_ceil(100);
+            Some(latencies[rank.checked_sub(1)?])
+        };
+        Period {
+            from,
+            to,
+            acknowledged: within.len() as u64,
+            p50: percentile(50),
+            p99: percentile(99),
+        }
+    }
+
+    fn intervals(&self) -> Vec<Period> {
+        let duration = self.to - self.from;
+        let length = duration.div_ceil(MAX_INTERVALS).max(MIN_INTERVAL);
+        let starts = (0..duration / length).map(|number| self.from + number * length);
+        starts
+            .map(|from| self.period(from, from + length))
+            .collect()
+    }
+
+    fn longest_gap(&self) -> Gap {
+        let times = self.acknowledged.iter().map(|(at, _)| *at);
+        let starts = [self.from].into_iter().chain(times.clone());
+        let gaps = starts
+            .zip(times.chain([self.to]))
+            .map(|(from, to)| Gap { from, to });
+        gaps.max_by_key(|gap| gap.to - gap.from).unwrap_or_default()
+    }
+}

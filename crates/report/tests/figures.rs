@@ -1,0 +1,153 @@
+//! The figures of runs, and what sweeps and comparisons make of them.
+
+use serde_json::json;
+use zonemq_report::{
+    Call, CallEnd, Comparison, Measurements, Role, RoleChange, Sweep, SweepRun, Timeline, Verdict,
+    read, render,
+};
+
+fn send(zone: &str, from_millis: u64, to_millis: u64, end: CallEnd) -> Call {
+    Call {
+        number: 0,
+        client: String::new(),
+        zone: zone.to_owned(),
+        operation: "SendMessage".to_owned(),
+        words: String::new(),
+        from: from_millis * 1000,
+        to: Some(to_millis * 1000),
+        end,
+        told: String::new(),
+    }
+}
+
+/// A sweep in which each run has these values, and one send with this latency.
+fn sweep(keys: &[&str], runs: &[(&[&str], u64)]) -> Sweep {
+    let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
+    let runs = runs
+        .iter()
+        .zip(1..)
+        .map(|((values, latency), seed)| SweepRun {
+            values: owned(values),
+            seed,
+            verdict: Verdict::Pass,
+            measurements: Measurements::of(&[send("a", 0, *latency, CallEnd::Ok)], &[]),
+            report: "try #1/run.html".to_owned(),
+        });
+    Sweep {
+        title: "slow.toml".to_owned(),
+        teaches: String::new(),
+        keys: owned(keys),
+        runs: runs.collect(),
+    }
+}
+
+#[test]
+fn figures_describe_acknowledged_sends_and_a_gap_can_last_until_the_end() {
+    // Zone a has an acknowledgement every 100 ms, with latencies from 100 ms down to 1 ms.
+    let mut calls: Vec<Call> = (0..100)
+        .map(|it| send("a", it * 101, it * 100 + 100, CallEnd::Ok))
+        .collect();
+    calls.push(send("b", 1000, 2000, CallEnd::Failed));
+    calls.push(send("b", 2000, 7000, CallEnd::Unknown));
+    calls.push(Call {
+        operation: "ReceiveMessage".to_owned(),
+        ..send("c", 0, 20_000, CallEnd::Ok)
+    });
+    let roles = [
+        (Role::Leader, 1),
+        (Role::Candidate, 2),
+        (Role::Leader, 3),
+        (Role::Leader, 3),
+    ];
+    let roles = roles.map(|(role, term)| RoleChange {
+        at: 0,
+        node: 0,
+        role,
+        term,
+    });
+    let expected = json!({
+        "sends_per_second": 10.0,
+        "p50_millis": 50.0,
+        "p99_millis": 99.0,
+        "longest_gap_millis": 6000.0,
+        "unacknowledged_sends": 2,
+        "elections": 1,
+        "zones": [
+            { "zone": "a", "longest_gap_millis": 100.0 },
+            { "zone": "b", "longest_gap_millis": 6000.0 },
+        ],
+    });
+    assert_eq!(Measurements::of(&calls, &roles).figures(), expected);
+}
+
+#[test]
+fn a_run_without_acknowledgements_has_no_latency_instead_of_a_perfect_one() {
+    let figures = Measurements::of(&[send("a", 0, 5, CallEnd::Failed)], &[]).figures();
+    assert_eq!(figures["p50_millis"], json!(null));
+    assert_eq!(figures["sends_per_second"], 0.0);
+}
+
+#[test]
+fn a_sweep_shows_the_median_and_the_range_for_each_value() {
+    let runs: [(&[&str], u64); 5] = [
+        (&["5"], 90),
+        (&["1"], 2),
+        (&["5"], 10),
+        (&["1"], 4),
+        (&["5"], 20),
+    ];
+    let table = sweep(&["fault.0.amount"], &runs).table();
+    assert_eq!(table.header[2], "Median latency, ms");
+    let rows: Vec<[&str; 2]> = table.rows.iter().map(|row| [&*row[0], &*row[2]]).collect();
+    assert_eq!(rows, [["5", "20 (10–90)"], ["1", "3 (2–4)"]]);
+}
+
+#[test]
+fn a_second_key_gives_a_curve_for_each_of_its_values() {
+    let runs: [(&[&str], u64); 3] = [(&["1", "all"], 2), (&["1", "n1"], 1), (&["5", "all"], 6)];
+    let svg = sweep(&["amount", "target"], &runs).svg();
+    let points = |name: &str| {
+        let (_, rest) = svg
+            .split_once(&format!("\"target={name}\" points=\""))
+            .expect("a curve");
+        rest.split_once('"')
+            .expect("its end")
+            .0
+            .matches(',')
+            .count()
+    };
+    assert_eq!([points("all"), points("n1")], [2, 1]);
+}
+
+#[test]
+fn values_stay_text_in_a_spreadsheet_and_in_a_page() {
+    let sweep = sweep(&["key"], &[(&["=1,\"<b>"], 4), (&["-5"], 2)]);
+    assert_eq!(
+        sweep.csv(),
+        "key,seed,verdict,sends_per_second,p50_millis,p99_millis,longest_gap_millis,unacknowledged_sends,elections,\
+         longest_gap_millis_a\n\
+         \"'=1,\"\"<b>\",1,pass,250,4,4,4,0,0,4\n\
+         -5,2,pass,500,2,2,2,0,0,2\n"
+    );
+    assert!(!sweep.page().contains("<b>"));
+    assert!(sweep.page().contains("href=\"./try %231/run.html\""));
+}
+
+#[test]
+fn a_report_without_measurements_can_be_compared_with_one_that_has_them() {
+    let run = |latency| {
+        let calls = vec![send("a", 0, latency, CallEnd::Ok)];
+        render(&Timeline {
+            measurements: Measurements::of(&calls, &[]),
+            calls,
+            ..Timeline::default()
+        })
+    };
+    let earlier = run(7).replace("\"measurements\":", "\"unknown\":");
+    let runs = [earlier, run(9)].map(|page| (String::new(), read(&page).expect("a report")));
+    assert_eq!(
+        Comparison(runs.into()).table().rows[2],
+        ["Median latency, ms", "7", "9"]
+    );
+    assert_eq!(read("<html></html>"), None);
+}

@@ -1,0 +1,50 @@
+//! `zonemq compare`: shows the reports of runs side by side.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use zonemq_report::Comparison;
+
+use crate::failure::Failure;
+use crate::files::report_file;
+use crate::terminal::output::print_line;
+use crate::terminal::table;
+
+/// Options of `zonemq compare`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct CompareArgs {
+    /// Two to six reports of `zonemq run --report`, or of single runs of a sweep
+    #[arg(required = true, num_args = 2..=6)]
+    reports: Vec<PathBuf>,
+    /// Write a page with the curves of all runs to this file
+    #[arg(long, value_name = "FILE")]
+    report: Option<PathBuf>,
+}
+
+/// Prints the figures of the runs, and writes the page.
+pub(crate) fn run(args: &CompareArgs) -> Result<(), Failure> {
+    let output = args
+        .report
+        .as_ref()
+        .and_then(|path| path.canonicalize().ok());
+    let mut runs = Vec::new();
+    for path in &args.reports {
+        let name = path.display().to_string();
+        if output.is_some() && path.canonicalize().ok() == output {
+            return Err(Failure::Usage(format!(
+                "--report would replace {name}: choose another file"
+            )));
+        }
+        runs.push((name, report_file::read(path)?));
+    }
+    let comparison = Comparison(runs);
+    let figures = comparison.table();
+    let mut table = table::with_header(figures.header);
+    table::align_numbers(table.add_rows(figures.rows), 1);
+    print_line!("{table}");
+    if let Some(path) = &args.report {
+        report_file::write(path, &comparison.page())?;
+        print_line!("{} shows the runs in a browser.", path.display());
+    }
+    Ok(())
+}

@@ -1,0 +1,156 @@
+//! `zonemq sweep`: repeats a scenario with different values of its keys, and plots the figures of the runs.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::Context;
+use clap::Args;
+use zonemq_report::{Sweep, SweepRun, Verdict};
+use zonemq_scenario::{Variant, Variation};
+
+use super::run::{self, Engine, RunArgs};
+use crate::failure::Failure;
+use crate::files::report_file;
+use crate::terminal::output::{print_error, print_line};
+use crate::terminal::stop_signal::StopSignal;
+use crate::terminal::table;
+
+/// On real processes, so many runs take a night.
+const MAX_RUNS: usize = 2_000;
+
+/// Options of `zonemq sweep`.
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = "Exit codes: 0 if all guarantees were kept, 1 if a run broke one, 2 if a run does not show it, 3 if the sweep did not finish"
+)]
+pub(crate) struct SweepArgs {
+    /// Bundled scenario, or a file that ends in .toml
+    scenario: String,
+    /// A key of the scenario and its values, such as fault.0.amount=1,5,20. Can be repeated: the first key is the
+    /// horizontal axis, and each combination of the others is a curve
+    #[arg(long, value_name = "KEY=VALUES")]
+    set: Vec<Variation>,
+    /// Number of runs for each value, each with the next seed
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
+    repeat: u16,
+    /// Seed of the first run of each value
+    #[arg(long, default_value_t = run::DEFAULT_SEED)]
+    seed: u64,
+    /// Run real processes, or the simulator
+    #[arg(long, value_enum, default_value_t = Engine::Real)]
+    engine: Engine,
+    /// Write the report to this file. NAME.csv, NAME.svg and the folder NAME.runs are written beside it
+    #[arg(long, value_name = "NAME.html", default_value = "sweep.html")]
+    report: PathBuf,
+}
+
+/// Runs the sweep. The exit code is that of its worst run.
+pub(crate) async fn run(args: SweepArgs) -> ExitCode {
+    sweep(&args).await.unwrap_or_else(|failure| {
+        print_error!("{failure}");
+        run::UNJUDGED.into()
+    })
+}
+
+async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
+    let mut stop = StopSignal::catch().context("cannot handle signals")?;
+    let variants = variants(args)?;
+    let [page, csv, svg, folder] =
+        ["html", "csv", "svg", "runs"].map(|end| args.report.with_extension(end));
+    if page != args.report {
+        return Err(Failure::Usage(
+            "the file of --report must end in .html".to_owned(),
+        ));
+    }
+    fs::create_dir_all(&folder)
+        .with_context(|| format!("{} cannot be created", folder.display()))?;
+    let place = match args.engine {
+        Engine::Real => "on real processes",
+        Engine::Sim => "in the simulator",
+    };
+    let mut sweep = Sweep {
+        title: format!("{} {place}", args.scenario),
+        teaches: variants
+            .first()
+            .map(|it| it.scenario.teaches.clone())
+            .unwrap_or_default(),
+        keys: args.set.iter().map(|it| it.key().to_owned()).collect(),
+        runs: Vec::new(),
+    };
+    let count = variants.len() * usize::from(args.repeat);
+    print_line!("{}: {count} runs", sweep.title);
+    // The values take turns, so that a machine whose speed changes affects all of them alike.
+    for round in 0..args.repeat {
+        let seed = args.seed.wrapping_add(round.into());
+        for (variant, number) in variants.iter().zip(1_u32..) {
+            let scenario = folder.join(format!("variant-{number}.toml"));
+            report_file::write(&scenario, &variant.text)?;
+            let name = format!("variant-{number}-seed-{seed}.html");
+            let once = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name));
+            let timeline = run::once(&once, &mut stop).await?;
+            let report = Path::new(folder.file_name().unwrap_or_default()).join(name);
+            let finished = SweepRun {
+                values: variant.values.clone(),
+                seed,
+                verdict: timeline.verdict,
+                measurements: timeline.measurements,
+                report: report.display().to_string(),
+            };
+            print_line!("{}/{count}  {}", sweep.runs.len() + 1, describe(&finished));
+            sweep.runs.push(finished);
+            // After each run, so that an interrupted sweep keeps its results.
+            report_file::write(&csv, &sweep.csv())?;
+            report_file::write(&svg, &sweep.svg())?;
+            report_file::write(&page, &sweep.page())?;
+        }
+    }
+    let medians = sweep.table();
+    // One word in each line keeps the table narrow.
+    let mut table = table::with_header(medians.header.iter().map(|title| title.replace(' ', "\n")));
+    print_line!("{}\n{}", table.add_rows(medians.rows), sweep.verdicts());
+    print_line!(
+        "The results are in {}, {} and {}.",
+        page.display(),
+        csv.display(),
+        svg.display()
+    );
+    let worst = sweep
+        .runs
+        .iter()
+        .map(|run| &run.verdict)
+        .max_by_key(|verdict| match verdict {
+            Verdict::Pass => 0,
+            Verdict::Unknown { .. } => 1,
+            Verdict::Violation { .. } => 2,
+        });
+    Ok(worst.map_or(ExitCode::SUCCESS, run::exit_code))
+}
+
+/// Checks all variants before the first one runs.
+fn variants(args: &SweepArgs) -> Result<Vec<Variant>, Failure> {
+    let counts = args.set.iter().map(Variation::count);
+    let runs = counts.fold(args.repeat.into(), usize::saturating_mul);
+    if runs > MAX_RUNS {
+        return Err(Failure::Usage(format!(
+            "a sweep has at most {MAX_RUNS} runs, and this one has {runs}: use fewer values or repeats"
+        )));
+    }
+    let (text, _) = run::load(&args.scenario)?;
+    let variants = zonemq_scenario::variants(&text, &args.set);
+    let variants = variants.map_err(|error| Failure::Usage(error.to_string()))?;
+    for Variant { scenario, .. } in &variants {
+        run::check_possible(scenario, args.engine)?;
+    }
+    Ok(variants)
+}
+
+fn describe(run: &SweepRun) -> String {
+    let settings = [&run.values[..], &[format!("seed {}", run.seed)]].concat();
+    format!(
+        "{}: {}; {}",
+        settings.join(", "),
+        run.verdict.name(),
+        run.measurements.summary()
+    )
+}
