@@ -43,7 +43,7 @@ pub fn decode(
     Ok(Call {
         protocol,
         operation,
-        unsigned_url: is_unsigned.then(|| format!("{}{}", caller.endpoint, caller.path)),
+        unsigned_url: is_unsigned.then(|| format!("{}{}", caller.endpoint(), caller.path)),
         asked_by: asks_for_a_change.then(|| caller.asked_by()),
         command,
         completion,

@@ -1,12 +1,10 @@
 //! The caller of a request. Account and region come from the signature's credential scope, everything else from the
 //! request.
 
-use std::borrow::Cow;
-
 use bytes::Bytes;
 use http::header::AUTHORIZATION;
-use http::{HeaderMap, Request};
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven, Transport};
+use http::{HeaderMap, HeaderName, Request};
+use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
 use zonemq_queue::command::Cooldown;
 
 use crate::arn::is_account;
@@ -14,6 +12,8 @@ use crate::defaults::Defaults;
 use crate::endpoint::{endpoint, transport};
 use crate::limits;
 use crate::topic_signatures::Links;
+
+const TRACE_ID: HeaderName = HeaderName::from_static("x-amzn-trace-id");
 
 /// The identity behind a request, as far as the server has checked it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,10 +43,7 @@ pub(crate) struct Caller<'r> {
     /// Whether the request names its region. If not, the queue URL may.
     pub(crate) names_region: bool,
     pub(crate) default_region: &'r str,
-    /// Where the caller reaches the service. Queue URLs in responses start with it.
-    pub(crate) endpoint: Cow<'r, str>,
     pub(crate) path: &'r str,
-    transport: Transport,
     /// Whether access policies apply. They do if the server requires signatures.
     pub(crate) policies_apply: bool,
     /// The body of the request.
@@ -57,7 +54,8 @@ pub(crate) struct Caller<'r> {
     /// The X-Ray trace header, which OpenTelemetry writes as well. It is stored with the messages that the request
     /// sends.
     pub(crate) trace_header: Option<&'r str>,
-    certificate_host: Option<&'r str>,
+    request: &'r Request<Bytes>,
+    defaults: &'r Defaults,
 }
 
 impl<'r> Caller<'r> {
@@ -86,16 +84,20 @@ impl<'r> Caller<'r> {
             region: region.unwrap_or(&defaults.region),
             names_region: region.is_some(),
             default_region: &defaults.region,
-            endpoint: endpoint(request, defaults),
             path: request.uri().path(),
-            transport: transport(request),
             policies_apply: *identity != Identity::Unverified,
             body: request.body(),
             cooldown: defaults.cooldown,
             sends_empty_ids,
             trace_header: trace_header(request.headers()),
-            certificate_host: defaults.certificate_host.as_deref(),
+            request,
+            defaults,
         }
+    }
+
+    /// Where the caller reaches the service. Queue URLs in responses start with it.
+    pub(crate) fn endpoint(&self) -> String {
+        endpoint(self.request, self.defaults)
     }
 
     /// The caller's identity, for the audit trail of changes.
@@ -104,7 +106,7 @@ impl<'r> Caller<'r> {
         AskedBy {
             account: self.account.to_owned(),
             principal: self.access_key.filter(is_possible).map(str::to_owned),
-            transport: self.transport,
+            transport: transport(self.request),
             ..AskedBy::default()
         }
     }
@@ -112,8 +114,8 @@ impl<'r> Caller<'r> {
     /// The links in the envelopes that this caller receives.
     pub(crate) fn links(&self) -> Links {
         Links {
-            endpoint: self.endpoint.clone().into_owned(),
-            certificate_host: self.certificate_host.map(str::to_owned),
+            endpoint: self.endpoint(),
+            certificate_host: self.defaults.certificate_host.clone(),
         }
     }
 }
@@ -143,8 +145,11 @@ struct CredentialScope<'r> {
 /// Reads `Credential=<access key>/<date>/<region>/sqs/aws4_request`.
 fn credential_scope(headers: &HeaderMap) -> Option<CredentialScope<'_>> {
     let authorization = headers.get(AUTHORIZATION)?.to_str().ok()?;
-    let (_, credential) = authorization.split_once("Credential=")?;
-    scope_in(credential.split([',', ' ']).next()?, "/")
+    // All SDKs begin like this, which saves the search.
+    let usual = authorization.strip_prefix("AWS4-HMAC-SHA256 Credential=");
+    let rest = usual.or_else(|| Some(authorization.split_once("Credential=")?.1))?;
+    let end = rest.bytes().position(|byte| matches!(byte, b',' | b' '));
+    scope_in(rest[..end.unwrap_or(rest.len())].rsplit('/'))
 }
 
 /// Reads the same from a presigned URL.
@@ -153,11 +158,11 @@ fn presigned_scope(query: &str) -> Option<CredentialScope<'_>> {
     let credential = parameters.find_map(|it| it.strip_prefix("X-Amz-Credential="))?;
     let separators = ["%2F", "%2f", "/"];
     let mut separators = separators.into_iter();
-    scope_in(credential, separators.find(|it| credential.contains(it))?)
+    scope_in(credential.rsplit(separators.find(|it| credential.contains(it))?))
 }
 
-fn scope_in<'r>(credential: &'r str, separator: &str) -> Option<CredentialScope<'r>> {
-    let mut parts = credential.rsplit(separator);
+/// Reads the parts of a credential, from the last to the first.
+fn scope_in<'r>(mut parts: impl Iterator<Item = &'r str>) -> Option<CredentialScope<'r>> {
     let ("aws4_request", _service, region, _date, access_key) = (
         parts.next()?,
         parts.next()?,
@@ -175,7 +180,7 @@ fn scope_in<'r>(credential: &'r str, separator: &str) -> Option<CredentialScope<
 }
 
 fn trace_header(headers: &HeaderMap) -> Option<&str> {
-    let trace = headers.get("x-amzn-trace-id")?.to_str().ok()?;
+    let trace = headers.get(TRACE_ID)?.to_str().ok()?;
     (1..=limits::TRACE_HEADER_BYTES)
         .contains(&trace.len())
         .then_some(trace)

@@ -10,6 +10,7 @@ use zonemq_queue::cluster::asked_by::Proven;
 use crate::caller::{Identity, unverified};
 use crate::defaults::Defaults;
 use crate::protocol::OutcomeCode;
+use crate::protocol::json::TARGET;
 use crate::shared::write_text;
 
 /// The answer to `GetCallerIdentity`.
@@ -30,7 +31,7 @@ impl CallerIdentity {
         let mut written = [query, request.body()].into_iter();
         let is_action =
             |pair: &[u8]| pair.strip_prefix(b"Action=") == Some(Self::OPERATION.as_bytes());
-        !request.headers().contains_key("x-amz-target")
+        !request.headers().contains_key(TARGET)
             && written.any(|text| text.split(|byte| *byte == b'&').any(is_action))
     }
 

@@ -1,35 +1,37 @@
 //! The base URL of the service as the caller sees it. Queue URLs in responses start with it.
 
-use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
 use http::Request;
-use http::header::HOST;
+use http::header::{HOST, HeaderName};
 use zonemq_queue::cluster::asked_by::Transport;
 
 use crate::defaults::Defaults;
 
+const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
+const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+
 /// The beginning of all queue URLs, without a trailing slash.
-pub(crate) fn endpoint<'r>(request: &'r Request<Bytes>, defaults: &'r Defaults) -> Cow<'r, str> {
+pub(crate) fn endpoint(request: &Request<Bytes>, defaults: &Defaults) -> String {
     if let Some(url) = &defaults.public_url {
-        return url.into();
+        return url.clone();
     }
-    let scheme = match forwarded(request, "x-forwarded-proto") {
+    let scheme = match forwarded(request, FORWARDED_PROTO) {
         Some("https") => "https",
         None if transport(request) == Transport::Tls => "https",
         _ => "http",
     };
-    if let Some(host) = forwarded(request, "x-forwarded-host") {
-        return format!("{scheme}://{host}").into();
+    if let Some(host) = forwarded(request, FORWARDED_HOST) {
+        return [scheme, "://", host].concat();
     }
     let host = host(request);
     let own = defaults
         .address
         .filter(|own| is_own_without_port(host, *own));
     match own {
-        Some(own) => format!("{scheme}://{host}:{}", own.port()).into(),
-        None => format!("{scheme}://{host}").into(),
+        Some(own) => format!("{scheme}://{host}:{}", own.port()),
+        None => [scheme, "://", host].concat(),
     }
 }
 
@@ -40,7 +42,7 @@ pub fn transport<B>(request: &Request<B>) -> Transport {
 }
 
 /// The value that the first proxy on the way received.
-fn forwarded<'r>(request: &'r Request<Bytes>, name: &str) -> Option<&'r str> {
+fn forwarded(request: &Request<Bytes>, name: HeaderName) -> Option<&str> {
     let all = request.headers().get(name)?.to_str().ok()?;
     let first = all.split(',').next()?.trim();
     (!first.is_empty()).then_some(first)

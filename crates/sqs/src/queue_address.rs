@@ -52,7 +52,7 @@ impl QueueUrls {
     /// The queue URLs for this caller.
     pub(crate) fn for_caller(caller: &Caller<'_>) -> QueueUrls {
         QueueUrls {
-            endpoint: caller.endpoint.clone().into_owned(),
+            endpoint: caller.endpoint(),
             default_region: caller.default_region.to_owned(),
         }
     }
@@ -116,7 +116,9 @@ impl<'u> Address<'u> {
         let path = path.strip_suffix('/').unwrap_or(path);
         let (path, name) = path.rsplit_once('/')?;
         let (path, account) = path.rsplit_once('/')?;
-        let region = path.rsplit_once("/queue/").map(|(_, region)| region);
+        let region = path
+            .rsplit_once('/')
+            .and_then(|(path, region)| path.ends_with("/queue").then_some(region));
         let is_address = is_account(account) && !name.is_empty();
         is_address.then_some(Address {
             region: region.filter(|region| is_region(region)),

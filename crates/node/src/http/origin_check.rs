@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use axum::http::header::{HOST, ORIGIN};
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, Uri};
+use axum::http::{HeaderMap, HeaderName, Uri};
 
 use zonemq_policy::Subnet;
 
@@ -24,6 +24,8 @@ const PRIVATE_DOMAINS: [&str; 6] = [
     "home.arpa",
     "localhost.localstack.cloud",
 ];
+
+const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Checks which web pages may call the node.
 #[derive(Clone, Debug)]
@@ -107,7 +109,7 @@ impl OriginCheck {
             Some(origin) if is_own_page(origin) => Ok(()),
             Some(_) => Err(OriginError::Page),
             None if headers
-                .get("sec-fetch-site")
+                .get(SEC_FETCH_SITE)
                 .is_some_and(|site| site == "cross-site") =>
             {
                 Err(OriginError::Page)

@@ -12,7 +12,7 @@ use crate::shapes::Structure;
 
 pub(super) const CONTENT_TYPE: &str = "application/x-amz-json-1.0";
 
-const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
+pub(crate) const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 const TARGET_PREFIX: &str = "AmazonSQS.";
 
 /// Whether the request uses this protocol. Only its content type decides.

@@ -1,6 +1,6 @@
 //! The wire formats of requests and responses: AWS JSON 1.0 and the older query protocol.
 
-mod json;
+pub(crate) mod json;
 pub(crate) mod query;
 
 use std::borrow::Cow;
