@@ -90,6 +90,16 @@ pub trait Chance: Clone + Send + Sync + 'static {
     fn next_u128(&self) -> u128 {
         u128::from(self.next_u64()) << 64 | u128::from(self.next_u64())
     }
+
+    /// Many random numbers at once, which costs less than drawing each.
+    fn fill(&self, numbers: &mut [u64]) {
+        numbers.fill_with(|| self.next_u64());
+    }
+
+    /// 128 cheap random bits for a label on which nothing depends: a cloned machine may repeat them.
+    fn next_label(&self) -> u128 {
+        self.next_u128()
+    }
 }
 
 /// How a file is opened.

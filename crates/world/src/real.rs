@@ -15,8 +15,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use rand::TryRngCore;
 use rand::rngs::OsRng;
+use rand::{Rng, TryRngCore};
 use rustix::fs::{Mode, OFlags};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::time::sleep;
@@ -154,27 +154,27 @@ impl Clock for SystemClock {
 }
 
 /// Random numbers of the kernel. A generator in this process would repeat its numbers if the virtual machine was cloned
-/// or reset with its memory.
+/// or reset with its memory. Panics if the kernel provides none.
 #[derive(Clone, Debug)]
 pub struct OsChance;
 
-impl OsChance {
-    fn bytes<const N: usize>() -> [u8; N] {
-        let mut bytes = [0; N];
-        if let Err(error) = OsRng.try_fill_bytes(&mut bytes) {
-            panic!("the system provides no random numbers: {error}");
-        }
-        bytes
-    }
-}
-
 impl Chance for OsChance {
     fn next_u64(&self) -> u64 {
-        u64::from_le_bytes(OsChance::bytes())
+        OsRng.unwrap_err().random()
     }
 
     fn next_u128(&self) -> u128 {
-        u128::from_le_bytes(OsChance::bytes())
+        let mut number = [0_u128];
+        OsRng.unwrap_err().fill(&mut number);
+        number[0]
+    }
+
+    fn fill(&self, numbers: &mut [u64]) {
+        OsRng.unwrap_err().fill(numbers);
+    }
+
+    fn next_label(&self) -> u128 {
+        rand::random()
     }
 }
 

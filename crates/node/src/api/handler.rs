@@ -192,5 +192,5 @@ async fn answer<W: World>(
 
 /// A UUID, as in AWS.
 fn request_id(chance: &impl Chance) -> String {
-    MessageId(chance.next_u128()).to_string()
+    MessageId(chance.next_label()).to_string()
 }

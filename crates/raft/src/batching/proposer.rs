@@ -82,12 +82,27 @@ async fn run(
                 nonce: chance.next_u128(),
                 requests,
             };
-            let draw = || Identity::drawn(chance.next_u128(), chance.next_u64());
+            let draw = identities(&chance, &batch);
             let payload = entry::encode_batch(batch, draw);
             // Proposing in this task keeps the entries in order.
             let answered = propose(&stamper.raft, &applied, payload, replies).await;
             in_flight.add(size, answered);
         }
+    }
+}
+
+/// Draws the identities of all messages in a batch with one system call. The result returns one after the other.
+fn identities<C: Chance>(chance: &C, batch: &Batch) -> impl FnMut() -> Identity + use<C> {
+    let counts = batch
+        .requests
+        .iter()
+        .map(|request| request.command.new_messages());
+    let mut numbers = vec![[0; 3]; counts.sum()];
+    chance.fill(numbers.as_flattened_mut());
+    let mut numbers = numbers.into_iter();
+    move || {
+        let [high, low, secret] = numbers.next().expect("each message was counted");
+        Identity::drawn(u128::from(high) << 64 | u128::from(low), secret)
     }
 }
 
