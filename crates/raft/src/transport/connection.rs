@@ -17,7 +17,7 @@ use crate::bootstrap::cluster_id::OwnClusterId;
 use crate::repair::rollback_detection::DiskTimes;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
-use crate::transport::frame::{Frame, FrameContent, TrafficClass};
+use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, TrafficClass};
 use crate::transport::handshake::{Greeting, GreetingError, MemberStatus};
 use crate::transport::link_security::{PeerStream, explained};
 use crate::transport::peer_addresses::PeerAddresses;
@@ -156,7 +156,7 @@ impl<N: Network> Connector<N> {
         let (reader, writer) = tokio::io::split(stream);
         self.reach.unanswered.heard();
         let ended = tokio::select! {
-            result = self.read(BufReader::with_capacity(WRITE_BYTES, reader)) => result,
+            result = self.read(BufReader::with_capacity(FRAME_BUFFER_BYTES, reader)) => result,
             result = self.write(writer, first, waiting) => result,
         };
         self.reach.is_met.store(false, Ordering::Relaxed);

@@ -229,10 +229,10 @@ impl LinkMode {
         &self,
         stream: impl PeerStream + 'static,
     ) -> io::Result<Box<dyn PeerStream>> {
+        let stream = BufReader::with_capacity(READ_BYTES, stream);
         match self {
             LinkMode::Plain => Ok(Box::new(stream)),
             LinkMode::Tls { config, name } => {
-                let stream = BufReader::with_capacity(READ_BYTES, stream);
                 let connector = TlsConnector::from(config.clone());
                 Ok(Box::new(connector.connect(name.clone(), stream).await?))
             }

@@ -15,7 +15,7 @@ use zonemq_world::{Listener, Network, World};
 
 use crate::group::Group;
 use crate::log_throttle::LogThrottle;
-use crate::transport::frame::{Frame, FrameContent};
+use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent};
 use crate::transport::handshake::{Greeting, GreetingError};
 use crate::transport::link_security::SecurityError;
 use crate::transport::peers::Peers;
@@ -160,7 +160,7 @@ where
             }
         };
     let (reader, mut writer) = tokio::io::split(stream);
-    let mut reader = BufReader::with_capacity(WRITE_BYTES, reader);
+    let mut reader = BufReader::with_capacity(FRAME_BUFFER_BYTES, reader);
     let first = timeout(GREETING_TIMEOUT, Frame::read_first(&mut reader)).await??;
     let FrameContent::Greeting(greeting) = first.content else {
         return Err(io::Error::other("the first frame is not a greeting"));

@@ -7,7 +7,7 @@ use std::io::IoSlice;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 /// From this size on, copying a part costs more than writing it separately.
-const LARGE_BYTES: usize = 128 << 10;
+const LARGE_BYTES: usize = 8 << 10;
 
 /// Bytes in the order in which they are written. As a [`Buf`], it is consumed from the front.
 #[derive(Debug, Default)]
