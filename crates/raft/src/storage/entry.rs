@@ -37,8 +37,9 @@ const MEMBERSHIP: u8 = 2;
 /// The kind, and the length of the head.
 const HEAD_START: usize = 5;
 const CHECKSUM_BYTES: usize = 4;
-/// An estimate of what a content has beside the size that SQS counts: lengths, the sender's account, the checksum.
-const OTHER_CONTENT_BYTES: usize = 48;
+/// An estimate of what a content has beside the size that SQS counts: lengths, the sender's account, the checksum,
+/// and the header and tag of an encrypted body. If it is too small, the whole entry is copied into a larger buffer.
+const OTHER_CONTENT_BYTES: usize = 160;
 /// An estimate for a batch and for each request in the head, without names.
 const REQUEST_HEAD_BYTES: usize = 64;
 /// An estimate for each message in the head, without its message group. Most of it is the identity.
@@ -296,7 +297,8 @@ pub(crate) fn are_one_request(entries: &[LogEntry]) -> bool {
     }
 }
 
-/// Decodes a batch, and returns the identities and locations of its messages.
+/// Decodes a batch, and returns the identities and locations of its messages. The checksums of contents are for reading
+/// them alone, and are not verified here: the log verifies each whole entry that it reads.
 pub(crate) fn decode_batch(
     payload: &Payload,
     index: u64,
@@ -317,7 +319,7 @@ pub(crate) fn decode_batch(
             content: place,
         });
         Ok::<_, EntryError>(NewMessage {
-            content: decode_content(&content)?,
+            content: decode_trusted_content(&content)?,
             delay: message.delay,
             message_group: message.message_group,
         })
@@ -434,7 +436,14 @@ pub(crate) fn decode_content(bytes: &Bytes) -> Result<Content, EntryError> {
     if !is_content(bytes) {
         return Err(EntryError::Checksum);
     }
-    let content: ContentView<'_> = codec::decode_borrowed(&bytes[..bytes.len() - CHECKSUM_BYTES])?;
+    decode_trusted_content(bytes)
+}
+
+fn decode_trusted_content(bytes: &Bytes) -> Result<Content, EntryError> {
+    let (encoded, _) = bytes
+        .split_last_chunk::<CHECKSUM_BYTES>()
+        .ok_or(EntryError::Short)?;
+    let content: ContentView<'_> = codec::decode_borrowed(encoded)?;
     Ok(Content {
         body: bytes.slice_ref(content.body),
         attributes: content.attributes,
