@@ -40,6 +40,11 @@ fn page_for<'p, K: Ord + Clone, V: Clone>(
     pages: &'p mut PagesByStart<K, V>,
     key: &K,
 ) -> &'p mut Page<K, V> {
+    // Most keys are times or numbers that only grow, so they need no search.
+    let last = pages.last_key_value();
+    if last.is_some_and(|(start, page)| start <= key && page.len() < MOST_ON_A_PAGE) {
+        return Arc::make_mut(pages.last_entry().expect("it was just seen").into_mut());
+    }
     match pages.range(..=key).next_back() {
         Some((_, page)) if page.len() < MOST_ON_A_PAGE => {}
         Some((start, _)) => cut(pages, &start.clone()),
