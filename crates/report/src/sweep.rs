@@ -12,8 +12,10 @@ use crate::timeline::Verdict;
 /// The runs of a sweep.
 #[derive(Clone, Debug)]
 pub struct Sweep {
-    /// The scenario's name, and where it ran.
+    /// The headline.
     pub title: String,
+    /// The name of the horizontal axis, if it is not that of the first key.
+    pub x_title: Option<String>,
     /// The scenario's description.
     pub teaches: String,
     /// The keys that vary. The first is the horizontal axis, and each combination of the others is a curve.
@@ -194,7 +196,11 @@ impl Sweep {
                 bars,
             }
         };
-        let x_title = self.keys.first().map_or("", String::as_str);
+        let x_title = self
+            .x_title
+            .as_ref()
+            .or(self.keys.first())
+            .map_or("", String::as_str);
         let charts = FIGURES.iter().map(|figure| {
             let curves = self
                 .distinct(SweepRun::curve)

@@ -35,6 +35,7 @@ fn sweep(keys: &[&str], runs: &[(&[&str], u64)]) -> Sweep {
         });
     Sweep {
         title: "slow.toml".to_owned(),
+        x_title: None,
         teaches: String::new(),
         keys: owned(keys),
         runs: runs.collect(),

@@ -40,6 +40,12 @@ pub(crate) struct SweepArgs {
     /// Run real processes, or the simulator
     #[arg(long, value_enum, default_value_t = Engine::Real)]
     engine: Engine,
+    /// Headline of the plots [default: the scenario and the engine]
+    #[arg(long, value_name = "TEXT")]
+    title: Option<String>,
+    /// Name of the horizontal axis [default: the first key]
+    #[arg(long, value_name = "TEXT")]
+    x_title: Option<String>,
     /// Write the report to this file. NAME.csv, NAME.svg and the folder NAME.runs are written beside it
     #[arg(long, value_name = "NAME.html", default_value = "sweep.html")]
     report: PathBuf,
@@ -70,7 +76,11 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
         Engine::Sim => "in the simulator",
     };
     let mut sweep = Sweep {
-        title: format!("{} {place}", args.scenario),
+        title: args
+            .title
+            .clone()
+            .unwrap_or_else(|| format!("{} {place}", args.scenario)),
+        x_title: args.x_title.clone(),
         teaches: variants
             .first()
             .map(|it| it.scenario.teaches.clone())
