@@ -190,7 +190,7 @@ describe("console", () => {
     await act.getByRole("button").click();
     const expected = /^2 of 3 voters \(nodes whose votes count\) stay connected: writes go on after an election/;
     assert.match(foretold, expected);
-    const seen = /^n\d leads in term \d+.*; before, n\d leads in term \d+\.$/;
+    const seen = /^n\d leads in term \d+.*; before, n\d led in term \d+\.$/;
     await page.waitForFunction((text) => new RegExp(text).test(document.getElementById("observed").textContent), seen.source);
     await acknowledged(20);
     await page.locator("#load-gaps li", { hasText: `isolate n${broken}: at most` }).waitFor();

@@ -295,7 +295,7 @@ describe("queues", () => {
     await page.getByRole("button", { name: "Move 1 selected back" }).click();
     await page.getByText("1 of 1 messages moved").waitFor();
     await bodies(page).filter({ hasText: "second" }).waitFor({ state: "detached" });
-    await page.getByRole("button", { name: "Move all back to work" }).click();
+    await page.getByRole("button", { name: "Move the whole queue back to work" }).click();
     await page.getByText("completed: 2 of 2 messages moved").waitFor();
     await page.goto(cluster.address("/console#queue=work"));
     await page.locator("#queue-story strong", { hasText: /^3 wait/ }).waitFor();

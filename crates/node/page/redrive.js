@@ -50,7 +50,7 @@ export function showRedrive(queue, can) {
   byId("redrive-start").disabled = true;
   if (!can) return;
   const sources = queue.dead_letter_sources;
-  say(byId("redrive-start"), `Move all back to ${sources.length === 1 ? sources[0] : "their queues"}`);
+  say(byId("redrive-start"), `Move the whole queue back to ${sources.length === 1 ? sources[0] : "their queues"}`);
   attempt(async () => {
     const arn = await arnOf(queue);
     if (shown !== mine) return;

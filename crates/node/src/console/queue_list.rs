@@ -44,9 +44,10 @@ struct ListedQueue {
 fn ranked<W: World>(node: &NodeState<W>, reading: QueueReading) -> Ranked {
     let backlog = backlog_of(node, &reading);
     let rates = backlog.rates;
+    let is_busy = rates.sent + rates.received + rates.deleted > 0.0;
     let rank = if backlog.needs_attention() {
         Rank::Attention
-    } else if rates.sent + rates.received + rates.deleted > 0.0 {
+    } else if is_busy {
         Rank::Busy
     } else if reading.holds.messages() > 0 {
         Rank::HasMessages
@@ -55,6 +56,7 @@ fn ranked<W: World>(node: &NodeState<W>, reading: QueueReading) -> Ranked {
     };
     Ranked {
         rank,
+        is_busy,
         is_dead_letter_queue: backlog.is_dead_letter_queue,
         reading,
     }

@@ -76,6 +76,7 @@ pub(crate) struct QueueReadings(pub(super) Mutex<Option<(Instant, Arc<Vec<Ranked
 #[derive(Debug)]
 pub(crate) struct Ranked {
     pub(super) rank: Rank,
+    pub(super) is_busy: bool,
     pub(super) is_dead_letter_queue: bool,
     pub(super) reading: QueueReading,
 }
@@ -93,7 +94,7 @@ impl Ranked {
         match show {
             Show::All => true,
             Show::Attention => self.rank == Rank::Attention,
-            Show::Busy => self.rank == Rank::Busy,
+            Show::Busy => self.is_busy,
             Show::DeadLetters => self.is_dead_letter_queue,
         }
     }
