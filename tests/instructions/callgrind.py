@@ -9,7 +9,7 @@ LAYERS = {
     "apply": r"zonemq_raft::replication::state_machine|openraft::core::sm",
     "log": r"zonemq_wal|zonemq_raft::(storage::(?!entry)|snapshots)",
     "Raft": r"openraft|zonemq_raft::(?!codec|storage::entry)",
-    "encryption": r"zonemq_node::encryption",
+    "encryption": r"zonemq_node::encryption|propose_encrypted",
     "SQS": r"zonemq_(sqs|sns)|zonemq_node::api::service_call",
     "routing": r"zonemq_node::(routing|leader)",
     "HTTP": r"hyper|zonemq_node::(http|api|access|tls|metrics)",

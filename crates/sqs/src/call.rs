@@ -11,6 +11,7 @@ use crate::error::{Error, ErrorCode};
 use crate::operation_name::OperationName;
 use crate::operations::{Completion, Plan, plan, plan_refusal};
 use crate::protocol::{Protocol, Refusal};
+use crate::sums::shared::SharedSums;
 use crate::topic_signatures::Signatures;
 
 /// Decodes and validates a complete HTTP request.
@@ -83,6 +84,13 @@ impl Call {
     /// Moves the caller's identity out. Present for management commands only.
     pub fn take_asked_by(&mut self) -> Option<AskedBy> {
         self.asked_by.take()
+    }
+
+    /// Lets a send compute the MD5 sum of its body together with concurrent ones, which is faster.
+    pub fn share_sums(&mut self, shared: &SharedSums) {
+        if let Completion::SendMessage(sums) = &mut self.completion {
+            sums.body.share(shared);
+        }
     }
 
     /// Adds the signatures of the received messages.

@@ -38,3 +38,4 @@ pub use defaults::Defaults;
 pub use endpoint::transport;
 pub use operation_name::OperationName;
 pub use protocol::OutcomeCode;
+pub use sums::shared::SharedSums;

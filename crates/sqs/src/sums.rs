@@ -1,5 +1,6 @@
 //! The MD5 sums with which SDKs verify sent and received messages.
 
+pub(crate) mod shared;
 mod side_by_side;
 
 use std::fmt;

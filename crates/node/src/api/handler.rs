@@ -147,6 +147,9 @@ async fn answer<W: World>(
                       see `zonemq status`.";
         return (operation, call.unavailable(reason, request_id));
     }
+    if let Call::Queues(call) = &mut call {
+        call.share_sums(&node.body_sums);
+    }
     let response = match call.take_command() {
         None => call.answer(None, request_id),
         Some(command) => {

@@ -16,7 +16,8 @@ use crate::message_attributes::{
 use crate::message_body;
 use crate::queue_address::queue_of;
 use crate::shapes::{Integer, Text, given};
-use crate::sums::{Md5Sum, of_attributes, of_body};
+use crate::sums::shared::BodySum;
+use crate::sums::{Md5Sum, of_attributes};
 
 pub(super) const MESSAGE_GROUP_ID: &str = "MessageGroupId";
 
@@ -65,7 +66,7 @@ pub(crate) struct Output {
 /// The MD5 sums in the response, with which the sender checks that the message arrived unchanged.
 #[derive(Debug)]
 pub(crate) struct Sums {
-    body: Md5Sum,
+    pub(crate) body: BodySum,
     attributes: AttributeSums,
 }
 
@@ -82,11 +83,11 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     if message.content.size_bytes() > limits::MESSAGE_BYTES {
         return Err(message_too_long(limits::MESSAGE_BYTES, &Subject::Request));
     }
-    let body = of_body(&message.content.body);
+    let body = BodySum::Alone(message.content.body.clone());
     let messages = vec![message];
     Ok(Plan {
         command: Some(Command::SendMessages { queue, messages }),
-        completion: Completion::SendMessage(Sums::new(body, attributes)),
+        completion: Completion::SendMessage(Sums { body, attributes }),
     })
 }
 
@@ -195,13 +196,16 @@ pub(super) fn token(
 
 impl Sums {
     pub(super) fn new(body: Md5Sum, attributes: AttributeSums) -> Sums {
-        Sums { body, attributes }
+        Sums {
+            body: BodySum::Known(body),
+            attributes,
+        }
     }
 
     pub(super) fn complete(self, sent: &SentMessage) -> Output {
         Output {
             message_id: sent.id.to_string(),
-            md5_of_message_body: self.body,
+            md5_of_message_body: self.body.compute(),
             md5_of_message_attributes: self.attributes.of_user,
             md5_of_message_system_attributes: self.attributes.of_system,
             sequence_number: sent.sequence_number.map(|number| number.to_string()),

@@ -11,7 +11,7 @@ use super::Md5Sum;
 const VECTORS: usize = 3;
 const LANES_IN_VECTOR: usize = 4;
 /// The number of texts that are processed together. A batch has at most ten.
-const LANES: usize = VECTORS * LANES_IN_VECTOR;
+pub(super) const LANES: usize = VECTORS * LANES_IN_VECTOR;
 const BLOCK_BYTES: usize = 64;
 /// The padding consists of a single set bit, zeros and the length of the text.
 const LENGTH_BYTES: usize = 8;

@@ -1,0 +1,95 @@
+//! Lets concurrent sends compute the sums of their bodies side by side.
+//!
+//! A sum is needed only for the response. Sends that wait for their commit at the same time form a group, and the first
+//! one that is answered computes the sums of all. No send waits for another to arrive.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use bytes::Bytes;
+
+use super::side_by_side::LANES;
+use super::{Md5Sum, of_bodies, of_body};
+
+/// The group that the next send of a server joins.
+#[derive(Debug, Default)]
+pub struct SharedSums(Mutex<Weak<Mutex<Group>>>);
+
+/// Once it has sums, it accepts no more bodies.
+#[derive(Debug, Default)]
+pub(crate) struct Group {
+    bodies: Vec<Bytes>,
+    sums: Vec<Md5Sum>,
+}
+
+/// The sum of a body, which may not be computed yet.
+#[derive(Debug)]
+pub(crate) enum BodySum {
+    Known(Md5Sum),
+    Alone(Bytes),
+    InGroup(Arc<Mutex<Group>>, usize),
+}
+
+impl BodySum {
+    pub(crate) fn share(&mut self, shared: &SharedSums) {
+        let BodySum::Alone(body) = self else { return };
+        let mut open = locked(&shared.0);
+        let mut group = open.upgrade().unwrap_or_default();
+        let index = loop {
+            // A locked group is being computed on another thread.
+            if let Ok(mut members) = group.try_lock()
+                && members.sums.is_empty()
+                && members.bodies.len() < LANES
+            {
+                members.bodies.push(std::mem::take(body));
+                break members.bodies.len() - 1;
+            }
+            group = Arc::default();
+        };
+        *open = Arc::downgrade(&group);
+        *self = BodySum::InGroup(group, index);
+    }
+
+    pub(crate) fn compute(self) -> Md5Sum {
+        match self {
+            BodySum::Known(sum) => sum,
+            BodySum::Alone(body) => of_body(&body),
+            BodySum::InGroup(group, index) => {
+                let mut group = locked(&group);
+                if group.sums.is_empty() {
+                    let bodies = std::mem::take(&mut group.bodies);
+                    group.sums = of_bodies(&bodies.iter().map(Bytes::as_ref).collect::<Vec<_>>());
+                }
+                group.sums[index]
+            }
+        }
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_send_gets_its_own_sum_whenever_the_others_are_answered_or_given_up() {
+        let shared = SharedSums::default();
+        let mut waiting = Vec::new();
+        for number in 0..100_u8 {
+            let body = Bytes::from(vec![number; 100 + usize::from(number)]);
+            let mut sum = BodySum::Alone(body.clone());
+            sum.share(&shared);
+            match number % 17 {
+                0 => assert_eq!(sum.compute(), of_body(&body)),
+                5 => drop(sum),
+                _ => waiting.push((sum, body)),
+            }
+        }
+        for (sum, body) in waiting.into_iter().rev() {
+            assert_eq!(sum.compute(), of_body(&body));
+            assert!(body.is_unique(), "the group still holds the body");
+        }
+    }
+}
