@@ -148,7 +148,7 @@ pub(crate) struct NodeArgs {
         env = "ZONEMQ_RAISE_RULES"
     )]
     pub(crate) raise_rules: RaiseRules,
-    /// Number of threads that serve requests [default: the number of CPU cores]
+    /// Number of threads that serve requests [default: one less than the number of CPU cores, and at least one]
     #[arg(long, value_name = "COUNT", value_parser = threads, env = "ZONEMQ_THREADS")]
     pub(crate) threads: Option<NonZero<usize>>,
     /// Format of the log on standard error
