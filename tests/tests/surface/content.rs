@@ -121,7 +121,11 @@ async fn wait_for_history(cluster: &TestCluster) {
     let mut polls = tokio::time::interval(Duration::from_millis(100));
     for _ in 0..600 {
         polls.tick().await;
-        let history = api.get("/admin/queues/our-orders/history").await.value();
+        let history = api
+            .request(http::Method::GET, "/admin/queues/our-orders/history")
+            .send()
+            .await;
+        let history: Value = history.expect("an answer").json().await.expect("JSON");
         if history["visible"]
             .as_array()
             .expect("a curve")

@@ -115,6 +115,7 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU32, Ordering};
 
+    use futures_util::FutureExt;
     use futures_util::future::join_all;
     use zonemq_world::real::RealWorld;
 
@@ -171,10 +172,21 @@ mod tests {
     #[tokio::test]
     async fn callers_above_the_limit_are_told_to_retry() {
         let (limiter, made) = (ScrapeLimiter::default(), Made::default());
-        let all = join_all((0..=MAX_WAITING).map(|_| made.render(&limiter))).await;
-        let refused = all
-            .iter()
-            .filter(|text| **text == Err(ScrapeError::TooManyCallers));
-        assert_eq!(refused.count(), 1);
+        // While a text is rendered, no caller can finish and make room.
+        let rendering = limiter.last.lock().await;
+        let mut waiting: Vec<_> = (0..MAX_WAITING)
+            .map(|_| Box::pin(made.render(&limiter)))
+            .collect();
+        assert!(
+            waiting
+                .iter_mut()
+                .all(|caller| caller.now_or_never().is_none())
+        );
+        assert_eq!(
+            made.render(&limiter).now_or_never(),
+            Some(Err(ScrapeError::TooManyCallers))
+        );
+        drop(rendering);
+        assert!(join_all(waiting).await.iter().all(Result::is_ok));
     }
 }
