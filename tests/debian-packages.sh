@@ -4,7 +4,7 @@
 #
 #     tests/debian-packages.sh .tools/chromium chromium
 #
-# DPKG_STATUS names another list of what the machine has.
+# DPKG_STATUS names another list of what the machine has, and DEBIAN_SUITE another release than its own.
 set -euo pipefail
 
 rm -rf "$1"
@@ -14,6 +14,14 @@ shift
 apt=(apt-get -qq -o "Dir::State=$folder/state" -o "Dir::Cache=$folder/cache"
     -o "Dir::State::status=${DPKG_STATUS:-/var/lib/dpkg/status}" -o Debug::NoLocking=true
     -o "APT::Sandbox::User=$(id -un)")
+if [ -n "${DEBIAN_SUITE:-}" ]; then
+    mirror="$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | sort -u | grep -m 1 '/debian/$')" || {
+        echo "debian-packages.sh: apt knows no mirror of Debian on this machine" >&2
+        exit 1
+    }
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $DEBIAN_SUITE main" >"$folder/state/sources.list"
+    apt+=(-o "Dir::Etc::sourcelist=$folder/state/sources.list" -o Dir::Etc::sourceparts=-)
+fi
 "${apt[@]}" update
 "${apt[@]}" install --yes --download-only --no-install-recommends "$@"
 find "$folder/cache/archives" -name '*.deb' -exec dpkg-deb -x {} "$folder/root" ';'

@@ -1,5 +1,4 @@
-//! The same load for every peer: so many clients, each with one message under way, which it sends
-//! again as soon as it is acknowledged.
+//! The same load for every peer: so many clients, each with one message under way.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,13 +15,33 @@ use zonemq_bench::{Results, cpu_seconds, resident_bytes};
 pub(crate) struct Load {
     /// Messages that are under way at any time.
     pub(crate) in_flight: usize,
+    /// Whether half of the clients receive and acknowledge. Then these messages count.
+    pub(crate) receive: bool,
+    /// Queues among which the clients are distributed.
+    pub(crate) queues: usize,
     /// Not measured.
     pub(crate) warm_up: Duration,
     /// Measured.
     pub(crate) duration: Duration,
 }
 
-/// What came of it.
+impl Load {
+    /// Clients with lower numbers send, and the others receive.
+    pub(crate) fn senders(&self) -> usize {
+        if self.receive {
+            self.in_flight / 2
+        } else {
+            self.in_flight
+        }
+    }
+
+    /// The name of a client's queue.
+    pub(crate) fn queue_of(&self, client: usize) -> String {
+        format!("bench{}", client % self.queues)
+    }
+}
+
+/// What came of it. Latencies are those of sends.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Measured {
     pub(crate) seconds: f64,
@@ -41,9 +60,10 @@ pub(crate) struct Measured {
     pub(crate) first_error: Option<String>,
 }
 
-/// Sends a message and waits until it is acknowledged.
-pub(crate) trait Publish: Send + Sync + 'static {
-    fn publish(&self) -> impl Future<Output = anyhow::Result<()>> + Send;
+/// A sender or a receiver.
+pub(crate) trait Client: Send + 'static {
+    /// Sends a message and waits for its acknowledgement, or receives a message and acknowledges it.
+    fn next_message(&mut self) -> impl Future<Output = anyhow::Result<()>> + Send;
 }
 
 struct Tally {
@@ -74,18 +94,22 @@ impl Tally {
     }
 }
 
-/// Puts the load on these, dealt out to its clients in turn. All clients live on the thread of the
+/// Lets these clients work. All of them live on the thread of the
 /// caller, as those of `zonemq bench` live on one.
-pub(crate) async fn run<P: Publish>(
-    publishers: Vec<P>,
+pub(crate) async fn run(
+    senders: Vec<impl Client>,
+    receivers: Vec<impl Client>,
     load: &Load,
     server_pids: &[u32],
 ) -> anyhow::Result<Measured> {
     let tally = Arc::new(Mutex::new(Tally::new()?));
-    let publishers: Vec<Arc<P>> = publishers.into_iter().map(Arc::new).collect();
+    let receipts = Arc::new(Mutex::new(Tally::new()?));
     let mut clients = JoinSet::new();
-    for publisher in publishers.iter().cycle().take(load.in_flight) {
-        clients.spawn(send_on_and_on(publisher.clone(), tally.clone()));
+    for sender in senders {
+        clients.spawn(work(sender, tally.clone()));
+    }
+    for receiver in receivers {
+        clients.spawn(work(receiver, receipts.clone()));
     }
     tokio::time::sleep(load.warm_up).await;
     let this = [std::process::id()];
@@ -94,33 +118,36 @@ pub(crate) async fn run<P: Publish>(
     let began = Instant::now();
     // What went wrong before counts all the same.
     locked(&tally).latency_micros.reset();
+    locked(&receipts).latency_micros.reset();
     tokio::time::sleep(load.duration).await;
     let seconds = began.elapsed().as_secs_f64();
     let tally = std::mem::replace(&mut *locked(&tally), Tally::new()?);
+    let receipts = std::mem::replace(&mut *locked(&receipts), Tally::new()?);
+    let counted = if load.receive { &receipts } else { &tally };
     let servers_after = cpu_seconds(server_pids).context("a server is gone")?;
     let load_after = cpu_seconds(&this).context("this is Linux")?;
     let resident = resident_bytes(server_pids).context("a server is gone")?;
     clients.shutdown().await;
     Ok(Measured {
         seconds,
-        messages: tally.latency_micros.len(),
-        messages_per_second: float(tally.latency_micros.len()) / seconds,
+        messages: counted.latency_micros.len(),
+        messages_per_second: float(counted.latency_micros.len()) / seconds,
         p50_ms: float(tally.latency_micros.value_at_quantile(0.5)) / 1000.0,
         p99_ms: float(tally.latency_micros.value_at_quantile(0.99)) / 1000.0,
         server_cpu_seconds: servers_after - servers_before,
         server_resident_bytes: resident,
         load_cpu_seconds: load_after - load_before,
-        errors: tally.errors,
-        first_error: tally.first_error,
+        errors: tally.errors + receipts.errors,
+        first_error: tally.first_error.or(receipts.first_error),
     })
 }
 
-async fn send_on_and_on(publisher: Arc<impl Publish>, tally: Arc<Mutex<Tally>>) {
+async fn work(mut client: impl Client, tally: Arc<Mutex<Tally>>) {
     /// A run with an error does not count, but others may want to know how it goes on.
     const AFTER_AN_ERROR: Duration = Duration::from_millis(100);
     loop {
         let began = Instant::now();
-        let sent = publisher.publish().await;
+        let sent = client.next_message().await;
         let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
         let has_failed = sent.is_err();
         locked(&tally).count(sent, micros);
@@ -168,8 +195,8 @@ mod tests {
 
     struct Takes(Duration);
 
-    impl Publish for Takes {
-        async fn publish(&self) -> anyhow::Result<()> {
+    impl Client for Takes {
+        async fn next_message(&mut self) -> anyhow::Result<()> {
             tokio::time::sleep(self.0).await;
             Ok(())
         }
@@ -179,14 +206,19 @@ mod tests {
     async fn every_client_has_one_message_under_way() {
         let load = Load {
             in_flight: 8,
+            receive: false,
+            queues: 1,
             warm_up: Duration::from_millis(50),
             duration: Duration::from_millis(200),
         };
-        let publishers = vec![
-            Takes(Duration::from_millis(20)),
-            Takes(Duration::from_millis(20)),
-        ];
-        let measured = run(publishers, &load, &[std::process::id()]).await;
+        let senders = (0..load.senders()).map(|_| Takes(Duration::from_millis(20)));
+        let measured = run(
+            senders.collect(),
+            Vec::<Takes>::new(),
+            &load,
+            &[std::process::id()],
+        )
+        .await;
         let measured = measured.expect("measured");
         // Ten turns of eight, less what a busy machine takes, and one turn that began before.
         assert!((8..=88).contains(&measured.messages), "{measured:?}");

@@ -60,6 +60,15 @@ struct Cli {
     /// Messages under way, one load after the other
     #[arg(long, value_delimiter = ',', value_parser = some, default_values_t = [64, 256])]
     in_flight: Vec<usize>,
+    /// Let half of the clients receive and acknowledge, and count these messages
+    #[arg(long)]
+    receive: bool,
+    /// Queues among which the clients are distributed
+    #[arg(long, default_value_t = 1, value_parser = some)]
+    queues: usize,
+    /// A nats-server of version 2.10 or later [default: that of Debian 13]
+    #[arg(long, value_name = "PROGRAM")]
+    nats: Option<PathBuf>,
     /// Connections that the clients of RabbitMQ share; with 1 and with 16 it was slower
     #[arg(long, default_value_t = 4, value_parser = some)]
     rabbitmq_connections: usize,
@@ -89,6 +98,8 @@ impl Cli {
             warm_up,
             run,
             in_flight: self.in_flight.clone(),
+            receive: self.receive,
+            queues: self.queues,
             body_bytes: BODY_BYTES,
             rabbitmq_connections: self.rabbitmq_connections,
             nats_connections: self.nats_connections,
@@ -142,14 +153,17 @@ async fn measure(cli: &Cli) -> anyhow::Result<Record> {
     let folder = tempfile::tempdir_in(std::path::absolute(beside)?)?;
     let machine = Machine::this(folder.path());
     let scale = cli.scale();
-    let stage = Stage::start(&scale, &tools, &cli.revision, folder.path()).await?;
+    let nats = cli
+        .nats
+        .clone()
+        .unwrap_or_else(|| tools.join("usr/sbin/nats-server"));
+    let stage = Stage::start(&scale, &tools, &nats, &cli.revision, folder.path()).await?;
     let runs = stage.run(&scale).await?;
     Ok(Record {
         revision: cli.revision.clone(),
         machine,
         rows: rows(stage.subjects.len(), &scale, &runs),
         subjects: stage.subjects.clone(),
-        left_out: stage.left_out.clone(),
         scale,
         runs,
     })

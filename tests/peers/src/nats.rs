@@ -1,9 +1,7 @@
 //! Three nats-servers, and a JetStream stream with a replica on each.
 //!
-//! A server of version 2.9 writes each message to its files before it counts, but syncs these every
-//! two minutes only, and no option changes that: what was acknowledged lies in the page cache of a
-//! majority. Where the file system can be told to make all writes in a folder synchronous
-//! (`chattr +S`, which new files inherit), the same program keeps the promise that the others keep.
+//! By default, a server writes each message to its files before it counts, but syncs these every
+//! two minutes only: what was acknowledged lies in the page cache of a majority.
 
 use std::fs;
 use std::path::Path;
@@ -11,14 +9,19 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
-use async_nats::jetstream::stream::{Config, StorageType};
+use async_nats::Subject;
+use async_nats::jetstream::consumer::pull;
+use async_nats::jetstream::stream::{Config, RetentionPolicy, StorageType};
 use async_nats::jetstream::{self, Context as JetStream};
 use bytes::Bytes;
+use futures_util::StreamExt;
 
-use crate::load::{self, Load, Measured, Publish};
+use crate::load::{self, Client, Load, Measured};
 use crate::servers::{Server, free_port};
 
-const STREAM: &str = "bench";
+/// The setting with which NATS keeps the promise that the others keep.
+pub(crate) const SYNC_ALWAYS: &str = "sync_interval: always";
+const FIRST_STREAM: &str = "first";
 const NODES: usize = 3;
 const READY_WITHIN: Duration = Duration::from_mins(1);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -33,7 +36,8 @@ pub(crate) struct Nats {
 impl Nats {
     /// Starts it with all its files in a folder.
     pub(crate) async fn start(
-        tools: &Path,
+        program: &Path,
+        settings: &str,
         folder: &Path,
         connections: usize,
     ) -> anyhow::Result<Nats> {
@@ -49,8 +53,11 @@ impl Nats {
             let store = home.join("store");
             fs::create_dir_all(&store)?;
             let file = home.join("nats.conf");
-            fs::write(&file, configuration(number, &ports, &routes, &store))?;
-            let mut command = Command::new(program(tools));
+            fs::write(
+                &file,
+                configuration(number, &ports, &routes, &store, settings),
+            )?;
+            let mut command = Command::new(program);
             command.arg("--config").arg(&file);
             nodes.push(Server::start(&mut command, &home.join("node.log"))?);
         }
@@ -63,8 +70,8 @@ impl Nats {
             connections,
         };
         // The first stream waits until the servers have found each other.
-        nats.new_stream().await?;
-        nats.connect(0).await?.delete_stream(STREAM).await?;
+        nats.new_stream(FIRST_STREAM).await?;
+        nats.connect(0).await?.delete_stream(FIRST_STREAM).await?;
         Ok(nats)
     }
 
@@ -72,18 +79,47 @@ impl Nats {
         self.nodes.iter().map(Server::pid).collect()
     }
 
-    /// Puts the load on a new stream, at the server that leads it.
+    /// Puts the load on new streams, at the server that leads the last one.
     pub(crate) async fn measure(&self, load: &Load, body: &[u8]) -> anyhow::Result<Measured> {
-        let leader = self.new_stream().await?;
-        let mut publishers = Vec::new();
-        for _ in 0..self.connections.min(load.in_flight) {
-            publishers.push(Publisher {
-                jetstream: self.connect(leader).await?,
-                body: Bytes::copy_from_slice(body),
-            });
+        let mut leader = 0;
+        for queue in 0..load.queues {
+            leader = self.new_stream(&load.queue_of(queue)).await?;
         }
-        let measured = load::run(publishers, load, &self.pids()).await;
-        self.connect(leader).await?.delete_stream(STREAM).await?;
+        let mut connections = Vec::new();
+        for _ in 0..self.connections.min(load.in_flight) {
+            connections.push(self.connect(leader).await?);
+        }
+        let (mut publishers, mut receivers) = (Vec::new(), Vec::new());
+        for (client, jetstream) in (0..load.in_flight).zip(connections.iter().cycle()) {
+            let stream = load.queue_of(client);
+            if client < load.senders() {
+                publishers.push(Publisher {
+                    jetstream: jetstream.clone(),
+                    subject: stream.into(),
+                    body: Bytes::copy_from_slice(body),
+                });
+            } else {
+                let config = pull::Config {
+                    durable_name: Some("workers".to_owned()),
+                    ..pull::Config::default()
+                };
+                let consumer = jetstream.create_consumer_on_stream(config, stream).await?;
+                receivers.push(
+                    consumer
+                        .stream()
+                        .max_messages_per_batch(1)
+                        .messages()
+                        .await?,
+                );
+            }
+        }
+        let measured = load::run(publishers, receivers, load, &self.pids()).await;
+        for queue in 0..load.queues {
+            self.connect(leader)
+                .await?
+                .delete_stream(load.queue_of(queue))
+                .await?;
+        }
         measured
     }
 
@@ -94,14 +130,15 @@ impl Nats {
     }
 
     /// Makes the stream, waits until all its replicas are there, and tells which server leads it.
-    async fn new_stream(&self) -> anyhow::Result<usize> {
+    async fn new_stream(&self, name: &str) -> anyhow::Result<usize> {
         let jetstream = self.connect(0).await?;
         let deadline = Instant::now() + READY_WITHIN;
         loop {
             let config = Config {
-                name: STREAM.to_owned(),
-                subjects: vec![STREAM.to_owned()],
+                name: name.to_owned(),
+                subjects: vec![name.to_owned()],
                 storage: StorageType::File,
+                retention: RetentionPolicy::WorkQueue,
                 num_replicas: NODES,
                 ..Config::default()
             };
@@ -130,26 +167,42 @@ impl Nats {
 
 struct Publisher {
     jetstream: JetStream,
+    subject: Subject,
     body: Bytes,
 }
 
-impl Publish for Publisher {
-    async fn publish(&self) -> anyhow::Result<()> {
-        let publish = self.jetstream.publish(STREAM, self.body.clone());
+impl Client for Publisher {
+    async fn next_message(&mut self) -> anyhow::Result<()> {
+        let publish = self
+            .jetstream
+            .publish(self.subject.clone(), self.body.clone());
         publish.await?.await?;
         Ok(())
     }
 }
 
-fn program(tools: &Path) -> std::path::PathBuf {
-    tools.join("usr/sbin/nats-server")
+impl Client for pull::Stream {
+    async fn next_message(&mut self) -> anyhow::Result<()> {
+        let message = self.next().await.context("the consumer has ended")??;
+        // Waits for the confirmation, as a client of SQS waits for that of a delete.
+        message
+            .double_ack()
+            .await
+            .map_err(anyhow::Error::from_boxed)
+    }
 }
 
 fn server_name(number: usize) -> String {
     format!("nats{number}")
 }
 
-fn configuration(number: usize, ports: &[u16], routes: &[u16], store: &Path) -> String {
+fn configuration(
+    number: usize,
+    ports: &[u16],
+    routes: &[u16],
+    store: &Path,
+    settings: &str,
+) -> String {
     let urls: Vec<String> = routes
         .iter()
         .map(|port| format!("nats://127.0.0.1:{port}"))
@@ -157,7 +210,7 @@ fn configuration(number: usize, ports: &[u16], routes: &[u16], store: &Path) -> 
     format!(
         "server_name: {}\n\
          listen: 127.0.0.1:{}\n\
-         jetstream {{ store_dir: \"{}\", max_memory_store: 64MB, max_file_store: 16GB }}\n\
+         jetstream {{ store_dir: \"{}\", max_memory_store: 64MB, max_file_store: 16GB\n{settings}\n}}\n\
          cluster {{ name: bench, listen: 127.0.0.1:{}, routes: [{}] }}\n",
         server_name(number),
         ports[number],
@@ -167,25 +220,9 @@ fn configuration(number: usize, ports: &[u16], routes: &[u16], store: &Path) -> 
     )
 }
 
-/// Makes all writes below this folder synchronous, or says why that cannot be: it is a matter of
-/// the file system.
-pub(crate) fn make_synchronous(folder: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(folder)?;
-    let output = Command::new("chattr").arg("+S").arg(folder).output();
-    let output = output.context("chattr cannot be started")?;
-    let told = String::from_utf8_lossy(&output.stderr);
-    ensure!(
-        output.status.success(),
-        "{} cannot be made synchronous: {}",
-        folder.display(),
-        told.trim()
-    );
-    Ok(())
-}
-
-/// The version that the package holds.
-pub(crate) fn version(tools: &Path) -> anyhow::Result<String> {
-    let output = Command::new(program(tools)).arg("--version").output();
+/// The version of the program.
+pub(crate) fn version(program: &Path) -> anyhow::Result<String> {
+    let output = Command::new(program).arg("--version").output();
     let output = output.context("nats-server cannot be started")?;
     let told = String::from_utf8_lossy(&output.stdout);
     let version = told.trim().rsplit('v').next().unwrap_or_default();

@@ -8,13 +8,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
+use futures_util::StreamExt;
 use lapin::options::{
-    BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions, QueueDeleteOptions,
+    BasicAckOptions, BasicConsumeOptions, BasicPublishOptions, BasicQosOptions,
+    ConfirmSelectOptions, QueueDeclareOptions, QueueDeleteOptions,
 };
-use lapin::types::{AMQPValue, FieldTable};
-use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
+use lapin::types::{AMQPValue, FieldTable, ShortString};
+use lapin::{BasicProperties, Channel, Connection, ConnectionProperties, Consumer};
 
-use crate::load::{self, Load, Measured, Publish};
+use crate::load::{self, Client, Load, Measured};
 use crate::servers::{Server, free_port};
 
 const QUEUE: &str = "bench";
@@ -84,31 +86,50 @@ impl RabbitMq {
         self.nodes.iter().map(Server::pid).collect()
     }
 
-    /// Puts the load on a new queue. Its leader is at the node that we are connected to.
+    /// Puts the load on new queues. Their leaders are at the node that we are connected to.
     pub(crate) async fn measure(&self, load: &Load, body: &[u8]) -> anyhow::Result<Measured> {
         let control = self.connect().await?;
         let channel = control.create_channel().await?;
-        declare(&channel).await?;
+        for queue in 0..load.queues {
+            declare(&channel, &load.queue_of(queue)).await?;
+        }
         let mut connections = Vec::new();
-        let mut publishers = Vec::new();
         for _ in 0..self.connections.min(load.in_flight) {
             let connection = self.connect().await?;
             let channel = connection.create_channel().await?;
             channel
                 .confirm_select(ConfirmSelectOptions::default())
                 .await?;
-            publishers.push(Publisher {
-                channel,
-                body: body.to_vec(),
-            });
-            connections.push(connection);
+            // For each consumer.
+            channel.basic_qos(1, BasicQosOptions::default()).await?;
+            connections.push((connection, channel));
         }
-        let measured = load::run(publishers, load, &self.pids()).await;
+        let (mut publishers, mut receivers) = (Vec::new(), Vec::new());
+        for (client, (_, channel)) in (0..load.in_flight).zip(connections.iter().cycle()) {
+            let queue = load.queue_of(client).into();
+            if client < load.senders() {
+                publishers.push(Publisher {
+                    channel: channel.clone(),
+                    queue,
+                    body: body.to_vec(),
+                });
+            } else {
+                let options = BasicConsumeOptions::default();
+                receivers.push(
+                    channel
+                        .basic_consume(queue, "".into(), options, FieldTable::default())
+                        .await?,
+                );
+            }
+        }
+        let measured = load::run(publishers, receivers, load, &self.pids()).await;
         // They close in the background, with their channels.
         drop(connections);
-        channel
-            .queue_delete(QUEUE.into(), QueueDeleteOptions::default())
-            .await?;
+        for queue in 0..load.queues {
+            channel
+                .queue_delete(load.queue_of(queue).into(), QueueDeleteOptions::default())
+                .await?;
+        }
         measured
     }
 
@@ -122,7 +143,7 @@ impl RabbitMq {
         let connection = self.connect().await?;
         let channel = connection.create_channel().await?;
         erlang.ctl(&["await_online_nodes", &NODES.to_string()])?;
-        declare(&channel).await?;
+        declare(&channel, QUEUE).await?;
         let told = erlang.ctl(&["list_queues", "--silent", "type", "members", "online"])?;
         ensure!(
             told.starts_with("quorum") && told.matches("rabbit").count() == 2 * NODES,
@@ -137,15 +158,16 @@ impl RabbitMq {
 
 struct Publisher {
     channel: Channel,
+    queue: ShortString,
     body: Vec<u8>,
 }
 
-impl Publish for Publisher {
-    async fn publish(&self) -> anyhow::Result<()> {
+impl Client for Publisher {
+    async fn next_message(&mut self) -> anyhow::Result<()> {
         let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
         let publish = self.channel.basic_publish(
             "".into(),
-            QUEUE.into(),
+            self.queue.clone(),
             BasicPublishOptions::default(),
             &self.body,
             properties,
@@ -156,7 +178,15 @@ impl Publish for Publisher {
     }
 }
 
-async fn declare(channel: &Channel) -> anyhow::Result<()> {
+impl Client for Consumer {
+    async fn next_message(&mut self) -> anyhow::Result<()> {
+        let delivery = self.next().await.context("the consumer has ended")??;
+        delivery.ack(BasicAckOptions::default()).await?;
+        Ok(())
+    }
+}
+
+async fn declare(channel: &Channel, queue: &str) -> anyhow::Result<()> {
     let mut arguments = FieldTable::default();
     arguments.insert(
         "x-queue-type".into(),
@@ -169,7 +199,7 @@ async fn declare(channel: &Channel) -> anyhow::Result<()> {
     );
     let durable = QueueDeclareOptions::durable();
     channel
-        .queue_declare(QUEUE.into(), durable, arguments)
+        .queue_declare(queue.into(), durable, arguments)
         .await?;
     Ok(())
 }
@@ -195,7 +225,6 @@ fn configuration(port: u16) -> String {
 struct Erlang {
     scripts: PathBuf,
     path: OsString,
-    libraries: OsString,
     home: PathBuf,
     epmd_port: u16,
 }
@@ -215,7 +244,6 @@ impl Erlang {
         Ok(Erlang {
             scripts: the_one_in(&tools.join("usr/lib/rabbitmq/lib"))?.join("sbin"),
             path: std::env::join_paths(path)?,
-            libraries: std::env::join_paths(libraries(tools))?,
             home,
             epmd_port: free_port()?,
         })
@@ -225,9 +253,9 @@ impl Erlang {
         let mut command = Command::new(program);
         command
             .env("PATH", &self.path)
-            .env("LD_LIBRARY_PATH", &self.libraries)
             // The cookie lies there.
             .env("HOME", &self.home)
+            .env("ERL_CRASH_DUMP_SECONDS", "0")
             .env("ERL_EPMD_PORT", self.epmd_port.to_string())
             .env("ERL_EPMD_ADDRESS", "127.0.0.1")
             // Nothing of the machine's own configuration.
@@ -257,14 +285,4 @@ fn the_one_in(folder: &Path) -> anyhow::Result<PathBuf> {
     let missing = || format!("nothing is in {}", folder.display());
     let mut entries = fs::read_dir(folder).with_context(missing)?;
     Ok(entries.next().with_context(missing)??.path())
-}
-
-/// Where Debian puts libraries: those of this machine's kind.
-fn libraries(tools: &Path) -> Vec<PathBuf> {
-    let above = ["lib", "usr/lib"].map(|folder| fs::read_dir(tools.join(folder)));
-    let all = above.into_iter().flatten().flatten().flatten();
-    let paths = all.map(|entry| entry.path());
-    paths
-        .filter(|path| path.to_string_lossy().ends_with("-linux-gnu"))
-        .collect()
 }

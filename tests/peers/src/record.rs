@@ -20,8 +20,6 @@ pub(crate) struct Record {
     pub(crate) scale: Scale,
     /// The first is ours.
     pub(crate) subjects: Vec<Subject>,
-    /// A peer that could not be measured here, and why.
-    pub(crate) left_out: Option<String>,
     pub(crate) rows: Vec<Row>,
     /// All that was measured, in order.
     pub(crate) runs: Vec<Run>,
@@ -132,6 +130,8 @@ pub(crate) mod tests {
             warm_up: Duration::ZERO,
             run: Duration::from_secs(1),
             in_flight: vec![64],
+            receive: false,
+            queues: 1,
             body_bytes: 1024,
             rabbitmq_connections: 1,
             nats_connections: 1,
@@ -151,7 +151,6 @@ pub(crate) mod tests {
             rows: rows(subjects.len(), &scale, &runs),
             scale,
             subjects,
-            left_out: None,
             runs,
         }
     }

@@ -23,7 +23,11 @@ pub(crate) struct Scale {
     pub(crate) run: Duration,
     /// Messages under way, one load after the other.
     pub(crate) in_flight: Vec<usize>,
-    /// Length of each.
+    /// Whether half of the clients receive and acknowledge. Then these messages count.
+    pub(crate) receive: bool,
+    /// Queues among which the clients are distributed.
+    pub(crate) queues: usize,
+    /// Length of each message.
     pub(crate) body_bytes: usize,
     /// Which the clients of RabbitMQ share: each with one channel.
     pub(crate) rabbitmq_connections: usize,
@@ -71,8 +75,6 @@ enum Cluster {
 pub(crate) struct Stage {
     /// The first is ours.
     pub(crate) subjects: Vec<Subject>,
-    /// A peer that cannot be measured here, and why.
-    pub(crate) left_out: Option<String>,
     clusters: Vec<Cluster>,
     body: Vec<u8>,
 }
@@ -82,12 +84,12 @@ impl Stage {
     pub(crate) async fn start(
         scale: &Scale,
         tools: &Path,
+        nats_program: &Path,
         revision: &str,
         folder: &Path,
     ) -> anyhow::Result<Stage> {
         let mut stage = Stage {
             subjects: Vec::new(),
-            left_out: None,
             clusters: Vec::new(),
             body: vec![b'x'; scale.body_bytes],
         };
@@ -108,28 +110,20 @@ impl Stage {
             format!("connections with a channel each, shared by all clients: {connections}"),
         );
 
-        let version = nats::version(tools)?;
+        let version = nats::version(nats_program)?;
         let connections = scale.nats_connections;
-        let synchronous = folder.join("nats-synchronous");
-        let name = format!("NATS {version}, R3, synchronous writes");
-        if let Err(error) = nats::make_synchronous(&synchronous) {
-            stage.left_out = Some(format!("{name}: {error:#}"));
-        } else {
-            let nats = Nats::start(tools, &synchronous, connections).await?;
+        for (settings, name, durability) in [
+            (nats::SYNC_ALWAYS, "synchronous writes", Durability::OnDisk),
+            ("", "default settings", Durability::InPageCache),
+        ] {
+            let nats = Nats::start(nats_program, settings, &folder.join(name), connections).await?;
             stage.add(
                 Cluster::Nats(nats),
-                name,
-                Durability::OnDisk,
+                format!("NATS {version}, R3, {name}"),
+                durability,
                 format!("connections, shared by all clients: {connections}"),
             );
         }
-        let nats = Nats::start(tools, &folder.join("nats"), connections).await?;
-        stage.add(
-            Cluster::Nats(nats),
-            format!("NATS {version}, R3, as it comes"),
-            Durability::InPageCache,
-            format!("connections, shared by all clients: {connections}"),
-        );
         Ok(stage)
     }
 
@@ -150,6 +144,8 @@ impl Stage {
                 for subject in 0..self.subjects.len() {
                     let load = Load {
                         in_flight: *in_flight,
+                        receive: scale.receive,
+                        queues: scale.queues,
                         warm_up: scale.warm_up,
                         duration: scale.run,
                     };

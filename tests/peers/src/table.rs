@@ -27,7 +27,13 @@ fn write_load(out: &mut String, record: &Record, in_flight: usize) -> std::fmt::
     let scale = &record.scale;
     writeln!(
         out,
-        "{in_flight} in flight, bodies of {} bytes, medians of {} rounds of {} s",
+        "{in_flight} in flight, {}, {} queues, bodies of {} bytes, medians of {} rounds of {} s",
+        if scale.receive {
+            "half of them receives"
+        } else {
+            "all sends"
+        },
+        scale.queues,
         scale.body_bytes,
         scale.rounds,
         scale.run.as_secs_f64()
@@ -109,9 +115,6 @@ fn write_verdict(out: &mut String, record: &Record) -> std::fmt::Result {
             shown(row.median_ahead, 2),
             verdict(row)
         )?;
-    }
-    if let Some(left_out) = &record.left_out {
-        writeln!(out, "Not measured, so not judged: {left_out}")?;
     }
     Ok(())
 }

@@ -35,16 +35,20 @@ impl Zonemq {
         let mut case = Case {
             name: "sends",
             subject: Subject::Leader,
-            workload: Workload::Send,
+            workload: if load.receive {
+                Workload::Mixed { standing: None }
+            } else {
+                Workload::Send
+            },
             clients: load.in_flight,
             batch: 1,
             receive_up_to: 1,
             kind: QueueKind::Standard,
             duration: load.warm_up,
         };
-        bench(&at_the_leader(&before, &case, 0)?).await?;
+        bench(load, at_the_leader(&before, &case, 0)?).await?;
         case.duration = load.duration;
-        let results = bench(&at_the_leader(&before, &case, 1)?).await?;
+        let results = bench(load, at_the_leader(&before, &case, 1)?).await?;
         let leader = |status: &Status| status.leader().map(|node| node.id);
         let after = self.cluster.caught_up().await;
         ensure!(
@@ -55,7 +59,8 @@ impl Zonemq {
     }
 }
 
-async fn bench(options: &Options) -> anyhow::Result<Results> {
-    let results = zonemq_bench::run(options, pending(), |_| ()).await;
+async fn bench(load: &Load, mut options: Options) -> anyhow::Result<Results> {
+    options.queues = load.queues;
+    let results = zonemq_bench::run(&options, pending(), |_| ()).await;
     results.context("zonemq could not be measured")
 }
