@@ -6,7 +6,7 @@ import { removeAbandoned, scratchPrefix } from "./scratch_queues.js";
 import { deleteAtOnce, sqs, sqsAt } from "./sqs.js";
 
 // Whatever is so by now is in the picture by then.
-const PICTURE_MILLIS = 300;
+const PICTURE_MILLIS = 400;
 const REMOVE_TRIES = 3;
 const QUEUE_MILLIS = 10_000;
 // What is broken stays so while the page is there, and ends by itself when it is not. Browsers let a page that is

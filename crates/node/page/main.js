@@ -52,8 +52,6 @@ function choose() {
     if (isHere && isOfView) link.setAttribute("aria-current", "page");
     else link.removeAttribute("aria-current");
   }
-  // The stage shows the logs.
-  follow(view === "queues" ? "nodes" : "log");
   if (name === "queues") showQueue(detail ?? null);
   if (name === "message" && detail) showMessage(detail);
   if (address === "replay") replaySince(Number(detail));
@@ -62,7 +60,15 @@ function choose() {
     byId("log").open = true;
     byId("log").scrollIntoView();
   }
+  followShown();
   drawSoon();
+}
+
+// The stream carries only what is on the screen.
+function followShown() {
+  const [view] = PARTS[shown];
+  if (view === "queues") follow("nodes");
+  else follow(view === "cluster" && byId("log").open ? "log" : "stage");
 }
 
 function drawState() {
@@ -108,4 +114,7 @@ whenChanged(() => {
   drawSoon();
 });
 setInterval(drawSoon, 1000);
+// Queues ask for their own data, and do not wait for the stream.
+setInterval(() => shown === "queues" && drawSoon(), 50);
+byId("log").addEventListener("toggle", followShown);
 choose();

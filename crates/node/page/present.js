@@ -13,6 +13,7 @@ class Present {
     this.logs = nodes.map(
       ({ seen }) => new Map((seen?.log?.entries ?? []).map((entry) => [entry.index, entry])),
     );
+    this.knownEntries = Math.max(...this.logs.map((log) => log.size));
   }
 
   name(node) {

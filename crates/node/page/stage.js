@@ -272,7 +272,8 @@ function shownIndexes(recording, last, time) {
     newest = Math.max(newest, ...terms);
     return isNewest || (terms.length > 0 && known.some(({ term }) => term !== terms[0]));
   };
-  const latest = Array.from({ length: Math.min(last, LOOKED_AT) }, (_, at) => last - at);
+  const length = Math.min(last, recording.knownEntries ?? LOOKED_AT);
+  const latest = Array.from({ length }, (_, at) => last - at);
   const shown = [];
   for (const index of latest) {
     if (shown.length < ENTRIES && isShown(index)) shown.push(index);

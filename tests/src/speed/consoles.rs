@@ -32,6 +32,9 @@ pub struct ConsolesArgs {
     /// Queues that the clients send to, each with at least one client
     #[arg(long, default_value_t = 1)]
     pub busy: usize,
+    /// What the consoles show: `nodes` with the list of queues, the `stage` of the cluster, or also its `log`
+    #[arg(long, default_value = "nodes", value_parser = ["nodes", "stage", "log"])]
+    pub detail: String,
     /// What they may cost, in hundredths of the sends without them
     #[arg(long, default_value_t = 5.0, value_name = "PERCENT")]
     pub cost: f64,
@@ -40,7 +43,7 @@ pub struct ConsolesArgs {
 /// Measures 64 clients that send, with and without consoles in turn: which of the two comes first
 /// changes each round, so that a machine that gets slower or faster does it to both.
 ///
-/// A console here asks for what the view of queues shows, and draws nothing: drawing is the browser's, which most
+/// A console here asks for what its view shows, and draws nothing: drawing is the browser's, which most
 /// people have on another core.
 pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()> {
     let cluster = TestCluster::start();
@@ -70,7 +73,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
             let mut viewers = JoinSet::new();
             for console in 0..consoles {
                 let api = Api::of(&cluster, console % nodes + 1);
-                viewers.spawn(watch(api, seen.clone()));
+                viewers.spawn(watch(api, args.detail.clone(), seen.clone()));
             }
             runs += 1;
             let began = Instant::now();
@@ -121,10 +124,13 @@ struct Seen {
 }
 
 /// Does what a console does, until it is dropped or the connection ends.
-async fn watch(api: Api, seen: Arc<Seen>) -> anyhow::Result<()> {
+async fn watch(api: Api, detail: String, seen: Arc<Seen>) -> anyhow::Result<()> {
     let count = |bytes: usize| seen.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     let pictures = async {
-        let events = api.request(reqwest::Method::GET, "/console/events?detail=nodes");
+        let events = api.request(
+            reqwest::Method::GET,
+            &format!("/console/events?detail={detail}"),
+        );
         let mut answer = events.send().await?.error_for_status()?;
         while let Some(bytes) = answer.chunk().await? {
             count(bytes.len());
@@ -143,7 +149,7 @@ async fn watch(api: Api, seen: Arc<Seen>) -> anyhow::Result<()> {
     };
     tokio::select! {
         ended = pictures => ended,
-        ended = lists => ended,
+        ended = lists, if detail == "nodes" => ended,
     }
 }
 

@@ -13,7 +13,7 @@ use zonemq_world::World;
 
 use super::fan_out;
 use super::inspection::Inspection;
-use super::viewers::{ClusterView, Detail};
+use super::viewers::Detail;
 use crate::config::Member;
 use crate::node_state::NodeState;
 
@@ -23,8 +23,8 @@ const PAUSE: Duration = Duration::from_millis(80);
 const ROUND_TIMEOUT: Duration = Duration::from_millis(60);
 /// The longest time without an event, so that viewers know that the node is alive.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// Log entries of each node.
-const ENTRIES: u64 = 24;
+/// After a quiet time, views that cost this much together are not delayed.
+const BURST: Duration = Duration::from_secs(2);
 
 /// The response of a node as JSON, or the reason why there is none.
 type Answer = Result<String, String>;
@@ -95,7 +95,7 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, detail: Detail) {
             asking.spawn(query_each_round(node, member, detail, responses, rounds));
         }
         tokio::select! {
-            () = publish(&node, view, &members, &responses, &rounds) => {}
+            () = publish(&node, detail, &members, &responses, &rounds) => {}
             () = node.member_list.changed_from(&members) => continue,
             _ = viewers.wait_for(|viewers| *viewers == 0) => {}
         }
@@ -112,7 +112,7 @@ async fn query_each_round<W: World>(
     mut rounds: watch::Receiver<u64>,
 ) {
     let inspection = Inspection::Overview {
-        entries: if detail == Detail::Nodes { 0 } else { ENTRIES },
+        entries: detail.entries(),
         without_queues: detail != Detail::Queues,
     };
     while rounds.changed().await.is_ok() {
@@ -124,13 +124,14 @@ async fn query_each_round<W: World>(
 
 async fn publish<W: World>(
     node: &NodeState<W>,
-    cluster_view: &ClusterView,
+    detail: Detail,
     members: &[Member],
     responses: &Responses,
     rounds: &watch::Sender<u64>,
 ) {
     let mut published = Bytes::new();
     let mut shown_at = Instant::now();
+    let mut paid_until = shown_at;
     for round in 1.. {
         let at = Instant::now();
         rounds.send_replace(round);
@@ -140,9 +141,11 @@ async fn publish<W: World>(
         {
             published = view.clone();
             shown_at = Instant::now();
-            cluster_view.publish(view);
+            let earliest = at.checked_sub(BURST).unwrap_or(at);
+            paid_until = paid_until.max(earliest) + detail.cost(view.len()).min(MAX_PAUSE);
+            node.cluster_views.of(detail).publish(view);
         }
-        sleep_until(at + PAUSE).await;
+        sleep_until(paid_until.max(at + PAUSE)).await;
     }
 }
 

@@ -23,12 +23,12 @@ use crate::node_state::NodeState;
 /// A viewer that reads nothing for this long is disconnected. Viewers get the current view only, never missed ones.
 const SEND_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// `GET /console/events?detail=nodes`, or `log`, or `queues`, which is the default.
+/// `GET /console/events?detail=nodes`, `stage`, `log` or `queues`, which is the default.
 pub(super) async fn events<W: World>(State(node): State<Arc<NodeState<W>>>, uri: Uri) -> Response {
     let detail = text_in(&uri, "detail");
     let detail = detail.map_or(Some(Detail::Queues), |name| Detail::named(&name));
     let Some(detail) = detail else {
-        let sentence = "detail is one of nodes, log and queues\n";
+        let sentence = "detail is one of nodes, stage, log and queues\n";
         return (StatusCode::BAD_REQUEST, sentence).into_response();
     };
     let Some(viewer) = node.cluster_views.of(detail).add_viewer() else {

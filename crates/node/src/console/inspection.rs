@@ -54,6 +54,10 @@ impl Inspection {
     /// The HTTP path with the same response.
     pub(super) fn path(&self) -> String {
         match self {
+            Inspection::Overview {
+                entries,
+                without_queues: true,
+            } => format!("/admin/overview?log={entries}&queues=none"),
             Inspection::Overview { entries, .. } => format!("/admin/overview?log={entries}"),
             Inspection::Message { id } => format!("/admin/messages/{id}"),
             Inspection::Topics => with_query("/admin/topics", &[THIS_NODE]),

@@ -11,7 +11,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use super::raft_log::{Log, log_of};
-use super::url_query::number_in;
+use super::url_query::{number_in, text_in};
 use crate::admin::status::Status;
 use crate::fault_injection::active_faults::FaultBoard;
 use crate::fault_injection::fault::Fault;
@@ -71,16 +71,17 @@ struct QueueOverview {
     dead_letter_sources: Vec<String>,
 }
 
-/// `GET /admin/overview`, with the last entries of the log for `?log=N`.
+/// `GET /admin/overview`, with the last entries of the log for `?log=N`, and without queues for `?queues=none`.
 pub(super) async fn overview<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     uri: Uri,
 ) -> Result<Json<Overview>, (StatusCode, String)> {
     let entries = number_in(&uri, "log", 0)?;
-    Ok(Json(overview_of(&node, entries, true).await))
+    let has_queues = text_in(&uri, "queues").is_none_or(|queues| queues != "none");
+    Ok(Json(overview_of(&node, entries, has_queues).await))
 }
 
-/// The state of this node, with this many log entries, and with its queues if requested.
+/// The state of this node, with this many log entries. Without its queues, the size does not depend on their number.
 pub(super) async fn overview_of<W: World>(
     node: &NodeState<W>,
     entries: u64,
@@ -88,7 +89,8 @@ pub(super) async fn overview_of<W: World>(
 ) -> Overview {
     let log = match entries {
         0 => None,
-        entries => Some(log_of(node, entries).await),
+        entries if has_queues => Some(log_of(node, entries).await),
+        entries => Some(log_of(node, entries).await.shortened()),
     };
     let group = &node.group;
     let durable_indexes = group.durable_indexes().into_iter();

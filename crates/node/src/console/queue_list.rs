@@ -9,11 +9,13 @@ use zonemq_world::World;
 
 use super::queue_query::{QueueQuery, Rank, Ranked, Show};
 use super::queue_report::{QueueReport, backlog_of};
-use crate::leader::queue_readings::{QueueReading, read_queues};
+use crate::leader::queue_readings::{QueueReading, read_queue, read_queues};
 use crate::node_state::NodeState;
 
 /// All queues are read at most this often, however many consoles there are.
 const READ_PAUSE: Duration = Duration::from_secs(1);
+/// With very many queues, the pause is longer, so that ranking them takes the same share of the time.
+const QUEUES_PER_PAUSE: usize = 2_500;
 /// Intervals of the small curves.
 const CURVE_INTERVALS: usize = 24;
 
@@ -67,7 +69,8 @@ fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
     let latest = node.queue_readings.0.lock();
     let mut latest = latest.unwrap_or_else(PoisonError::into_inner);
     if let Some((at, all)) = &*latest
-        && at.elapsed() < READ_PAUSE
+        && at.elapsed()
+            < READ_PAUSE * u32::try_from(all.len().div_ceil(QUEUES_PER_PAUSE)).unwrap_or(u32::MAX)
     {
         return Arc::clone(all);
     }
@@ -98,9 +101,11 @@ pub(super) fn page_of<W: World>(node: &NodeState<W>, query: &QueueQuery) -> Queu
         dead_letters: count(Show::DeadLetters),
         matching: matching().count(),
         queues: queues
-            .map(|queue| ListedQueue {
-                report: QueueReport::of(node, &queue.reading),
-                curve: history.curves(&queue.reading.key, window).visible,
+            // The order may be some seconds old, but the numbers are current.
+            .filter_map(|queue| read_queue(&node.router.leader, &queue.reading.key))
+            .map(|reading| ListedQueue {
+                report: QueueReport::of(node, &reading),
+                curve: history.curves(&reading.key, window).visible,
             })
             .collect(),
     }

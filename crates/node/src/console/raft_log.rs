@@ -38,6 +38,16 @@ struct ShownEntry {
     applied: bool,
 }
 
+impl Log {
+    /// The same with entries that fit into a line.
+    pub(super) fn shortened(mut self) -> Log {
+        for shown in &mut self.entries {
+            shown.entry.shorten();
+        }
+        self
+    }
+}
+
 /// `GET /admin/log?last=N`
 pub(super) async fn log<W: World>(
     State(node): State<Arc<NodeState<W>>>,

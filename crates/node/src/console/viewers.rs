@@ -1,5 +1,7 @@
 //! Viewers of the console, and the latest view of the cluster.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use tokio::sync::watch;
 
@@ -11,19 +13,42 @@ pub(super) const MAX_VIEWERS: usize = 16;
 pub(crate) enum Detail {
     /// The state of the nodes.
     Nodes,
-    /// Also the last entries of their logs.
+    /// Also the few log entries that are drawn beside each node.
+    Stage,
+    /// Also enough entries for a table.
     Log,
-    /// Also the queues.
+    /// Also the queues, and entries in full. For scripts.
     Queues,
 }
 
 impl Detail {
-    pub(crate) const ALL: [Detail; 3] = [Detail::Nodes, Detail::Log, Detail::Queues];
+    pub(crate) const ALL: [Detail; 4] = [Detail::Nodes, Detail::Stage, Detail::Log, Detail::Queues];
+
+    /// The number of log entries of each node.
+    pub(super) fn entries(self) -> u64 {
+        match self {
+            Detail::Nodes => 0,
+            Detail::Stage => 6,
+            Detail::Log | Detail::Queues => 24,
+        }
+    }
+
+    /// The time that a view of this size uses up. A busy cluster changes all the time, so this limits the stream.
+    pub(super) fn cost(self, bytes: usize) -> Duration {
+        let bytes_per_milli = match self {
+            // Such a page shows one line about the nodes, and asks for queues separately.
+            Detail::Nodes => 8,
+            Detail::Stage | Detail::Log => 40,
+            Detail::Queues => return Duration::ZERO,
+        };
+        Duration::from_millis(bytes as u64 / bytes_per_milli)
+    }
 
     /// The detail with this name.
     pub(super) fn named(name: &str) -> Option<Detail> {
         match name {
             "nodes" => Some(Detail::Nodes),
+            "stage" => Some(Detail::Stage),
             "log" => Some(Detail::Log),
             "queues" => Some(Detail::Queues),
             _ => None,
@@ -33,13 +58,14 @@ impl Detail {
 
 /// The views of the cluster.
 #[derive(Debug, Default)]
-pub(crate) struct ClusterViews([ClusterView; 3]);
+pub(crate) struct ClusterViews([ClusterView; 4]);
 
 impl ClusterViews {
     pub(super) fn of(&self, detail: Detail) -> &ClusterView {
-        let [nodes, log, queues] = &self.0;
+        let [nodes, stage, log, queues] = &self.0;
         match detail {
             Detail::Nodes => nodes,
+            Detail::Stage => stage,
             Detail::Log => log,
             Detail::Queues => queues,
         }

@@ -92,9 +92,34 @@ impl EntrySummary {
             kind,
         }
     }
-}
 
-impl EntrySummary {
+    /// Omits message ids, and merges commands with the same name. They keep a queue or caller that all of them have.
+    pub fn shorten(&mut self) {
+        let EntryKind::Batch {
+            commands,
+            message_ids,
+            ..
+        } = &mut self.kind
+        else {
+            return;
+        };
+        message_ids.clear();
+        for command in std::mem::take(commands) {
+            let Some(known) = commands.iter_mut().find(|known| known.name == command.name) else {
+                commands.push(command);
+                continue;
+            };
+            known.count += command.count;
+            known.messages += command.messages;
+            known
+                .queue
+                .take_if(|queue| Some(&*queue) != command.queue.as_ref());
+            known
+                .asked_by
+                .take_if(|by| Some(&*by) != command.asked_by.as_ref());
+        }
+    }
+
     /// The first command and its queue, or another description.
     pub fn command(&self) -> String {
         match &self.kind {
@@ -250,6 +275,39 @@ mod tests {
             log_id: LogId::new_term_index(3, 9),
             payload: EntryPayload::Normal(entry::encode_batch(batch, draw)),
         }
+    }
+
+    #[test]
+    fn a_shortened_entry_has_one_line_for_each_kind_of_command() {
+        let command = |name, queue: Option<&str>, count| CommandSummary {
+            name,
+            queue: queue.map(str::to_owned),
+            count,
+            messages: 2 * count,
+            asked_by: None,
+        };
+        let entry = |commands, message_ids| EntrySummary {
+            index: 1,
+            term: 1,
+            bytes: 0,
+            kind: EntryKind::Batch {
+                stamp_millis: 0,
+                commands,
+                message_ids,
+            },
+        };
+        let delete = command("Delete", Some("a"), 1);
+        let all = vec![
+            command("Send", Some("a"), 1),
+            delete.clone(),
+            command("Send", Some("b"), 2),
+        ];
+        let mut long = entry(all, vec!["id".to_owned()]);
+        long.shorten();
+        assert_eq!(
+            long,
+            entry(vec![command("Send", None, 3), delete], Vec::new())
+        );
     }
 
     #[test]
