@@ -212,6 +212,8 @@ fn a_fault_that_cannot_happen_is_refused_before_anything_starts() {
     );
     let refused = run(home.path(), &nobody, &[]);
     assert_refused(&refused, &["kill cannot happen to n9", "n1, n2, n3"]);
+    let refused = run(home.path(), "", &["--seconds", "0"]);
+    assert_refused(&refused, &["nothing to judge"]);
     let refused = run(home.path(), TWO_FAULTS, &["--seconds", "2"]);
     assert_refused(
         &refused,

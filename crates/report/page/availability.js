@@ -10,8 +10,8 @@ function availabilityOf(zone) {
   const acknowledged = sends.filter((call) => call.end === "ok" && call.to !== null).map((call) => call.to);
   const buckets = new Uint32Array(Math.ceil(runEnd / BUCKET));
   for (const moment of acknowledged) buckets[Math.min(Math.floor(moment / BUCKET), buckets.length - 1)] += 1;
-  if (sends.length === 0) return null;
   const gap = run.measurements.gaps[zone];
+  if (gap === undefined) return null;
   return { zone, buckets, gap, sends: sends.length, acknowledged: acknowledged.length };
 }
 

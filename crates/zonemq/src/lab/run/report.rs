@@ -46,7 +46,9 @@ pub(super) fn timeline(
         Vec::new()
     });
     let mut calls = calls(&ended.events, &ended.zones);
-    let measurements = Measurements::of(&calls, &ended.seen.roles);
+    // Senders go on while the faults are undone, which can take seconds and is not part of the experiment.
+    let in_time = calls.partition_point(|call| call.from < micros(scenario.run.seconds));
+    let measurements = Measurements::of(&calls[..in_time], &ended.seen.roles);
     if calls.len() > MAX_CALLS {
         left_out.push(format!(
             "{} calls of clients, the last ones",

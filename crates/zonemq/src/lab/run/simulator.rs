@@ -71,8 +71,8 @@ fn command(args: &RunArgs, report: Option<&Path>) -> Result<Command, Failure> {
     }
     let program = find().ok_or_else(|| {
         Failure::Usage(format!(
-            "the simulator {PROGRAM} is neither in the folder of zonemq nor in PATH: build it into \
-             target/{PROFILE} with `cargo build --profile {PROFILE} -p {PROGRAM}`"
+            "the simulator {PROGRAM} is neither in the folder of zonemq nor in PATH: in a clone of the \
+             repository, build it into target/{PROFILE} with `cargo build --profile {PROFILE} -p {PROGRAM}`"
         ))
     })?;
     let mut command = Command::new(&program);

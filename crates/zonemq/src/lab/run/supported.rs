@@ -18,8 +18,13 @@ pub(crate) fn check_possible(scenario: &Scenario, engine: Engine) -> Result<(), 
     check_times(scenario)
 }
 
-/// Fails if a fault begins after the end of the run.
+/// Fails if the run takes no time, or a fault begins after its end.
 pub(super) fn check_times(scenario: &Scenario) -> Result<(), Failure> {
+    if scenario.run.seconds.is_zero() {
+        return Err(Failure::Usage(
+            "a run of 0 seconds has nothing to judge: use a longer run".to_owned(),
+        ));
+    }
     let in_time = scenario.check_times();
     in_time.map_err(|late| Failure::Usage(late.to_string()))
 }
