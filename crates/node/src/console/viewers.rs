@@ -38,7 +38,7 @@ impl Detail {
         let bytes_per_milli = match self {
             // Such a page shows one line about the nodes, and asks for queues separately.
             Detail::Nodes => 8,
-            Detail::Stage | Detail::Log => 40,
+            Detail::Stage | Detail::Log => 30,
             Detail::Queues => return Duration::ZERO,
         };
         Duration::from_millis(bytes as u64 / bytes_per_milli)

@@ -1,5 +1,7 @@
 //! Summaries of entries for operators, without the message bodies.
 
+use std::collections::BTreeMap;
+
 use openraft::EntryPayload;
 use serde::Serialize;
 use zonemq_queue::cluster::asked_by::AskedBy;
@@ -152,6 +154,8 @@ impl From<&EntrySummary> for EntryCommand {
 /// Decodes only the head, because the contents may be large.
 fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
     let (head, _) = decode_head(payload)?;
+    // An entry can name hundreds of queues.
+    let mut places = BTreeMap::new();
     let mut commands: Vec<CommandSummary> = Vec::new();
     let mut ids: Vec<MessageId> = Vec::new();
     for (request, told) in head.requests.iter().enumerate() {
@@ -187,10 +191,9 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
         };
         let messages = messages as u64;
         let asked_by = by.map(ToString::to_string);
-        let alike = commands.iter_mut().find(|known| {
-            known.name == name && known.queue.as_ref() == queue && known.asked_by == asked_by
-        });
-        match alike {
+        let place = places.entry((name, queue, asked_by.clone()));
+        let place = *place.or_insert(commands.len());
+        match commands.get_mut(place) {
             Some(known) => {
                 known.count += 1;
                 known.messages += messages;
