@@ -42,6 +42,12 @@ async function breakNow(fault) {
   if (number !== undefined) watchOutcome(number, before);
 }
 
+// What a fault changes in a prediction. Its first sentence is about the majority, which matters most.
+function difference(before, after) {
+  if (after[0] !== before[0]) return after[0];
+  return after.filter((line) => !before.includes(line)).join(" ") || "Nothing changes for clients.";
+}
+
 const makeAct = () =>
   element("li", {}, element("button", { type: "button" }), element("span", { class: "quiet" }));
 
@@ -77,9 +83,10 @@ async function drawMenu() {
     (line) => element("li", {}, element("code", { class: "id" }, line)),
     () => {},
   );
+  const before = await predict([]).catch(() => []);
   for (const [place, fault] of possible.entries()) {
     const words = await predict(fault.effects).then(
-      ([first]) => first,
+      (after) => difference(before, after),
       (error) => error.message,
     );
     if (foretold !== known) return;
