@@ -4,11 +4,11 @@
 //! A busy queue remembers millions of messages, so both maps are paged to make snapshots cheap.
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::collections::paged_map::PagedMap;
 use crate::ids::MessageId;
 use crate::message::{Content, NewMessage, SentMessage, SequenceNumber};
+use crate::messages::encrypted_body::sha256;
 use crate::queues::attributes::{DeduplicationScope, FifoAttributes};
 use crate::state::upkeep::Upkeep;
 use crate::time::{Millis, Seconds};
@@ -56,18 +56,15 @@ impl DeduplicationKey {
 impl AcceptedKey {
     /// A hash of fixed length, which differs for different keys.
     fn digest(&self) -> KeyDigest {
-        let mut hasher = Sha256::new();
-        match &self.group {
-            // The scope of a queue can change, so keys with and without a group must not collide.
-            None => hasher.update([0]),
+        let id = self.id.as_bytes();
+        // The scope of a queue can change, so keys with and without a group must not collide.
+        sha256(&match &self.group {
+            None => [&[0], id].concat(),
             Some(group) => {
-                hasher.update([1]);
-                hasher.update((group.len() as u64).to_be_bytes());
-                hasher.update(group);
+                let length = (group.len() as u64).to_be_bytes();
+                [&[1], &length[..], group.as_bytes(), id].concat()
             }
-        }
-        hasher.update(&self.id);
-        hasher.finalize().into()
+        })
     }
 }
 

@@ -9,7 +9,7 @@
 //! UTF-8 text never starts with 255, so this byte marks encrypted bodies. Version 2 is written since rules 8. Its
 //! nonces have 12 bytes, those of version 1 have 8.
 
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 
 /// This byte does not occur in UTF-8.
 const MARK: u8 = 0xff;
@@ -31,7 +31,9 @@ pub type BodyDigest = [u8; DIGEST_BYTES];
 
 /// SHA-256 of a text, from which the deduplication id of a body is made.
 pub fn sha256(text: &[u8]) -> BodyDigest {
-    Sha256::digest(text).into()
+    let mut sum = [0; DIGEST_BYTES];
+    sum.copy_from_slice(digest(&SHA256, text).as_ref());
+    sum
 }
 
 /// The header before an encrypted text.

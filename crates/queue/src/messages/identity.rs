@@ -2,9 +2,9 @@
 //! in the log. All other ids are derived from the random bits of the batch.
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::ids::MessageId;
+use crate::messages::encrypted_body::sha256;
 
 /// The ids of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,22 +29,16 @@ impl Identity {
 
     /// Derives the ids of the `ordinal`th message of the `request`th request of a batch.
     pub fn derived(nonce: u128, request: usize, ordinal: usize) -> Identity {
-        let digest = digest(&[
-            &nonce.to_be_bytes(),
-            &(request as u64).to_be_bytes(),
-            &(ordinal as u64).to_be_bytes(),
-        ]);
+        let (request, ordinal) = (request as u64, ordinal as u64);
+        let parts = [
+            &nonce.to_be_bytes()[..],
+            &request.to_be_bytes(),
+            &ordinal.to_be_bytes(),
+        ];
+        let digest = sha256(&parts.concat());
         let id = u128::from(u64_at(&digest, 0)) << 64 | u128::from(u64_at(&digest, 8));
         Identity::drawn(id, u64_at(&digest, 16))
     }
-}
-
-fn digest(parts: &[&[u8]]) -> [u8; 32] {
-    let mut hasher = Sha256::new();
-    for part in parts {
-        hasher.update(part);
-    }
-    hasher.finalize().into()
 }
 
 fn u64_at(digest: &[u8; 32], at: usize) -> u64 {
@@ -55,8 +49,10 @@ fn u64_at(digest: &[u8; 32], at: usize) -> u64 {
 
 /// The token in the receipt handle of one delivery of a message.
 pub(crate) fn token(secret: u64, receive_count: u32) -> u64 {
-    let digest = digest(&[&secret.to_be_bytes(), &receive_count.to_be_bytes()]);
-    u64_at(&digest, 0)
+    let mut text = [0; 12];
+    text[..8].copy_from_slice(&secret.to_be_bytes());
+    text[8..].copy_from_slice(&receive_count.to_be_bytes());
+    u64_at(&sha256(&text), 0)
 }
 
 #[cfg(test)]
