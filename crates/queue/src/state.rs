@@ -96,6 +96,15 @@ impl Context<'_> {
     }
 
     pub(crate) fn report_visible_at(&mut self, queue: &QueueKey, stamp: Millis) {
+        // All receives of an entry have the same time, and most have the same timeout.
+        if let Some(Event::VisibleAt {
+            queue: last,
+            stamp: at,
+        }) = self.events.last()
+            && (*at, last) == (stamp, queue)
+        {
+            return;
+        }
         self.events.push(Event::VisibleAt {
             queue: queue.clone(),
             stamp,

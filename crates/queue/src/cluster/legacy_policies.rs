@@ -76,7 +76,7 @@ impl LegacyPolicies {
 
     /// Unmarks a policy that a command has replaced or deleted.
     pub(crate) fn note(&mut self, command: &Command) {
-        if *self.0 == Owners::default() {
+        if self.0.queues.is_empty() && self.0.topics.is_empty() && self.0.access_keys.is_empty() {
             return;
         }
         let owners = Arc::make_mut(&mut self.0);

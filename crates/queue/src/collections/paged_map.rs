@@ -85,13 +85,21 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         page.first().map(|(key, value)| (key, value))
     }
 
+    /// A range of starts, the last of which is that of the page that may have this key.
+    fn up_to<'q, Q: ?Sized>(&self, key: &'q Q) -> (Bound<&'q Q>, Bound<&'q Q>) {
+        // Most maps have one page, and names are expensive to compare.
+        match self.pages.len() {
+            1 => (Bound::Unbounded, Bound::Unbounded),
+            _ => (Bound::Unbounded, Bound::Included(key)),
+        }
+    }
+
     /// Returns the stored key, which can be another value that is equal to `key`.
     pub(crate) fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
     where
         K: Borrow<Q>,
     {
-        let to_here = (Bound::Unbounded, Bound::Included(key));
-        let (_, page) = self.pages.range::<Q, _>(to_here).next_back()?;
+        let (_, page) = self.pages.range::<Q, _>(self.up_to(key)).next_back()?;
         let (key, value) = page.get(find(page, key).ok()?)?;
         Some((key, value))
     }
@@ -107,7 +115,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let to_here = (Bound::Unbounded, Bound::Included(key));
+        let to_here = self.up_to(key);
         let (_, page) = self.pages.range_mut::<Q, _>(to_here).next_back()?;
         let at = find(page, key).ok()?;
         let (_, value) = Arc::make_mut(page).get_mut(at)?;
@@ -145,7 +153,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let to_here = (Bound::Unbounded, Bound::Included(key));
+        let to_here = self.up_to(key);
         let (start, page) = self.pages.range_mut::<Q, _>(to_here).next_back()?;
         let at = find(page, key).ok()?;
         let page = Arc::make_mut(page);

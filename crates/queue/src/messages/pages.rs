@@ -3,7 +3,7 @@
 //! A page is shared with clones of the state until one of them changes it. So a snapshot only copies the list of
 //! pages, and later commands copy the pages that they change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -30,8 +30,8 @@ pub(crate) struct PageNumber(u64);
 pub(crate) struct Page {
     /// A bit for each existing key.
     occupied: u64,
-    /// In the order of their keys.
-    messages: Vec<StoredMessage>,
+    /// In the order of their keys. Most are added at the back, and removed from the front.
+    messages: VecDeque<StoredMessage>,
 }
 
 fn split(key: MessageKey) -> (PageNumber, u64) {
@@ -69,7 +69,7 @@ impl Page {
     fn insert(&mut self, bit: u64, message: StoredMessage) {
         let at = self.rank(bit);
         if self.messages.len() == self.messages.capacity() {
-            // Doubles like a `Vec`, but ends at exactly 64.
+            // Doubles, but ends at exactly 64.
             let len = self.messages.len();
             let spare = len.max(4).min(64 - len);
             self.messages.reserve_exact(spare);
@@ -81,7 +81,7 @@ impl Page {
     fn remove(&mut self, bit: u64) -> Option<StoredMessage> {
         let at = self.find(bit)?;
         self.occupied &= !bit;
-        let message = self.messages.remove(at);
+        let message = self.messages.remove(at)?;
         if self.messages.len() < self.messages.capacity() / 2 {
             self.messages.shrink_to_fit();
         }

@@ -11,6 +11,7 @@ use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::BufMut;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{MessageKey, QueueId};
@@ -39,13 +40,15 @@ const CHECKSUM_LENGTH: usize = 4;
 
 impl fmt::Display for ReceiptHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut bytes = Vec::with_capacity(LENGTH);
-        bytes.push(VERSION);
-        bytes.extend(self.queue.0.to_be_bytes());
-        bytes.extend(self.message.0.to_be_bytes());
-        bytes.extend(self.receive_count.to_be_bytes());
-        bytes.extend(self.token.to_be_bytes());
-        bytes.extend(crc32c::crc32c(&bytes).to_be_bytes());
+        let mut bytes = [0; LENGTH];
+        let mut rest = &mut bytes[..];
+        rest.put_u8(VERSION);
+        rest.put_u64(self.queue.0);
+        rest.put_u64(self.message.0);
+        rest.put_u32(self.receive_count);
+        rest.put_u64(self.token);
+        let (body, checksum) = bytes.split_at_mut(LENGTH - CHECKSUM_LENGTH);
+        checksum.copy_from_slice(&crc32c::crc32c(body).to_be_bytes());
         f.write_str(&URL_SAFE_NO_PAD.encode(bytes))
     }
 }
@@ -54,10 +57,8 @@ impl FromStr for ReceiptHandle {
     type Err = InvalidReceiptHandle;
 
     fn from_str(text: &str) -> Result<Self, InvalidReceiptHandle> {
-        let bytes = URL_SAFE_NO_PAD
-            .decode(text)
-            .map_err(|_| InvalidReceiptHandle)?;
-        if bytes.len() != LENGTH {
+        let mut bytes = [0; LENGTH];
+        if URL_SAFE_NO_PAD.decode_slice(text, &mut bytes) != Ok(LENGTH) {
             return Err(InvalidReceiptHandle);
         }
         let (mut body, checksum) = bytes.split_at(LENGTH - CHECKSUM_LENGTH);

@@ -34,7 +34,10 @@ impl Messages {
         timeout: Seconds,
         most_receives: Option<u32>,
     ) -> Receipts {
-        let mut receipts = Receipts::default();
+        let mut receipts = Receipts {
+            received: Vec::with_capacity(if self.can_receive() { max.into() } else { 0 }),
+            ..Receipts::default()
+        };
         let most_dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_IN_A_RECEIVE);
         let until = if is_planted(Bug::ReceiveHidesNothing) {
             now

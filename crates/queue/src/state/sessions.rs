@@ -3,7 +3,7 @@
 //! As in section 6.3 of the Raft dissertation, each router is a client session that numbers its requests and says
 //! which ones it has finished with. Only replies to open requests are kept.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 use zonemq_planted::{Bug, is_planted};
@@ -17,6 +17,8 @@ use crate::time::Millis;
 const IDLE_LIMIT_MILLIS: u64 = 600_000;
 /// A node starts a session at each restart: far more than restarts within the idle limit.
 const SESSION_LIMIT: usize = 10_000;
+/// A session keeps the memory for this many replies.
+const KEPT_CAPACITY: usize = 4_096;
 
 /// All sessions. Times are those of the leaders' clocks: advancing the queues' clock must not expire sessions, or
 /// retries would be executed twice.
@@ -30,7 +32,42 @@ pub(crate) struct Sessions {
 struct Session {
     last_used: Millis,
     finished_below: u64,
-    replies: BTreeMap<u64, Reply<ContentPlace>>,
+    /// Ordered by sequence number. Requests arrive and finish nearly in this order.
+    replies: VecDeque<(u64, Reply<ContentPlace>)>,
+}
+
+impl Session {
+    /// The position of a reply, or where it belongs.
+    fn find(&self, sequence: u64) -> Result<usize, usize> {
+        match self.replies.back() {
+            Some((last, _)) if sequence <= *last => {
+                self.replies.binary_search_by_key(&sequence, |(it, _)| *it)
+            }
+            _ => Err(self.replies.len()),
+        }
+    }
+
+    fn remember(&mut self, sequence: u64, reply: Reply<ContentPlace>) {
+        match self.find(sequence) {
+            Ok(at) => self.replies[at].1 = reply,
+            Err(at) => self.replies.insert(at, (sequence, reply)),
+        }
+    }
+
+    /// Drops the replies to the requests before this one.
+    fn finish_below(&mut self, sequence: u64) {
+        if sequence <= self.finished_below {
+            return;
+        }
+        self.finished_below = sequence;
+        while self.replies.front().is_some_and(|(it, _)| *it < sequence) {
+            self.replies.pop_front();
+        }
+        // One request that hung has kept the replies to all later ones.
+        if self.replies.capacity() > KEPT_CAPACITY.max(4 * self.replies.len()) {
+            self.replies.shrink_to(KEPT_CAPACITY);
+        }
+    }
 }
 
 /// A part of a snapshot, much smaller than a chunk.
@@ -67,16 +104,12 @@ impl Sessions {
         request: &Request,
     ) -> Option<Reply<ContentPlace>> {
         let session = self.touch(wall, request.id.session);
-        session.finished_below = session.finished_below.max(request.finished_below);
-        while let Some((&sequence, _)) = session.replies.first_key_value()
-            && sequence < session.finished_below
-        {
-            session.replies.pop_first();
-        }
+        session.finish_below(request.finished_below);
         if request.id.sequence < session.finished_below {
             return Some(Err(CommandError::RequestAbandoned));
         }
-        session.replies.get(&request.id.sequence).cloned()
+        let at = session.find(request.id.sequence).ok()?;
+        Some(session.replies[at].1.clone())
     }
 
     /// Stores the reply to a request that was just executed.
@@ -84,7 +117,7 @@ impl Sessions {
         if let Some(session) = self.by_id.get_mut(&request.id.session)
             && !is_planted(Bug::RequestIdsForgotten)
         {
-            session.replies.insert(request.id.sequence, reply);
+            session.remember(request.id.sequence, reply);
         }
     }
 
@@ -94,7 +127,7 @@ impl Sessions {
             Session {
                 last_used: wall,
                 finished_below: 0,
-                replies: BTreeMap::new(),
+                replies: VecDeque::new(),
             }
         });
         // All requests of an entry have the same time stamp.
@@ -154,7 +187,7 @@ impl Sessions {
             }
             SessionsPart::Reply(request, reply) => {
                 let session = self.by_id.get_mut(&request.session)?;
-                session.replies.insert(request.sequence, *reply);
+                session.remember(request.sequence, *reply);
             }
         }
         Some(())
@@ -195,6 +228,22 @@ mod tests {
         let abandoned = Some(Err(CommandError::RequestAbandoned));
         assert_eq!(sessions.settled(Millis(0), &request(1, 2, 0)), abandoned);
         assert_eq!(sessions.settled(Millis(0), &request(1, 3, 0)), done);
+    }
+
+    #[test]
+    fn requests_that_overtake_each_other_keep_their_own_replies() {
+        let mut sessions = Sessions::default();
+        let reply = |sequence| Ok(Outcome::Member(sequence));
+        for sequence in [3, 1, 5, 2, 4] {
+            let request = request(1, sequence, 0);
+            assert_eq!(sessions.settled(Millis(0), &request), None);
+            sessions.remember(&request, reply(sequence));
+        }
+        for sequence in 3..=5 {
+            let settled = sessions.settled(Millis(0), &request(1, sequence, 3));
+            assert_eq!(settled, Some(reply(sequence)));
+        }
+        assert_eq!(sessions.replies(), 3);
     }
 
     #[test]

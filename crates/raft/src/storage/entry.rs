@@ -304,7 +304,7 @@ pub(crate) fn decode_batch(
     index: u64,
 ) -> Result<(Batch, Vec<LoggedMessage>), EntryError> {
     let (head, mut offset) = decode_head(payload)?;
-    let mut logged = Vec::new();
+    let mut logged = Vec::with_capacity(head.requests.len());
     let mut read = |identity, message: MessageHead| {
         let place = ContentPlace {
             index,
@@ -313,13 +313,14 @@ pub(crate) fn decode_batch(
             length: message.content_bytes,
         };
         offset += message.content_bytes as usize;
-        let content = slice(payload, place).ok_or(EntryError::Short)?;
+        let content = payload.0.get(place.offset as usize..offset);
+        let content = content.ok_or(EntryError::Short)?;
         logged.push(LoggedMessage {
             identity,
             content: place,
         });
         Ok::<_, EntryError>(NewMessage {
-            content: decode_trusted_content(&content)?,
+            content: decode_trusted_content(content, &payload.0)?,
             delay: message.delay,
             message_group: message.message_group,
         })
@@ -427,7 +428,7 @@ struct ContentView<'c> {
     body: &'c [u8],
     attributes: MessageAttributes,
     trace_header: Option<String>,
-    sender_id: String,
+    sender_id: &'c str,
     deduplication_id: Option<String>,
 }
 
@@ -436,19 +437,20 @@ pub(crate) fn decode_content(bytes: &Bytes) -> Result<Content, EntryError> {
     if !is_content(bytes) {
         return Err(EntryError::Checksum);
     }
-    decode_trusted_content(bytes)
+    decode_trusted_content(bytes, bytes)
 }
 
-fn decode_trusted_content(bytes: &Bytes) -> Result<Content, EntryError> {
+/// Decodes a content that is a part of `whole`.
+fn decode_trusted_content(bytes: &[u8], whole: &Bytes) -> Result<Content, EntryError> {
     let (encoded, _) = bytes
         .split_last_chunk::<CHECKSUM_BYTES>()
         .ok_or(EntryError::Short)?;
     let content: ContentView<'_> = codec::decode_borrowed(encoded)?;
     Ok(Content {
-        body: bytes.slice_ref(content.body),
+        body: whole.slice_ref(content.body),
         attributes: content.attributes,
         trace_header: content.trace_header,
-        sender_id: content.sender_id,
+        sender_id: content.sender_id.to_owned(),
         deduplication_id: content.deduplication_id,
     })
 }

@@ -120,7 +120,7 @@ fn pages_fill_up_despite_clones() {
 #[test]
 fn invalid_pages_are_rejected() {
     let page = |occupied, messages| {
-        let messages = vec![message(1); messages];
+        let messages = vec![message(1); messages].into();
         Arc::new(Page { occupied, messages })
     };
     let mut pages = Pages::default();
