@@ -103,7 +103,11 @@ impl Call {
     /// The response for this reply of the state. A call without a command has no reply.
     pub fn answer(self, reply: Option<Reply>, request_id: &str) -> Response<Bytes> {
         match self.completion.complete(reply) {
-            Ok(output) => self.protocol.success(self.operation, &output, request_id),
+            Ok(output) => {
+                let bytes = output.expected_bytes();
+                self.protocol
+                    .success(self.operation, &output, bytes, request_id)
+            }
             Err(mut error) => {
                 if let (ErrorCode::AccessDenied, Some(url)) = (error.code, self.unsigned_url) {
                     error.message = format!("Access to the resource {url} is denied.");

@@ -4,14 +4,15 @@
 use bytes::Bytes;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, Request};
+use memchr::{memchr2, memmem};
 use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
 use zonemq_queue::command::Cooldown;
 
 use crate::arn::is_account;
 use crate::defaults::Defaults;
-use crate::endpoint::{endpoint, transport};
+use crate::endpoint::{Endpoint, transport};
 use crate::limits;
-use crate::topic_signatures::Links;
+use crate::shapes::split_last_segment;
 
 const TRACE_ID: HeaderName = HeaderName::from_static("x-amzn-trace-id");
 
@@ -96,8 +97,8 @@ impl<'r> Caller<'r> {
     }
 
     /// Where the caller reaches the service. Queue URLs in responses start with it.
-    pub(crate) fn endpoint(&self) -> String {
-        endpoint(self.request, self.defaults)
+    pub(crate) fn endpoint(&self) -> Endpoint {
+        Endpoint::of(self.request, self.defaults)
     }
 
     /// The caller's identity, for the audit trail of changes.
@@ -111,12 +112,9 @@ impl<'r> Caller<'r> {
         }
     }
 
-    /// The links in the envelopes that this caller receives.
-    pub(crate) fn links(&self) -> Links {
-        Links {
-            endpoint: self.endpoint(),
-            certificate_host: self.defaults.certificate_host.clone(),
-        }
+    /// The host of the certificate in the envelopes that this caller receives, unless it is that of AWS.
+    pub(crate) fn certificate_host(&self) -> Option<&str> {
+        self.defaults.certificate_host.as_deref()
     }
 }
 
@@ -144,12 +142,23 @@ struct CredentialScope<'r> {
 
 /// Reads `Credential=<access key>/<date>/<region>/sqs/aws4_request`.
 fn credential_scope(headers: &HeaderMap) -> Option<CredentialScope<'_>> {
-    let authorization = headers.get(AUTHORIZATION)?.to_str().ok()?;
+    const NAME: &[u8] = b"Credential=";
+    let authorization = headers.get(AUTHORIZATION)?.as_bytes();
     // All SDKs begin like this, which saves the search.
-    let usual = authorization.strip_prefix("AWS4-HMAC-SHA256 Credential=");
-    let rest = usual.or_else(|| Some(authorization.split_once("Credential=")?.1))?;
-    let end = rest.bytes().position(|byte| matches!(byte, b',' | b' '));
-    scope_in(rest[..end.unwrap_or(rest.len())].rsplit('/'))
+    let usual = authorization.strip_prefix(b"AWS4-HMAC-SHA256 Credential=");
+    let rest =
+        usual.or_else(|| authorization.get(memmem::find(authorization, NAME)? + NAME.len()..))?;
+    let credential = &rest[..memchr2(b',', b' ', rest).unwrap_or(rest.len())];
+    let credential = std::str::from_utf8(credential).ok();
+    let mut rest = credential.filter(|credential| credential.is_ascii());
+    scope_in(std::iter::from_fn(|| {
+        let text = rest.take()?;
+        let Some((before, last)) = split_last_segment(text) else {
+            return Some(text);
+        };
+        rest = Some(before);
+        Some(last)
+    }))
 }
 
 /// Reads the same from a presigned URL.

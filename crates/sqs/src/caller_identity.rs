@@ -9,7 +9,6 @@ use zonemq_queue::cluster::asked_by::Proven;
 
 use crate::caller::{Identity, unverified};
 use crate::defaults::Defaults;
-use crate::protocol::OutcomeCode;
 use crate::protocol::json::TARGET;
 use crate::shared::write_text;
 
@@ -81,7 +80,6 @@ impl CallerIdentity {
         let mut response = Response::new(xml.into());
         let kind = HeaderValue::from_static("text/xml");
         response.headers_mut().insert(CONTENT_TYPE, kind);
-        response.extensions_mut().insert(OutcomeCode("OK"));
         response
     }
 }

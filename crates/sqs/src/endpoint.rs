@@ -1,5 +1,6 @@
 //! The base URL of the service as the caller sees it. Queue URLs in responses start with it.
 
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
@@ -12,26 +13,50 @@ use crate::defaults::Defaults;
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
-/// The beginning of all queue URLs, without a trailing slash.
-pub(crate) fn endpoint(request: &Request<Bytes>, defaults: &Defaults) -> String {
-    if let Some(url) = &defaults.public_url {
-        return url.clone();
+/// The beginning of all queue URLs, displayed without a trailing slash. Each receive keeps it, and few display it.
+#[derive(Debug)]
+pub(crate) enum Endpoint {
+    /// The operator has named it.
+    Configured(String),
+    /// The request has named it.
+    Requested {
+        scheme: &'static str,
+        host: String,
+        /// The address of the service, unless a proxy has named the host.
+        own: Option<SocketAddr>,
+    },
+}
+
+impl Endpoint {
+    pub(crate) fn of(request: &Request<Bytes>, defaults: &Defaults) -> Endpoint {
+        if let Some(url) = &defaults.public_url {
+            return Endpoint::Configured(url.clone());
+        }
+        let scheme = match forwarded(request, FORWARDED_PROTO) {
+            Some("https") => "https",
+            None if transport(request) == Transport::Tls => "https",
+            _ => "http",
+        };
+        let (host, own) = match forwarded(request, FORWARDED_HOST) {
+            Some(host) => (host, None),
+            None => (host(request), defaults.address),
+        };
+        let host = host.to_owned();
+        Endpoint::Requested { scheme, host, own }
     }
-    let scheme = match forwarded(request, FORWARDED_PROTO) {
-        Some("https") => "https",
-        None if transport(request) == Transport::Tls => "https",
-        _ => "http",
-    };
-    if let Some(host) = forwarded(request, FORWARDED_HOST) {
-        return [scheme, "://", host].concat();
-    }
-    let host = host(request);
-    let own = defaults
-        .address
-        .filter(|own| is_own_without_port(host, *own));
-    match own {
-        Some(own) => format!("{scheme}://{host}:{}", own.port()),
-        None => [scheme, "://", host].concat(),
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Endpoint::Configured(url) => f.write_str(url),
+            Endpoint::Requested { scheme, host, own } => {
+                match own.filter(|own| is_own_without_port(host, *own)) {
+                    Some(own) => write!(f, "{scheme}://{host}:{}", own.port()),
+                    None => write!(f, "{scheme}://{host}"),
+                }
+            }
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use crate::arn::is_account;
 use crate::caller::Caller;
 use crate::error::Error;
 use crate::limits;
-use crate::shapes::{Text, given};
+use crate::shapes::{Text, given, split_last_segment};
 
 /// The queue in `QueueUrl`, which may be a bare name as in AWS, or else the queue in the path of the request.
 pub(crate) fn queue_of(
@@ -52,7 +52,7 @@ impl QueueUrls {
     /// The queue URLs for this caller.
     pub(crate) fn for_caller(caller: &Caller<'_>) -> QueueUrls {
         QueueUrls {
-            endpoint: caller.endpoint(),
+            endpoint: caller.endpoint().to_string(),
             default_region: caller.default_region.to_owned(),
         }
     }
@@ -108,16 +108,15 @@ impl<'u> Address<'u> {
         let rest = url
             .strip_prefix("http://")
             .or_else(|| url.strip_prefix("https://"))?;
-        Address::in_path(&rest[rest.find('/')?..])
+        Address::in_path(&rest[rest.bytes().position(|byte| byte == b'/')?..])
     }
 
     /// Reads the end of a path, which may have a trailing slash.
     fn in_path(path: &'u str) -> Option<Address<'u>> {
         let path = path.strip_suffix('/').unwrap_or(path);
-        let (path, name) = path.rsplit_once('/')?;
-        let (path, account) = path.rsplit_once('/')?;
-        let region = path
-            .rsplit_once('/')
+        let (path, name) = split_last_segment(path)?;
+        let (path, account) = split_last_segment(path)?;
+        let region = split_last_segment(path)
             .and_then(|(path, region)| path.ends_with("/queue").then_some(region));
         let is_address = is_account(account) && !name.is_empty();
         is_address.then_some(Address {

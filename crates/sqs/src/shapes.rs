@@ -56,6 +56,12 @@ pub(crate) fn required_list(
     Ok(texts.into_iter().map(Text::into_string).collect())
 }
 
+/// Splits a text at its last slash. For short segments, this is several times as fast as `rsplit_once`.
+pub(crate) fn split_last_segment(text: &str) -> Option<(&str, &str)> {
+    let at = text.bytes().rposition(|byte| byte == b'/')?;
+    Some((&text[..at], &text[at + 1..]))
+}
+
 /// An integer whose range has not been checked yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Integer(pub(crate) i64);

@@ -42,7 +42,7 @@ pub fn called_by(request: &Request<Bytes>, defaults: &Defaults, identity: &Ident
     CalledBy {
         account: caller.account.to_owned(),
         region: caller.region.to_owned(),
-        endpoint: caller.endpoint(),
+        endpoint: caller.endpoint().to_string(),
         asked_by: caller.asked_by(),
         policies_apply: caller.policies_apply,
         trace_header: caller.trace_header.map(str::to_owned),

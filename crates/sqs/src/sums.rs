@@ -9,6 +9,8 @@ use md5::{Digest, Md5};
 use serde::{Serialize, Serializer};
 use zonemq_queue::message::{AttributeContent, AttributeValue};
 
+use crate::protocol::json::as_text;
+
 /// An MD5 sum, displayed as 32 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Md5Sum([u8; 16]);
@@ -64,15 +66,26 @@ fn update_with_length(sum: &mut Md5, part: &[u8]) {
     sum.update(part);
 }
 
+impl Md5Sum {
+    fn digits(self) -> [u8; 32] {
+        let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
+        let mut digits = [0; 32];
+        for (pair, byte) in digits.as_chunks_mut().0.iter_mut().zip(self.0) {
+            *pair = [digit(byte >> 4), digit(byte & 0xf)];
+        }
+        digits
+    }
+}
+
 impl fmt::Display for Md5Sum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", u128::from_be_bytes(self.0))
+        f.write_str(&String::from_utf8_lossy(&self.digits()))
     }
 }
 
 impl Serialize for Md5Sum {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
+        as_text(&self.digits(), serializer)
     }
 }
 

@@ -54,10 +54,7 @@ pub(crate) async fn handle<W: World>(
         }
     };
     let took = node.world.clock().elapsed().saturating_sub(started);
-    let outcome = response
-        .extensions()
-        .get()
-        .map_or("", |OutcomeCode(code)| code);
+    let OutcomeCode(outcome) = OutcomeCode::of(&response);
     node.metrics.answered(operation, outcome, took);
     node.recorder.record(What::Call {
         operation: operation.into(),

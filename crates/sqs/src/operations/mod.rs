@@ -277,6 +277,16 @@ pub(crate) enum Output {
     CancelMessageMoveTask(cancel_message_move_task::Output),
 }
 
+impl Output {
+    /// An estimate of the length as JSON, so that message bodies are not copied when the buffer grows.
+    pub(crate) fn expected_bytes(&self) -> usize {
+        match self {
+            Output::ReceiveMessage(output) => output.expected_bytes(),
+            _ => 128,
+        }
+    }
+}
+
 /// The input of operations whose only parameter is a queue.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use zonemq_queue::command::{Command, Notified};
 use zonemq_queue::message::{MessageAttributes, ReceivedMessage};
 use zonemq_queue::time::Seconds;
@@ -14,10 +14,12 @@ use super::send_message::token;
 use super::{Completion, Plan};
 use crate::arn::arn_of;
 use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::envelope::in_envelope;
 use crate::error::Error;
 use crate::limits;
 use crate::message_attributes::AttributeOutput;
+use crate::protocol::json::as_text;
 use crate::queue_address::queue_of;
 use crate::shapes::{Integer, Text};
 use crate::sums::{Md5Sum, of_attributes, of_bodies};
@@ -54,7 +56,9 @@ pub(crate) struct Output {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Delivery {
+    #[serde(serialize_with = "as_text")]
     message_id: String,
+    #[serde(serialize_with = "as_text")]
     receipt_handle: String,
     #[serde(rename = "MD5OfBody")]
     md5_of_body: Md5Sum,
@@ -71,11 +75,11 @@ struct Delivery {
     message_attributes: BTreeMap<String, AttributeOutput>,
 }
 
-/// SQS only accepts UTF-8 bodies. Other bytes would appear as replacement characters.
-fn as_text<S: Serializer>(body: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
-    match std::str::from_utf8(body) {
-        Ok(text) => serializer.serialize_str(text),
-        Err(_) => serializer.serialize_str(&String::from_utf8_lossy(body)),
+impl Output {
+    pub(super) fn expected_bytes(&self) -> usize {
+        // A body that is JSON itself grows by a backslash for each quote.
+        let bytes = |message: &Delivery| 256 + message.body.len() * 5 / 4;
+        self.messages.iter().map(bytes).sum()
     }
 }
 
@@ -113,10 +117,6 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     )?;
     // Standard queues ignore receive attempt ids.
     let attempt_id = attempt_id.filter(|_| queue.is_fifo());
-    let selection = Selection {
-        links: caller.links(),
-        ..Selection::of(input)
-    };
     Ok(Plan {
         command: Some(Command::ReceiveMessages {
             queue,
@@ -125,17 +125,18 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
             wait_time,
             attempt_id,
         }),
-        completion: Completion::ReceiveMessage(selection),
+        completion: Completion::ReceiveMessage(Selection::of(input, caller)),
     })
 }
 
 /// The attributes to return with each message.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Selection {
     system_attributes: BTreeSet<SystemAttribute>,
     message_attributes: Vec<NamePattern>,
-    /// For the envelopes of messages from topics.
-    links: Links,
+    /// This and the next field are for the links in the envelopes of messages from topics.
+    endpoint: Endpoint,
+    certificate_host: Option<String>,
     /// Signatures of the envelopes.
     pub(crate) signatures: Signatures,
 }
@@ -162,31 +163,40 @@ enum NamePattern {
 
 impl Selection {
     /// Unknown names are ignored.
-    fn of(input: &Input<'_>) -> Selection {
-        let mut selection = Selection::default();
+    fn of(input: &Input<'_>, caller: &Caller<'_>) -> Selection {
+        let mut system_attributes = BTreeSet::new();
         let system = [
             &input.attribute_names,
             &input.message_system_attribute_names,
         ];
         for name in system.into_iter().flatten().flatten().map(Text::as_str) {
             if name == "All" {
-                selection.system_attributes.extend(SystemAttribute::ALL);
+                system_attributes.extend(SystemAttribute::ALL);
             } else {
                 let known = SystemAttribute::ALL.into_iter();
                 let named = known.filter(|attribute| attribute.as_str() == name);
-                selection.system_attributes.extend(named);
+                system_attributes.extend(named);
             }
         }
         let names = input.message_attribute_names.iter().flatten();
-        selection.message_attributes = names.map(|name| NamePattern::of(name.as_str())).collect();
-        selection
+        Selection {
+            system_attributes,
+            message_attributes: names.map(|name| NamePattern::of(name.as_str())).collect(),
+            endpoint: caller.endpoint(),
+            certificate_host: caller.certificate_host().map(str::to_owned),
+            signatures: Signatures::default(),
+        }
     }
 
     /// The same for messages that may come from topics.
     pub(super) fn complete_notified(self, messages: Vec<Notified>) -> Output {
+        let links = Links {
+            endpoint: self.endpoint.to_string(),
+            certificate_host: self.certificate_host.clone(),
+        };
         let messages = messages.into_iter();
         let messages = messages
-            .map(|message| in_envelope(message, &self.links, &self.signatures))
+            .map(|message| in_envelope(message, &links, &self.signatures))
             .collect();
         self.complete(messages)
     }

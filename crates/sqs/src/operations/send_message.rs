@@ -14,6 +14,7 @@ use crate::message_attributes::{
     AttributesInput, system_attributes, trace_header, user_attributes,
 };
 use crate::message_body;
+use crate::protocol::json::as_text;
 use crate::queue_address::queue_of;
 use crate::shapes::{Integer, Text, given};
 use crate::sums::shared::BodySum;
@@ -45,7 +46,7 @@ pub(super) struct Input<'a> {
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Output {
-    #[serde(rename = "MessageId")]
+    #[serde(rename = "MessageId", serialize_with = "as_text")]
     message_id: String,
     #[serde(rename = "MD5OfMessageBody")]
     md5_of_message_body: Md5Sum,

@@ -1,6 +1,8 @@
 //! AWS JSON 1.0: the operation is in `X-Amz-Target`, input and output are JSON, and `__type` holds the shape of an
 //! error.
 
+mod text;
+
 use bytes::Bytes;
 use http::{HeaderName, Method, Request};
 use serde::{Deserialize, Serialize};
@@ -9,6 +11,8 @@ use super::content_type;
 use crate::error::{Error, ErrorCode};
 use crate::operation_name::OperationName;
 use crate::shapes::Structure;
+use text::TextFormatter;
+pub(crate) use text::as_text;
 
 pub(super) const CONTENT_TYPE: &str = "application/x-amz-json-1.0";
 
@@ -17,8 +21,10 @@ const TARGET_PREFIX: &str = "AmazonSQS.";
 
 /// Whether the request uses this protocol. Only its content type decides.
 pub(super) fn is_used_by(request: &Request<Bytes>) -> bool {
-    let media_type = content_type(request).and_then(|value| value.split(';').next());
-    media_type.is_some_and(|value| value.trim().eq_ignore_ascii_case(CONTENT_TYPE))
+    content_type(request).is_some_and(|value| {
+        let media_type = || value.split(';').next().unwrap_or_default();
+        value == CONTENT_TYPE || media_type().trim().eq_ignore_ascii_case(CONTENT_TYPE)
+    })
 }
 
 pub(super) fn operation(request: &Request<Bytes>) -> Result<OperationName, Error> {
@@ -53,10 +59,13 @@ pub(super) fn read<'b, T: Deserialize<'b>>(body: &'b [u8]) -> Result<T, Error> {
         })
 }
 
-pub(super) fn write(output: &impl Serialize) -> Result<Bytes, Error> {
-    serde_json::to_vec(output)
-        .map(Bytes::from)
-        .map_err(|error| Error::new(ErrorCode::InternalFailure, error.to_string()))
+/// `expected_bytes` is an estimate of the length.
+pub(super) fn write(output: &impl Serialize, expected_bytes: usize) -> Result<Bytes, Error> {
+    let mut json = Vec::with_capacity(expected_bytes);
+    let mut serializer = serde_json::Serializer::with_formatter(&mut json, TextFormatter);
+    let written = output.serialize(&mut serializer);
+    written.map_err(|error| Error::new(ErrorCode::InternalFailure, error.to_string()))?;
+    Ok(json.into())
 }
 
 pub(super) fn write_error(error: &Error) -> Bytes {

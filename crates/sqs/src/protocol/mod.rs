@@ -20,9 +20,17 @@ pub(crate) enum Protocol {
     Query(query::Format),
 }
 
-/// The outcome of a call for metrics: an error code or `OK`. Every response has it among its extensions.
+/// The outcome of a call for metrics: an error code or `OK`. A response with an error has it among its extensions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OutcomeCode(pub &'static str);
+
+impl OutcomeCode {
+    /// The outcome of the call that got this response.
+    pub fn of<B>(response: &Response<B>) -> OutcomeCode {
+        let error = response.extensions().get().copied();
+        error.unwrap_or(OutcomeCode("OK"))
+    }
+}
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
 const QUERY_ERROR: HeaderName = HeaderName::from_static("x-amzn-query-error");
@@ -68,19 +76,20 @@ impl Protocol {
         }
     }
 
-    /// The response to a successful call.
+    /// The response to a successful call. `expected_bytes` is an estimate of the length of the output as JSON.
     pub(crate) fn success(
         self,
         operation: OperationName,
         output: &impl Serialize,
+        expected_bytes: usize,
         request_id: &str,
     ) -> Response<Bytes> {
-        let written = match self {
-            Protocol::Json => json::write(output),
-            Protocol::Query(format) => query::write(operation, output, format, request_id),
-        };
+        let written = json::write(output, expected_bytes).and_then(|json| match self {
+            Protocol::Json => Ok(json),
+            Protocol::Query(format) => query::write(operation, &json, format, request_id),
+        });
         match written {
-            Ok(body) => self.respond(StatusCode::OK, OutcomeCode("OK"), body, request_id),
+            Ok(body) => self.respond(StatusCode::OK, body, request_id),
             Err(error) => self.refusal(error).into_response(request_id),
         }
     }
@@ -93,13 +102,7 @@ impl Protocol {
         }
     }
 
-    fn respond(
-        self,
-        status: StatusCode,
-        outcome: OutcomeCode,
-        body: Bytes,
-        request_id: &str,
-    ) -> Response<Bytes> {
+    fn respond(self, status: StatusCode, body: Bytes, request_id: &str) -> Response<Bytes> {
         let mut response = Response::new(body);
         *response.status_mut() = status;
         let headers = response.headers_mut();
@@ -111,7 +114,6 @@ impl Protocol {
         if let Ok(request_id) = HeaderValue::from_str(request_id) {
             headers.insert(REQUEST_ID, request_id);
         }
-        response.extensions_mut().insert(outcome);
         response
     }
 }
@@ -141,11 +143,11 @@ impl Refusal {
 
     pub(crate) fn into_response(self, request_id: &str) -> Response<Bytes> {
         let outcome = OutcomeCode(self.code());
-        match self {
+        let mut response = match self {
             Refusal::Json(error) => {
                 let body = json::write_error(&error);
                 let status = error.code.status();
-                let mut response = Protocol::Json.respond(status, outcome, body, request_id);
+                let mut response = Protocol::Json.respond(status, body, request_id);
                 response
                     .headers_mut()
                     .insert(QUERY_ERROR, query_error(error.code));
@@ -154,13 +156,15 @@ impl Refusal {
             Refusal::Query(refusal, format) => {
                 let (format, body) = refusal.write(format, request_id);
                 let answer = Protocol::Query(format);
-                let mut response = answer.respond(refusal.status, outcome, body, request_id);
+                let mut response = answer.respond(refusal.status, body, request_id);
                 if refusal.is_unrecognised() {
                     response.headers_mut().remove(CONTENT_TYPE);
                 }
                 response
             }
-        }
+        };
+        response.extensions_mut().insert(outcome);
+        response
     }
 }
 

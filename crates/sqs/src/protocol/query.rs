@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use http::header::ACCEPT;
 use http::{Method, Request, StatusCode};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::json;
 
 use super::{content_type, fault};
@@ -134,11 +134,11 @@ pub(super) fn read<'p, T: Deserialize<'p>>(parameters: &[u8]) -> Result<T, Error
 
 pub(super) fn write(
     operation: OperationName,
-    output: &impl Serialize,
+    json: &[u8],
     format: Format,
     request_id: &str,
 ) -> Result<Bytes, Error> {
-    let output = serde_json::to_value(output)
+    let output = serde_json::from_slice(json)
         .map_err(|error| Error::new(ErrorCode::InternalFailure, error.to_string()))?;
     Ok(Bytes::from(match format {
         Format::Xml => output::xml(operation, &output, request_id),
