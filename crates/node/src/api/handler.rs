@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 
 use axum::http::header::ORIGIN;
-use axum::http::request::Parts;
 use axum::http::{Request, Response, StatusCode};
 use bytes::Bytes;
 use hyper::body::Incoming;
@@ -33,20 +32,29 @@ pub(crate) async fn handle<W: World>(
 ) -> Response<Bytes> {
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.chance());
-    let (head, body) = request.into_parts();
     // Only for allowed origins: other pages could not read the response.
-    let is_allowed = || node.origin_check.check(&head.uri, &head.headers).is_ok();
-    let origin = head.headers.get(ORIGIN).filter(|_| is_allowed()).cloned();
-    if let (Some(origin), Some(mut answer)) = (&origin, preflight(&head)) {
+    let is_allowed = || {
+        node.origin_check
+            .check(request.uri(), request.headers())
+            .is_ok()
+    };
+    let origin = request
+        .headers()
+        .get(ORIGIN)
+        .filter(|_| is_allowed())
+        .cloned();
+    if let Some(origin) = &origin
+        && let Some(mut answer) = preflight(&request)
+    {
         allow_origin(origin.clone(), answer.headers_mut());
         return answer;
     }
-    let call = read(node, caller, head, body).await;
     let mut queue = None;
-    let (operation, mut response) = match call {
+    let (operation, mut response) = match read(node, caller, request).await {
         Ok((call, by)) => {
             queue = call.queue_name().map(Box::from);
-            answer(node, caller, call, by, &request_id).await
+            let operation = call.operation();
+            (operation, answer(node, caller, call, by, &request_id).await)
         }
         Err(failure) => {
             let operation = failure.operation().unwrap_or(UNKNOWN);
@@ -79,9 +87,9 @@ pub(crate) async fn handle<W: World>(
 async fn read<W: World>(
     node: &NodeState<W>,
     caller: IpAddr,
-    head: Parts,
-    body: Incoming,
-) -> Result<(Call, Option<AskedBy>), Failure> {
+    request: Request<Incoming>,
+) -> Result<(Call, Option<Box<AskedBy>>), Failure> {
+    let (head, body) = request.into_parts();
     let mut request = Request::from_parts(head, Bytes::new());
     let caller_claim = match rejection(node, caller, &request) {
         None => {
@@ -113,7 +121,7 @@ async fn read<W: World>(
     let identity = identity.map_err(|denied| Failure::denied(&request, denied))?;
     let call = service_call::decode(&request, &node.defaults, &identity)?;
     let by = verified_caller(identity, transport(&request), &node.defaults);
-    let by = by.map(|by| with_headers(by, request.headers()));
+    let by = by.map(|by| Box::new(with_headers(by, request.headers())));
     Ok((call, by))
 }
 
@@ -130,64 +138,55 @@ fn rejection<W: World>(
         .err()
 }
 
-/// Returns the operation's name, for logs and metrics, and the response.
+/// Executes a call, and encodes its reply.
 async fn answer<W: World>(
     node: &NodeState<W>,
     caller: IpAddr,
     mut call: Call,
-    by: Option<AskedBy>,
+    by: Option<Box<AskedBy>>,
     request_id: &str,
-) -> (&'static str, Response<Bytes>) {
-    let operation = call.operation();
+) -> Response<Bytes> {
     if matches!(call, Call::Topics(_)) && !node.router.supports_topics().await {
         let reason = "Topics are available ten minutes after all nodes run a release that supports them: \
                       see `zonemq status`.";
-        return (operation, call.unavailable(reason, request_id));
+        return call.unavailable(reason, request_id);
     }
     if let Call::Queues(call) = &mut call {
         call.share_sums(&node.body_sums);
     }
-    let response = match call.take_command() {
-        None => call.answer(None, request_id),
-        Some(command) => {
-            if let Err(why) = node
-                .authenticator
-                .record_requirement(&command, &node.router)
-                .await
-            {
-                return (operation, call.unavailable(&why, request_id));
-            }
-            let command = match service_call::adapt_to_rules(command, &node.router).await {
-                Ok(command) => command,
-                Err(why) => return (operation, call.unavailable(why, request_id)),
-            };
-            let asked_by = by.or_else(|| call.take_asked_by()).map(|by| AskedBy {
-                address: Some(caller),
-                ..by
-            });
-            match node.router.execute(command, asked_by).await {
-                // The leader's error has no details, since every release must understand it.
-                Ok(Err(CommandError::StorageFull)) => {
-                    let rejection = node
-                        .router
-                        .leader
-                        .disk_monitor
-                        .latest_rejection_message()
-                        .await;
-                    call.unavailable(&rejection, request_id)
-                }
-                Ok(reply) => {
-                    if let Ok(Outcome::Notified(messages)) = &reply {
-                        // Boxed, so that the future of a send stays small.
-                        call.sign(Box::pin(node.sign_received(messages)).await);
-                    }
-                    call.answer(Some(reply), request_id)
-                }
-                Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
-            }
-        }
+    let Some(mut command) = call.take_command() else {
+        return call.answer(None, request_id);
     };
-    (operation, response)
+    let router = &node.router;
+    if let Err(why) = node
+        .authenticator
+        .record_requirement(&command, router)
+        .await
+    {
+        return call.unavailable(&why, request_id);
+    }
+    if let Err(why) = service_call::adapt_to_rules(&mut command, router).await {
+        return call.unavailable(why, request_id);
+    }
+    let mut asked_by = by.or_else(|| call.take_asked_by().map(Box::new));
+    if let Some(by) = &mut asked_by {
+        by.address = Some(caller);
+    }
+    match router.execute(command, asked_by).await {
+        // The leader's error has no details, since every release must understand it.
+        Ok(Err(CommandError::StorageFull)) => {
+            let rejection = router.leader.disk_monitor.latest_rejection_message().await;
+            call.unavailable(&rejection, request_id)
+        }
+        Ok(reply) => {
+            if let Ok(Outcome::Notified(messages)) = &reply {
+                // Boxed, so that the future of a send stays small.
+                call.sign(Box::pin(node.sign_received(messages)).await);
+            }
+            call.answer(Some(reply), request_id)
+        }
+        Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
+    }
 }
 
 /// A UUID, as in AWS.

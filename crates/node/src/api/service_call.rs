@@ -13,12 +13,12 @@ use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 use crate::access::authentication::Denied;
 use crate::routing::router::Router;
 
-/// A valid call to one of the services.
+/// A valid call to one of the services. Boxed, since it passes through several futures.
 pub(crate) enum Call {
-    Queues(zonemq_sqs::Call),
-    Topics(zonemq_sns::Call),
+    Queues(Box<zonemq_sqs::Call>),
+    Topics(Box<zonemq_sns::Call>),
     /// `GetCallerIdentity`, with its answer.
-    Identity(CallerIdentity),
+    Identity(Box<CallerIdentity>),
 }
 
 /// A rejected request to one of the services.
@@ -35,26 +35,30 @@ pub(crate) fn decode(
 ) -> Result<Call, Failure> {
     if CallerIdentity::is_asked(request) {
         let caller = CallerIdentity::of(request, defaults, identity);
-        caller.map(Call::Identity).ok_or_else(|| {
+        caller.map(Box::new).map(Call::Identity).ok_or_else(|| {
             let why = "Request is missing Authentication Token".to_owned();
             let denial = Denial::IncompleteSignature;
             Failure::denied(request, Denied { denial, why })
         })
     } else if zonemq_sns::is_asked(request) {
         let call = zonemq_sns::decode(request, defaults, identity);
-        call.map(Call::Topics).map_err(Failure::Topics)
+        call.map(Box::new)
+            .map(Call::Topics)
+            .map_err(Failure::Topics)
     } else {
         let call = zonemq_sqs::decode(request, defaults, identity);
-        call.map(Call::Queues).map_err(Failure::Queues)
+        call.map(Box::new)
+            .map(Call::Queues)
+            .map_err(Failure::Queues)
     }
 }
 
 /// Converts a command for nodes that run an earlier release, or returns why it must wait.
 pub(crate) async fn adapt_to_rules(
-    mut command: Command,
+    command: &mut Command,
     router: &Router,
-) -> Result<Command, &'static str> {
-    match &mut command {
+) -> Result<(), &'static str> {
+    match command {
         Command::Publish { messages, .. }
             if !messages.iter().all(Publication::is_message)
                 && !router.supports_encryption().await =>
@@ -97,7 +101,7 @@ pub(crate) async fn adapt_to_rules(
         }
         _ => {}
     }
-    Ok(command)
+    Ok(())
 }
 
 fn supports_subscription_links(router: &Router) -> bool {

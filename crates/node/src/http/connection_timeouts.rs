@@ -32,6 +32,8 @@ pub(crate) struct TimeoutStream<S> {
     requests: Arc<ConnectionRequests>,
     /// Requests whose responses are known to be complete.
     completed: u64,
+    /// The last request for which the timer was postponed.
+    postponed: u64,
     /// Whether a header has begun.
     in_header: bool,
     /// When the current timeout ends.
@@ -64,6 +66,7 @@ impl<S> TimeoutStream<S> {
             stream,
             requests: Arc::new(requests),
             completed: 0,
+            postponed: 0,
             in_header: false,
             deadline: now + IDLE_TIMEOUT,
             check_at: now + CHECK_EVERY,
@@ -81,7 +84,9 @@ impl<S> TimeoutStream<S> {
         if self.requests.completed.load(Relaxed) < begun {
             // The client waits for a response, or sends a body, which has its own timeout. The timer is postponed, so
             // that thousands of waiting receivers are not woken.
-            self.timer.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
+            if std::mem::replace(&mut self.postponed, begun) < begun {
+                self.timer.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
+            }
             return Ok(());
         }
         if self.completed < begun {

@@ -6,8 +6,7 @@ use axum::http::header::{
     ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS,
     ACCESS_CONTROL_REQUEST_METHOD, ORIGIN, VARY,
 };
-use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use bytes::Bytes;
 
 /// Seconds for which a browser caches the answer.
@@ -16,9 +15,9 @@ const MAX_AGE_SECONDS: &str = "600";
 const EXPOSED_HEADERS: &str = "x-amzn-requestid, x-amzn-query-error";
 
 /// The response to a preflight request; `None` for any other request.
-pub(crate) fn preflight(head: &Parts) -> Option<Response<Bytes>> {
-    let asks = head.headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD);
-    if head.method != Method::OPTIONS || !asks || !head.headers.contains_key(ORIGIN) {
+pub(crate) fn preflight<B>(request: &Request<B>) -> Option<Response<Bytes>> {
+    let has = |header| request.headers().contains_key(header);
+    if request.method() != Method::OPTIONS || !has(ACCESS_CONTROL_REQUEST_METHOD) || !has(ORIGIN) {
         return None;
     }
     let mut answer = Response::new(Bytes::new());
@@ -28,7 +27,7 @@ pub(crate) fn preflight(head: &Parts) -> Option<Response<Bytes>> {
         ACCESS_CONTROL_ALLOW_METHODS,
         HeaderValue::from_static("GET, POST"),
     );
-    if let Some(wanted) = head.headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
+    if let Some(wanted) = request.headers().get(ACCESS_CONTROL_REQUEST_HEADERS) {
         headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
     }
     headers.insert(
@@ -50,17 +49,15 @@ pub(crate) fn allow_origin(origin: HeaderValue, headers: &mut HeaderMap) {
 
 #[cfg(test)]
 mod tests {
-    use axum::http::Request;
-
     use super::*;
 
-    fn head(method: Method, headers: &[(&str, &str)]) -> Parts {
+    fn head(method: Method, headers: &[(&str, &str)]) -> Request<()> {
         let request = Request::builder().method(method);
         let with = |request: axum::http::request::Builder, header: &(&str, &str)| {
             request.header(header.0, header.1)
         };
         let request = headers.iter().fold(request, with);
-        request.body(()).expect("a request").into_parts().0
+        request.body(()).expect("a request")
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Request;
 use http::header::EXPECT;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
+use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
@@ -42,19 +42,13 @@ impl RequestBodies {
     pub(crate) async fn read(&self, mut body: Incoming) -> Result<Bytes, Unreadable> {
         let whole = async {
             let _reserved = self.reserve(body.size_hint().upper()).await;
-            Limited::new(&mut body, MAX_BODY_BYTES).collect().await
+            collect(&mut body).await
         };
-        match timeout(BODY_TIMEOUT, whole).await {
-            Ok(Ok(whole)) => Ok(whole.to_bytes()),
-            Ok(Err(error)) if error.is::<LengthLimitError>() => {
-                drain(body).await;
-                Err(Unreadable::TooLarge {
-                    limit_bytes: MAX_BODY_BYTES,
-                })
-            }
-            Ok(Err(_)) => Err(Unreadable::Incomplete),
-            Err(_) => Err(Unreadable::TooSlow),
+        let whole = timeout(BODY_TIMEOUT, whole).await;
+        if let Ok(Err(Unreadable::TooLarge { .. })) = whole {
+            drain(body).await;
         }
+        whole.unwrap_or(Err(Unreadable::TooSlow))
     }
 
     /// Reserves memory for a body of this length, or of the maximum length if it is unknown. All at once: two bodies
@@ -69,6 +63,26 @@ impl RequestBodies {
         // Never closed.
         self.0.acquire_many(units).await.ok()
     }
+}
+
+/// Joins the parts of a body. Most bodies arrive as one part, which is not copied.
+async fn collect(body: &mut Incoming) -> Result<Bytes, Unreadable> {
+    let (mut parts, mut bytes) = (Vec::new(), 0);
+    while let Some(frame) = body.frame().await {
+        let Ok(part) = frame.map_err(|_| Unreadable::Incomplete)?.into_data() else {
+            continue;
+        };
+        bytes += part.len();
+        if bytes > MAX_BODY_BYTES {
+            let limit_bytes = MAX_BODY_BYTES;
+            return Err(Unreadable::TooLarge { limit_bytes });
+        }
+        if parts.is_empty() && body.is_end_stream() {
+            return Ok(part);
+        }
+        parts.push(part);
+    }
+    Ok(parts.concat().into())
 }
 
 /// Discards the body of a rejected request. A client that sent `Expect: 100-continue` does not send it.

@@ -1,6 +1,6 @@
 //! Request ids: this node numbers its requests, and tracks which of them are finished.
 
-use std::collections::BTreeSet;
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use zonemq_queue::command::{Command, Request};
@@ -17,7 +17,8 @@ pub(crate) struct Session {
 #[derive(Debug)]
 struct Numbers {
     next: u64,
-    open: BTreeSet<u64>,
+    /// In order. Requests finish nearly in this order, too.
+    open: VecDeque<u64>,
 }
 
 impl Session {
@@ -27,7 +28,7 @@ impl Session {
             id: SessionId(id),
             numbers: Mutex::new(Numbers {
                 next: 1,
-                open: BTreeSet::new(),
+                open: VecDeque::new(),
             }),
         }
     }
@@ -42,7 +43,7 @@ impl Session {
         let mut numbers = self.locked();
         let sequence = numbers.next;
         numbers.next += 1;
-        numbers.open.insert(sequence);
+        numbers.open.push_back(sequence);
         Ticket {
             session: self.clone(),
             sequence,
@@ -67,7 +68,7 @@ impl Ticket {
                 sequence: self.sequence,
             },
             // This ticket is open, so there is a first one.
-            finished_below: numbers.open.first().copied().unwrap_or(self.sequence),
+            finished_below: numbers.open.front().copied().unwrap_or(self.sequence),
             asked_by: None,
             command,
         })
@@ -76,7 +77,12 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        self.session.locked().open.remove(&self.sequence);
+        let open = &mut self.session.locked().open;
+        if open.front() == Some(&self.sequence) {
+            open.pop_front();
+        } else if let Ok(at) = open.binary_search(&self.sequence) {
+            open.remove(at);
+        }
     }
 }
 

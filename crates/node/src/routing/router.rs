@@ -100,7 +100,7 @@ impl Router {
     pub(crate) async fn execute(
         &self,
         command: Command,
-        asked_by: Option<AskedBy>,
+        asked_by: Option<Box<AskedBy>>,
     ) -> Result<Reply, Unavailable> {
         let asked_by = asked_by.filter(|by| {
             (by.proven.is_some() || command.changes_queues()) && self.records_callers()
@@ -123,7 +123,9 @@ impl Router {
                     wait_time: *wait_time,
                     since,
                 },
-                command => RoutedRequest::Execute(command, asked_by.as_ref(), self.session.begin()),
+                command => {
+                    RoutedRequest::Execute(command, asked_by.as_deref(), self.session.begin())
+                }
             };
             match self.retry_until_reply(&routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
@@ -186,11 +188,12 @@ impl Router {
     ) -> Result<LeaderReply, Unavailable> {
         let deadline = Instant::now() + self.request_timeout + routed.extra_time();
         let mut leadership = self.leader.group.leadership();
-        let mut stopping = self.stopping.clone();
         let mut last_error = None;
         loop {
             let leader = leadership.borrow_and_update().leader;
             tokio::select! {
+                // A request is nearly always woken by its reply, and then polls nothing else.
+                biased;
                 result = self.attempt(leader, routed) => match result {
                     Ok(reply) => return Ok(reply),
                     Err(reason) => {
@@ -201,7 +204,7 @@ impl Router {
                 // The attempt may hang on a failed leader; the next one has the same id. If the group has ended,
                 // leadership does not change any more, and only the deadline ends the loop.
                 Ok(()) = leadership.changed() => continue,
-                _ = stopping.wait_for(|stopping| *stopping), if matches!(routed, RoutedRequest::Wait { .. }) => {
+                () = self.stopped(), if matches!(routed, RoutedRequest::Wait { .. }) => {
                     return Ok(LeaderReply::Done(Ok(Outcome::Received(Vec::new()))));
                 }
                 () = sleep_until(deadline) => return Err(self.unavailable(leader, last_error)),
@@ -212,6 +215,12 @@ impl Router {
                 () = sleep_until(deadline) => return Err(self.unavailable(leader, last_error)),
             }
         }
+    }
+
+    /// Resolves when the node shuts down.
+    async fn stopped(&self) {
+        // An error means that the node is gone.
+        let _ = self.stopping.clone().wait_for(|stopping| *stopping).await;
     }
 
     async fn attempt(
