@@ -4,6 +4,7 @@ use bytes::Bytes;
 use http::{Request, Response};
 use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::command::{Command, Reply};
+use zonemq_queue::message::ReceivedMessage;
 
 use crate::caller::{Caller, Identity};
 use crate::defaults::Defaults;
@@ -90,6 +91,13 @@ impl Call {
     pub fn share_sums(&mut self, shared: &SharedSums) {
         if let Completion::SendMessage(sums) = &mut self.completion {
             sums.body.share(shared);
+        }
+    }
+
+    /// The same for a receive, which must then be answered with these messages.
+    pub fn share_sums_of(&mut self, messages: &[ReceivedMessage], shared: &SharedSums) {
+        if let Completion::ReceiveMessage(selection) = &mut self.completion {
+            selection.share_sums(messages, shared);
         }
     }
 

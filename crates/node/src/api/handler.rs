@@ -1,6 +1,8 @@
 //! Handles the requests of SQS and SNS clients: decodes a request, routes its command, and encodes the reply.
 
+use std::future::poll_fn;
 use std::net::IpAddr;
+use std::task::Poll;
 
 use axum::http::header::ORIGIN;
 use axum::http::{Request, Response, StatusCode};
@@ -179,14 +181,37 @@ async fn answer<W: World>(
             call.unavailable(&rejection, request_id)
         }
         Ok(reply) => {
-            if let Ok(Outcome::Notified(messages)) = &reply {
-                // Boxed, so that the future of a send stays small.
-                call.sign(Box::pin(node.sign_received(messages)).await);
+            match (&reply, &mut call) {
+                // A receive with more messages computes their sums side by side itself.
+                (Ok(Outcome::Received(messages)), Call::Queues(call)) if messages.len() == 1 => {
+                    call.share_sums_of(messages, &node.body_sums);
+                    // The other receives of the same entry are ready to run, and add their messages.
+                    after_ready_tasks().await;
+                }
+                (Ok(Outcome::Notified(messages)), call) => {
+                    // Boxed, so that the future of a send stays small.
+                    call.sign(Box::pin(node.sign_received(messages)).await);
+                }
+                _ => {}
             }
             call.answer(Some(reply), request_id)
         }
         Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
     }
+}
+
+/// Lets the tasks that are ready run first. tokio's `yield_now` would wait for the sockets as well, and the client's next
+/// request could miss the next entry.
+async fn after_ready_tasks() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }
 
 /// A UUID, as in AWS.

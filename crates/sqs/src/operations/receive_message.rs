@@ -22,6 +22,7 @@ use crate::message_attributes::AttributeOutput;
 use crate::protocol::json::as_text;
 use crate::queue_address::queue_of;
 use crate::shapes::{Integer, Text};
+use crate::sums::shared::{BodySum, SharedSums};
 use crate::sums::{Md5Sum, of_attributes, of_bodies};
 use crate::topic_signatures::{Links, Signatures};
 
@@ -139,6 +140,8 @@ pub(crate) struct Selection {
     certificate_host: Option<String>,
     /// Signatures of the envelopes.
     pub(crate) signatures: Signatures,
+    /// The sums of the received bodies, if they are shared with other requests.
+    shared_sums: Option<Vec<BodySum>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -185,6 +188,7 @@ impl Selection {
             endpoint: caller.endpoint(),
             certificate_host: caller.certificate_host().map(str::to_owned),
             signatures: Signatures::default(),
+            shared_sums: None,
         }
     }
 
@@ -201,12 +205,23 @@ impl Selection {
         self.complete(messages)
     }
 
-    pub(super) fn complete(self, messages: Vec<ReceivedMessage>) -> Output {
-        let bodies: Vec<&[u8]> = messages
-            .iter()
-            .map(|message| message.content.body.as_ref())
-            .collect();
-        let sums = of_bodies(&bodies);
+    /// Lets the sums of these messages, which [`Selection::complete`] gets later, be computed together with others.
+    pub(crate) fn share_sums(&mut self, messages: &[ReceivedMessage], shared: &SharedSums) {
+        let sums = messages.iter().map(|message| {
+            let mut sum = BodySum::Alone(message.content.body.clone());
+            sum.share(shared);
+            sum
+        });
+        self.shared_sums = Some(sums.collect());
+    }
+
+    pub(super) fn complete(mut self, messages: Vec<ReceivedMessage>) -> Output {
+        let sums = if let Some(shared) = self.shared_sums.take() {
+            shared.into_iter().map(BodySum::compute).collect()
+        } else {
+            let bodies = messages.iter().map(|message| &*message.content.body);
+            of_bodies(&bodies.collect::<Vec<_>>())
+        };
         Output {
             messages: messages
                 .into_iter()

@@ -1,7 +1,8 @@
-//! Lets concurrent sends compute the sums of their bodies side by side.
+//! Lets concurrent requests compute the sums of their bodies side by side.
 //!
-//! A sum is needed only for the response. Sends that wait for their commit at the same time form a group, and the first
-//! one that is answered computes the sums of all. No send waits for another to arrive.
+//! A sum is needed only for the response. Sends that wait for their commit at the same time form a group, as do receives
+//! that get their messages from the same entry. The first one that is answered computes the sums of all. No request
+//! waits for another to arrive.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
@@ -10,7 +11,7 @@ use bytes::Bytes;
 use super::side_by_side::LANES;
 use super::{Md5Sum, of_bodies, of_body};
 
-/// The group that the next send of a server joins.
+/// The group that the next body joins.
 #[derive(Debug, Default)]
 pub struct SharedSums(Mutex<Weak<Mutex<Group>>>);
 
