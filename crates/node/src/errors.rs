@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use zonemq_raft::{DuplicateNode, GroupError, LinkKeyError, NewerRules};
+use zonemq_raft::{DuplicateNode, GroupError, HostError, LinkKeyError, NewerRules};
 use zonemq_wal::{OpenError, WalFailed};
 
 /// Why a node cannot start.
@@ -48,6 +48,15 @@ impl From<GroupError> for StartError {
         match error {
             GroupError::NewerRules(newer) => StartError::NewerRules(newer),
             error => StartError::Group(error),
+        }
+    }
+}
+
+impl From<HostError> for StartError {
+    fn from(error: HostError) -> Self {
+        match error {
+            HostError::Thread(refusal) => StartError::Thread(refusal),
+            error @ HostError::Log(_) => StartError::Group(GroupError::Store(error.into())),
         }
     }
 }

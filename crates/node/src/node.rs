@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_raft::{
-    Ended, Exclusion, Group, GroupConfig, LogThrottle, NodeIdentity, PeerServer, Peers,
+    Ended, Exclusion, Group, GroupConfig, Host, LogThrottle, NodeIdentity, PeerServer, Peers,
 };
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
@@ -96,15 +96,8 @@ impl Node {
         metrics.add_connections(limit.usage());
         let (applied_events, events) = mpsc::channel(WAITING_EVENTS);
         let log = recovered.groups.remove(&GROUP).unwrap_or_default();
-        let group = Group::start(
-            &world,
-            group_config(&config),
-            wal.clone(),
-            log,
-            peers.clone(),
-            applied_events,
-        )
-        .await?;
+        let host = Host::start(&world, wal.clone(), peers.clone()).await?;
+        let group = Group::start(&world, &host, group_config(&config), log, applied_events).await?;
         let group = Arc::new(group);
 
         let (stop, stopping) = watch::channel(false);

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Event, Reply, Request};
 use zonemq_queue::state::State;
-use zonemq_wal::{GroupId, Progress, RecoveredGroup, Wal};
+use zonemq_wal::{GroupId, Progress, RecoveredGroup};
 use zonemq_world::{Chance, World};
 
 use crate::batching::batch::ProposeError;
@@ -27,10 +27,11 @@ use crate::elections::Elections;
 use crate::elections::candidate::Candidacy;
 use crate::elections::leadership::{Leadership, tell_leadership};
 use crate::elections::voter::Voter;
+use crate::host::Host;
 use crate::membership::members::{GroupMembers, Membership};
 use crate::membership::tracking;
 use crate::openraft_config::raft_config;
-use crate::raft::Raft;
+use crate::raft::{Raft, until_ended};
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::repair::consistency_check::ConsistencyCheck;
 use crate::repair::content_repair::ContentRepair;
@@ -117,7 +118,7 @@ pub enum Ended {
 pub struct Group {
     config: GroupConfig,
     raft: Raft,
-    peers: Peers,
+    host: Arc<Host>,
     proposer: Proposer,
     contents: MessageBodies,
     time: QueueTime,
@@ -138,10 +139,9 @@ impl Group {
     #[expect(clippy::too_many_lines, reason = "a flat list of the parts of a group")]
     pub async fn start<W: World>(
         world: &W,
+        host: &Arc<Host>,
         config: GroupConfig,
-        wal: Wal,
         recovered: RecoveredGroup,
-        peers: Peers,
         events: mpsc::Sender<Vec<Event>>,
     ) -> Result<Group, GroupError> {
         let (told_members, membership) = Membership::begin(config.me, config.voters.clone());
@@ -153,12 +153,9 @@ impl Group {
             knows: config.knows,
             progress: config.progress.clone(),
         };
-        let disk_times = peers.me.disk_times.clone();
-        let loaded = disk_times.load(world, &wal).await;
-        loaded.map_err(StoreError::from)?;
+        let (peers, background) = (&host.peers, &host.background);
         let has_voted = recovered.vote.is_some();
-        let opened = GroupStore::open(world, owner, wal.clone(), recovered, peers.clone(), events);
-        let store = opened.await?;
+        let store = GroupStore::open(world, host, owner, recovered, events).await?;
         let log = store.log;
         let acknowledged = Acknowledged::default();
         let candidacy = Candidacy::default();
@@ -169,6 +166,7 @@ impl Group {
             acknowledged: acknowledged.clone(),
             membership: membership.clone(),
             candidacy: candidacy.clone(),
+            first_copy_pace: background.first_copy_pace.clone(),
         };
         let raft = start_raft(&config, network, log.clone(), store.machine).await?;
 
@@ -188,7 +186,10 @@ impl Group {
         tasks.spawn(clock_sync.run());
         let (guard, repair) = (store.guard, &store.contents.repair);
         tasks.spawn(guard.clone().run(raft.clone(), log.clone(), repair.clone()));
-        tasks.spawn(disk_times.run(peers.clone(), config.group, log.clone()));
+        if config.group == GroupId::CLUSTER {
+            let disk_times = peers.me.disk_times.clone();
+            tasks.spawn(disk_times.run(peers.clone(), config.group, log.clone()));
+        }
         let voter = Elections {
             raft: raft.clone(),
             log: log.clone(),
@@ -198,20 +199,22 @@ impl Group {
             group: config.group,
             membership: membership.clone(),
             has_voted,
+            node_started: host.started,
             chance: world.chance().clone(),
         }
         .start(&mut tasks, &leadership);
         let cluster_id = world.chance().next_u128();
-        tasks.spawn(discovery(&config, &peers, &voter, cluster_id).run());
+        tasks.spawn(discovery(&config, peers, &voter, cluster_id).run());
         let scrub = Scrub {
             raft: raft.clone(),
-            wal,
+            wal: host.wal.clone(),
             log: log.clone(),
             repair: repair.clone(),
             stats: Arc::default(),
             pause: config.scrub_pause,
+            pace: background.scrub_pace.clone(),
         };
-        let scrubbed = scrub.start(world).map_err(StoreError::Disk)?;
+        let scrubbed = scrub.start(&background.scrub);
         tasks.spawn(snapshot_when_due(
             raft.clone(),
             store.applied_bytes,
@@ -248,7 +251,7 @@ impl Group {
             recent_entries: RecentEntries::default(),
             config,
             raft,
-            peers,
+            host: host.clone(),
             applied,
             leadership,
             membership,
@@ -276,7 +279,7 @@ impl Group {
     }
 
     pub(crate) fn peers(&self) -> &Peers {
-        &self.peers
+        &self.host.peers
     }
 
     pub(crate) fn raft(&self) -> &Raft {
@@ -390,7 +393,7 @@ impl Group {
                 }
                 now.is_ok()
             }
-            () = self.peers.gone(successor, self.config.group) => {
+            () = self.peers().gone(successor, self.config.group) => {
                 tracing::info!(successor, "the transfer of leadership was given up: the successor has stopped");
                 false
             }
@@ -418,7 +421,7 @@ impl Group {
             biased;
             reason = self.consistency_check.failed() => reason,
             reason = self.raft_ended() => reason,
-            exclusion = self.peers.exclusion() => return Ended::Excluded(exclusion),
+            exclusion = self.peers().exclusion() => return Ended::Excluded(exclusion),
         };
         match self.stopped_by.get() {
             Some(newer) => Ended::NewerRules(*newer),
@@ -427,9 +430,7 @@ impl Group {
     }
 
     async fn raft_ended(&self) -> String {
-        // The server metrics change only with the leader and close when Raft ends; the others change with each entry.
-        let mut metrics = self.raft.server_metrics();
-        while metrics.changed().await.is_ok() {}
+        until_ended(&self.raft).await;
         match &self.raft.metrics().borrow_watched().running_state {
             Err(fatal) => fatal.to_string(),
             Ok(()) => "Raft has ended".to_owned(),

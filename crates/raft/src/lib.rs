@@ -1,15 +1,17 @@
-//! Consensus: one Raft group of a node, from a proposed command to its durable, replicated reply.
+//! Consensus: the Raft groups of a node, from a proposed command to its durable, replicated reply.
 //!
 //! This is the only crate that names openraft. It gives openraft a log (`storage`, on `zonemq-wal`), a state machine
 //! and a network (`replication`, on `transport`), and gives the node a [`Group`] for its proposals. Each folder is one
 //! mechanism; its `mod.rs` says when it runs and what it must never do.
 
+mod background;
 mod batching;
 mod bootstrap;
 mod clock;
 pub mod codec;
 mod elections;
 mod group;
+mod host;
 mod inspect;
 mod log_search;
 mod log_throttle;
@@ -32,6 +34,7 @@ pub use clock::queue_time::QueueTime;
 pub use elections::leadership::Leadership;
 pub use elections::timing;
 pub use group::{Ended, Group, GroupConfig, GroupError};
+pub use host::{Host, HostError};
 pub use log_search::{Destination, FoundMessage, LogSearch};
 pub use log_throttle::LogThrottle;
 pub use membership::changes::{ChangeError, Step, WantedMembers};

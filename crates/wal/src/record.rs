@@ -20,6 +20,11 @@ use crate::segment::SegmentId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
 
+impl GroupId {
+    /// The group that every node has. It holds the data of the cluster itself, such as its members.
+    pub const CLUSTER: GroupId = GroupId(0);
+}
+
 /// A record of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {

@@ -13,6 +13,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_wal::{GroupId, WalFailed};
 
+use crate::bootstrap::cluster_id::OwnClusterId;
 use crate::bootstrap::data_status::{self, DataStatus};
 use crate::bootstrap::note::ClusterId;
 use crate::codec;
@@ -110,7 +111,7 @@ impl Discovery {
                 }
                 Next::Bootstrap => {
                     self.voter.guard.begin_bootstrap(cluster_id).await?;
-                    let own = &self.peers.me.cluster_id;
+                    let own = &self.own_cluster_id();
                     own.begin(cluster_id);
                     // If another node has called in the meantime, ask it first.
                     let has_asked_all = self.peers.nodes().len() == answers.len();
@@ -129,6 +130,14 @@ impl Discovery {
             }
             sleep(pause).await;
             pause = longest_pause.min(pause * 2);
+        }
+    }
+
+    /// Where the id of a bootstrap is kept. Only that of the cluster's own group is announced to the peers.
+    fn own_cluster_id(&self) -> OwnClusterId {
+        match self.group {
+            GroupId::CLUSTER => self.peers.me.cluster_id.clone(),
+            _ => OwnClusterId::default(),
         }
     }
 

@@ -10,11 +10,11 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 
 use super::leader_contact::LeaderContact;
 use super::timing::{
-    HEARTBEAT_INTERVAL, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE,
+    HEARTBEAT_INTERVAL, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE, millis,
 };
 use crate::elections::leadership::Leadership;
 use crate::membership::members::{GroupMembers, Membership};
@@ -28,6 +28,7 @@ pub(crate) struct Heartbeats {
     pub(crate) log: LogStore,
     pub(crate) membership: Membership,
     pub(crate) contact: watch::Sender<LeaderContact>,
+    pub(crate) node_started: Instant,
 }
 
 impl Heartbeats {
@@ -56,7 +57,7 @@ impl Heartbeats {
                 self.step_down().await;
                 stall = Stall::default();
             }
-            sleep(HEARTBEAT_INTERVAL).await;
+            sleep_until(next_beat(self.node_started)).await;
         }
     }
 
@@ -86,6 +87,13 @@ impl Heartbeats {
             .send_modify(|contact| contact.defer(STEP_DOWN_PAUSE));
         leave_term(&self.raft, &self.log, &self.membership).await;
     }
+}
+
+/// When the next heartbeat is due. All groups that a node leads send theirs at the same moment, so the node wakes up
+/// once, and each peer gets one packet with all of them.
+fn next_beat(node_started: Instant) -> Instant {
+    let beats = millis(node_started.elapsed()) / millis(HEARTBEAT_INTERVAL);
+    node_started + Duration::from_millis((beats + 1) * millis(HEARTBEAT_INTERVAL))
 }
 
 /// Moves to the next term without a leader, and leaves the election to the other voters. Does nothing if there are
@@ -212,6 +220,17 @@ mod tests {
         assert!(longest_wait(10, second, 10, 200).await < STALL_LIMIT / 2);
         // A slow network, on which large entries queue up.
         assert!(longest_wait(10, 3 * second, 1, 1 << 20).await < STALL_LIMIT);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn groups_that_were_elected_at_different_times_send_heartbeats_together() {
+        let started = Instant::now();
+        advance(HEARTBEAT_INTERVAL * 7).await;
+        for _ in 0..8 {
+            assert_eq!(next_beat(started), started + HEARTBEAT_INTERVAL * 8);
+            advance(HEARTBEAT_INTERVAL / 8).await;
+        }
+        assert_eq!(next_beat(started), started + HEARTBEAT_INTERVAL * 9);
     }
 
     #[test]

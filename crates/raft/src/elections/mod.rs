@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use zonemq_wal::GroupId;
 use zonemq_world::Chance;
 
@@ -45,6 +46,7 @@ pub(crate) struct Elections<C> {
     pub(crate) membership: Membership,
     /// Whether this node has ever voted or followed a leader.
     pub(crate) has_voted: bool,
+    pub(crate) node_started: Instant,
     pub(crate) chance: C,
 }
 
@@ -69,6 +71,7 @@ impl<C: Chance> Elections<C> {
             log: voter.log.clone(),
             membership: self.membership.clone(),
             contact: voter.contact.clone(),
+            node_started: self.node_started,
         };
         tasks.spawn(heartbeats.run(leadership.clone()));
         let election_timeout = ElectionTimeout {

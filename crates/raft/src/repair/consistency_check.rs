@@ -14,8 +14,8 @@ use tokio::time::{sleep, timeout};
 use zonemq_queue::state::State;
 use zonemq_queue::state::hash::StableHasher;
 use zonemq_wal::GroupId;
-use zonemq_world::{Disk, Urgency, World};
 
+use crate::background::Worker;
 use crate::codec;
 use crate::membership::members::Membership;
 use crate::snapshots::store::SnapshotStore;
@@ -124,14 +124,14 @@ pub(crate) struct ConsistencyCheck {
 
 impl ConsistencyCheck {
     /// Starts the check, which runs every so many entries.
-    pub(crate) fn start<W: World>(
-        world: &W,
+    pub(crate) fn start(
+        worker: &Worker,
         group: GroupId,
         every: u64,
         peers: Peers,
         membership: Membership,
         snapshot_store: SnapshotStore,
-    ) -> std::io::Result<ConsistencyCheck> {
+    ) -> ConsistencyCheck {
         let (states, waiting) = mpsc::channel(1);
         let (told, verdict) = watch::channel(None);
         let hashes = Hashes::default();
@@ -143,15 +143,13 @@ impl ConsistencyCheck {
             snapshot_store,
             told,
         };
-        world
-            .disk()
-            .spawn("state-hashes", Urgency::Background, work.run(waiting))?;
-        Ok(ConsistencyCheck {
+        worker.spawn(work.run(waiting));
+        ConsistencyCheck {
             every,
             states,
             hashes,
             verdict,
-        })
+        }
     }
 
     /// Passes on the state after an entry, if it is to be compared. Skipped while an earlier comparison is running.

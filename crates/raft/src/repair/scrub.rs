@@ -1,7 +1,6 @@
 //! Regularly reads everything that a group stores, at a low rate, so that damage is repaired while the peers still have
 //! the data.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,9 +8,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 use zonemq_queue::message::ContentPlace;
 use zonemq_wal::{SegmentId, Wal};
-use zonemq_world::{Disk, Urgency, World};
 
-use crate::raft::Raft;
+use crate::background::{Pace, Worker};
+use crate::raft::{Raft, until_ended};
 use crate::repair::content_repair::ContentRepair;
 use crate::replication::applied;
 use crate::snapshots::file::{self, FILE_HEADER_BYTES};
@@ -20,7 +19,7 @@ use crate::storage::entry;
 use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
 
-/// How much is read at once, and the pause after it: at most 8 MiB per second.
+/// How much is read at once, and the pause after it: at most 8 MiB per second on a node.
 const READ_BYTES: usize = 1 << 20;
 const PAUSE: Duration = Duration::from_millis(125);
 /// The locations of all message bodies in this many segments are held in memory at once.
@@ -54,15 +53,22 @@ pub(crate) struct Scrub {
     pub(crate) stats: Arc<ScrubStats>,
     /// The pause between two passes.
     pub(crate) pause: Duration,
+    pub(crate) pace: Pace,
 }
 
 impl Scrub {
-    /// Starts the scrub and returns its statistics.
-    pub(crate) fn start<W: World>(self, world: &W) -> io::Result<Arc<ScrubStats>> {
+    /// Starts the scrub, which runs until Raft ends, and returns its statistics.
+    pub(crate) fn start(self, worker: &Worker) -> Arc<ScrubStats> {
         let stats = self.stats.clone();
-        let disk = world.disk();
-        disk.spawn("scrub", Urgency::Background, self.run())?;
-        Ok(stats)
+        let ended = until_ended(&self.raft);
+        worker.spawn(async move {
+            tokio::select! {
+                biased;
+                () = ended => {}
+                () = self.run() => {}
+            }
+        });
+        stats
     }
 
     async fn run(self) {
@@ -109,7 +115,7 @@ impl Scrub {
             }
             if unpaused > READ_BYTES {
                 unpaused = 0;
-                sleep(PAUSE).await;
+                self.pace.pause(PAUSE).await;
             }
         };
         tracing::error!(%problem, "the snapshot is damaged: taking a new one");
@@ -133,7 +139,7 @@ impl Scrub {
                     return self.replace_by_snapshot().await;
                 }
             }
-            sleep(PAUSE).await;
+            self.pace.pause(PAUSE).await;
         }
     }
 
@@ -150,7 +156,7 @@ impl Scrub {
         for segments in segments.chunks(SEGMENTS_AT_A_TIME) {
             for places in whole_entries(&self.places_in(segments), READ_BYTES) {
                 self.check(places).await;
-                sleep(PAUSE).await;
+                self.pace.pause(PAUSE).await;
             }
         }
     }

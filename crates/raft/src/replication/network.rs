@@ -22,6 +22,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use zonemq_wal::GroupId;
 
+use crate::background::Pace;
 use crate::codec;
 use crate::elections::candidate::Candidacy;
 use crate::elections::timing::{HEARTBEAT_INTERVAL, LEADER_LEASE};
@@ -49,6 +50,7 @@ pub(crate) struct PeerNetwork {
     pub(crate) acknowledged: Acknowledged,
     pub(crate) membership: Membership,
     pub(crate) candidacy: Candidacy,
+    pub(crate) first_copy_pace: Pace,
 }
 
 impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
@@ -62,6 +64,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
             acknowledged: self.acknowledged.clone(),
             membership: self.membership.clone(),
             candidacy: self.candidacy.clone(),
+            first_copy_pace: self.first_copy_pace.clone(),
             target,
             appends: Service::Append,
         }
@@ -84,6 +87,7 @@ pub(crate) struct PeerClient {
     acknowledged: Acknowledged,
     membership: Membership,
     candidacy: Candidacy,
+    first_copy_pace: Pace,
     target: NodeId,
     /// The service for its appends. A heartbeat is an append without entries.
     appends: Service,
@@ -295,6 +299,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             self.target,
             self.group,
             &self.log,
+            &self.first_copy_pace,
             vote,
             snapshot,
         );

@@ -19,8 +19,9 @@ use zonemq_queue::message::ContentPlace;
 use zonemq_queue::state::State;
 use zonemq_queue::state::snapshot::{SnapshotAssembly, SnapshotChunk};
 use zonemq_wal::Progress;
-use zonemq_world::{Disk, DiskFile, Urgency};
+use zonemq_world::DiskFile;
 
+use crate::background::Worker;
 use crate::codec;
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
@@ -285,20 +286,20 @@ pub(crate) struct SnapshotFile {
 
 impl SnapshotFile {
     /// Opens a file that has a snapshot, and starts its reader.
-    pub(crate) fn open<D: Disk>(
-        disk: &D,
-        file: Arc<D::File>,
+    pub(crate) fn open(
+        reader: &Worker,
+        file: Arc<impl DiskFile>,
         info: SnapshotInfo,
-    ) -> io::Result<SnapshotFile> {
+    ) -> SnapshotFile {
         let length = info.length;
         let (requests, mut waiting) = mpsc::channel::<FrameRequest>(2);
-        disk.spawn("snapshot-reader", Urgency::Background, async move {
+        reader.spawn(async move {
             while let Some(FrameRequest { offset, reply }) = waiting.recv().await {
                 // The receiver is gone if the caller has stopped waiting.
                 let _ = reply.send(frame_bytes(&*file, offset, length).await);
             }
-        })?;
-        Ok(SnapshotFile { info, requests })
+        });
+        SnapshotFile { info, requests }
     }
 
     /// Reads the frame at an offset; `None` at the end.

@@ -9,8 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use zonemq_wal::{GroupId, Progress};
-use zonemq_world::{Chance, Disk, DiskFile, OpenMode, Urgency, World, is_lack_of_space};
+use zonemq_world::{Chance, Disk, DiskFile, OpenMode, World, is_lack_of_space};
 
+use crate::background::{Background, Worker};
 use crate::snapshots::file::{
     self, AppliedState, FILE_HEADER_BYTES, SnapshotError, SnapshotFile, SnapshotInfo, file_header,
 };
@@ -49,18 +50,18 @@ impl SnapshotStore {
         world: &W,
         group: GroupId,
         directory: &Path,
-    ) -> io::Result<SnapshotStore> {
+        background: &Background,
+    ) -> SnapshotStore {
         let (requests, waiting) = mpsc::channel(4);
         let folder = Folder {
             world: world.clone(),
             directory: directory.to_owned(),
             name: name(group),
             incoming: None,
+            reader: background.snapshot_reader.clone(),
         };
-        world
-            .disk()
-            .spawn("snapshots", Urgency::Background, folder.serve(waiting))?;
-        Ok(SnapshotStore { requests })
+        background.snapshot_writer.spawn(folder.serve(waiting));
+        SnapshotStore { requests }
     }
 
     /// Replaces the latest snapshot, durably. Other requests are served in the meantime.
@@ -142,6 +143,7 @@ struct Folder<W: World> {
     directory: PathBuf,
     name: String,
     incoming: Option<Incoming<File<W>>>,
+    reader: Worker,
 }
 
 type File<W> = <<W as World>::Disk as Disk>::File;
@@ -172,8 +174,8 @@ impl<W: World> Folder<W> {
         self.directory.join(format!("{}.incoming", self.name))
     }
 
-    fn open(&self, file: Arc<File<W>>, told: SnapshotInfo) -> io::Result<SnapshotFile> {
-        SnapshotFile::open(self.world.disk(), file, told)
+    fn open(&self, file: Arc<File<W>>, told: SnapshotInfo) -> SnapshotFile {
+        SnapshotFile::open(&self.reader, file, told)
     }
 
     async fn create(&self, path: &Path) -> io::Result<File<W>> {
@@ -219,7 +221,7 @@ impl<W: World> Folder<W> {
             }
         };
         self.put_in_place(&unfinished).await?;
-        self.open(Arc::new(file), SnapshotInfo { meta, id, length })
+        Ok(self.open(Arc::new(file), SnapshotInfo { meta, id, length }))
     }
 
     async fn load(&self, progress: &Progress) -> Result<Option<Loaded>, SnapshotError> {
@@ -233,7 +235,7 @@ impl<W: World> Folder<W> {
         let (id, applied) = file::read(&*file, progress).await?;
         let length = file.len().await?;
         let meta = applied.meta();
-        let snapshot_file = self.open(file, SnapshotInfo { meta, id, length })?;
+        let snapshot_file = self.open(file, SnapshotInfo { meta, id, length });
         Ok(Some(Loaded {
             snapshot_file,
             applied,
@@ -285,7 +287,7 @@ impl<W: World> Folder<W> {
             ));
         }
         incoming.file.sync_data().await?;
-        self.open(incoming.file.clone(), incoming.info.clone())
+        Ok(self.open(incoming.file.clone(), incoming.info.clone()))
     }
 
     async fn install(&mut self) -> Result<AppliedState, SnapshotError> {

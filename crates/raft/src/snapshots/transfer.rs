@@ -8,10 +8,11 @@ use bytes::Bytes;
 use openraft::raft::SnapshotResponse;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, MutexGuard, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use zonemq_queue::message::ContentPlace;
 use zonemq_wal::{GroupId, Part, Wal};
 
+use crate::background::Pace;
 use crate::codec;
 use crate::repair::content_repair::append_retained;
 use crate::snapshots::file::{
@@ -88,6 +89,7 @@ pub(crate) async fn send(
     target: NodeId,
     group: GroupId,
     log: &LogStore,
+    first_copy_pace: &Pace,
     vote: Vote,
     snapshot: Snapshot,
 ) -> Result<SnapshotResponse<TypeConfig>, SendError> {
@@ -121,7 +123,7 @@ pub(crate) async fn send(
         if is_first && before != last {
             #[expect(clippy::cast_precision_loss, reason = "some megabytes")]
             let pause = Duration::from_secs_f64(bytes as f64 / FIRST_COPY_BYTES_PER_SECOND);
-            sleep(pause).await;
+            first_copy_pace.pause(pause).await;
         }
     }
     sender.end().await?;

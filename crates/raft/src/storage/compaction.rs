@@ -9,8 +9,8 @@ use tokio::sync::mpsc;
 use zonemq_queue::message::ContentPlace;
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, LiveData, Part, SealedSegment, SegmentId, Wal};
-use zonemq_world::{Disk, Urgency, World};
 
+use crate::background::{Background, Pace};
 use crate::repair::content_repair::{ContentRepair, append_retained};
 use crate::storage::entry;
 use crate::storage::log_store::LogStore;
@@ -18,8 +18,8 @@ use crate::storage::segment_lookup::with_segments;
 
 /// A segment is sparse if less than one part in this many of its payload is live.
 const SPARSE: u64 = 2;
-/// How much is copied at once, and the pause after it: at most 20 MiB per second, which leaves most of the disk to the
-/// clients.
+/// How much is copied at once, and the pause after it: at most 20 MiB per second on a node, which leaves most of the
+/// disk to the clients.
 const COPY_BYTES: usize = 1 << 20;
 const COPY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -42,29 +42,22 @@ impl std::fmt::Debug for SnapshotTaken {
 }
 
 impl Compactor {
-    /// Starts the thread that compacts the log of a group.
-    pub(crate) fn start<W: World>(
-        world: &W,
-        group: GroupId,
-        wal: Wal,
-        log: LogStore,
-        repair: ContentRepair,
-    ) -> std::io::Result<Compactor> {
+    /// Starts the task that compacts the log of a group.
+    pub(crate) fn start(background: &Background, repair: ContentRepair) -> Compactor {
         let (taken, mut waiting) = mpsc::channel::<SnapshotTaken>(1);
         let work = Work {
-            group,
-            wal,
-            log,
+            group: repair.group,
+            wal: repair.wal.clone(),
+            log: repair.log.clone(),
             repair,
+            pace: background.compaction_pace.clone(),
         };
-        world
-            .disk()
-            .spawn("compactor", Urgency::Background, async move {
-                while let Some(snapshot) = waiting.recv().await {
-                    work.compact(&snapshot.state, snapshot.through).await;
-                }
-            })?;
-        Ok(Compactor { taken })
+        background.compactor.spawn(async move {
+            while let Some(snapshot) = waiting.recv().await {
+                work.compact(&snapshot.state, snapshot.through).await;
+            }
+        });
+        Compactor { taken }
     }
 
     /// Compacts the log after this snapshot. Skipped while an earlier compaction is running: the next snapshot covers
@@ -79,6 +72,7 @@ struct Work {
     wal: Wal,
     log: LogStore,
     repair: ContentRepair,
+    pace: Pace,
 }
 
 impl Work {
@@ -157,7 +151,7 @@ impl Work {
             let (kept, is_all) = to_rewrite(places, found);
             is_whole &= is_all;
             is_whole &= append_retained(&self.wal, self.group, kept).await;
-            tokio::time::sleep(COPY_PAUSE).await;
+            self.pace.pause(COPY_PAUSE).await;
         }
         is_whole
     }

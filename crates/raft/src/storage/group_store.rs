@@ -1,18 +1,19 @@
 //! Opens everything that a group has on the disk, and starts the tasks that maintain it.
 
-use std::io;
 use std::path::Path;
 use std::sync::{Arc, OnceLock, RwLock};
 
 use tokio::sync::{Mutex, mpsc, watch};
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::Event;
-use zonemq_wal::{GroupId, Progress, RecoveredGroup, Wal};
+use zonemq_queue::state::State;
+use zonemq_wal::{GroupId, Progress, RecoveredGroup};
 use zonemq_world::World;
 
 use crate::clock::queue_time::QueueTime;
 use crate::codec::DecodeError;
 use crate::elections::vote_guard::{VoteGuard, VoteGuardError};
+use crate::host::Host;
 use crate::membership::members::Membership;
 use crate::repair::consistency_check::ConsistencyCheck;
 use crate::repair::content_repair::ContentRepair;
@@ -22,7 +23,6 @@ use crate::snapshots::fetch;
 use crate::snapshots::file::{NewerRules, SnapshotError};
 use crate::snapshots::store::{Loaded, SnapshotStore};
 use crate::snapshots::transfer::SnapshotReceiver;
-use crate::storage::background_drop::BackgroundDrop;
 use crate::storage::compaction::Compactor;
 use crate::storage::log_store::LogStore;
 use crate::storage::message_bodies::MessageBodies;
@@ -40,8 +40,6 @@ pub(crate) enum StoreError {
          or restore the data directory from a copy"
     )]
     Snapshot(#[from] SnapshotError),
-    #[error("disk error: {0}")]
-    Disk(#[from] io::Error),
 }
 
 /// The opened store of one group.
@@ -75,10 +73,9 @@ impl GroupStore {
     /// Opens the store of a group. Events of applied entries are sent to `events`.
     pub(crate) async fn open<W: World>(
         world: &W,
+        host: &Host,
         owner: Owner<'_>,
-        wal: Wal,
         recovered: RecoveredGroup,
-        peers: Peers,
         events: mpsc::Sender<Vec<Event>>,
     ) -> Result<GroupStore, StoreError> {
         let Owner {
@@ -89,10 +86,11 @@ impl GroupStore {
             knows,
             progress,
         } = owner;
+        let (wal, peers, background) = (&host.wal, &host.peers, &host.background);
         let log = LogStore::new(group, wal.clone(), &recovered, peers.me.recorder.clone())?;
         let disk_times = peers.me.disk_times.clone();
         let guard = VoteGuard::find(group, wal.clone(), &recovered, log.last(), disk_times).await?;
-        let snapshot_store = SnapshotStore::open(world, group, snapshots)?;
+        let snapshot_store = SnapshotStore::open(world, group, snapshots, background);
         let others = membership.others();
         let snapshot_receiver = Arc::new(SnapshotReceiver {
             group,
@@ -112,15 +110,13 @@ impl GroupStore {
             Err(problem) => {
                 tracing::error!(%problem, "the snapshot cannot be used: fetching one from the peers");
                 let (purged, last) = (log.purged_index(), log.last().map(|last| last.index));
-                let fetched = fetch::fetch(&peers, &others, &snapshot_receiver, purged, last);
+                let fetched = fetch::fetch(peers, &others, &snapshot_receiver, purged, last);
                 let (snapshot_file, applied) = fetched.await.map_err(SnapshotError::from)?;
                 (Some(snapshot_file), applied)
             }
         };
-        if let Some(cluster_id) = applied.state.access_keys().cluster_id() {
-            peers.know_cluster_id(cluster_id);
-        } else if log.last().is_some() {
-            peers.me.cluster_id.set(guard.cluster_id().await);
+        if group == GroupId::CLUSTER {
+            announce_cluster_id(peers, &applied.state, &log, &guard).await;
         }
         let time = QueueTime::new(world.clock().clone());
         time.reached(applied.state.latest_stamp());
@@ -133,16 +129,16 @@ impl GroupStore {
             log: log.clone(),
             applied: applied.clone(),
         };
-        let compactor = Compactor::start(world, group, wal.clone(), log.clone(), repair.clone())?;
+        let compactor = Compactor::start(background, repair.clone());
         let recorder = peers.me.recorder.clone();
         let consistency_check = ConsistencyCheck::start(
-            world,
+            &background.state_hashes,
             group,
             compare_every,
-            peers,
+            peers.clone(),
             membership.clone(),
             snapshot_store.clone(),
-        )?;
+        );
         let applied_bytes = AppliedBytes::default();
         let stopped_by = Arc::new(OnceLock::new());
         let machine = StateMachine::new(
@@ -162,7 +158,7 @@ impl GroupStore {
                 recorder,
             },
             events,
-            BackgroundDrop::start(world)?,
+            background.drop.clone(),
         );
         Ok(GroupStore {
             contents: MessageBodies {
@@ -179,6 +175,15 @@ impl GroupStore {
             machine,
             stopped_by,
         })
+    }
+}
+
+/// Sets the id that this node sends in its greetings, if it has data of a cluster.
+async fn announce_cluster_id(peers: &Peers, state: &State, log: &LogStore, guard: &VoteGuard) {
+    if let Some(cluster_id) = state.access_keys().cluster_id() {
+        peers.know_cluster_id(cluster_id);
+    } else if log.last().is_some() {
+        peers.me.cluster_id.set(guard.cluster_id().await);
     }
 }
 

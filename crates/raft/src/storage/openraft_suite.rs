@@ -11,6 +11,7 @@ use zonemq_queue::command::Event;
 use zonemq_wal::{GroupId, Options, Wal};
 use zonemq_world::real::RealWorld;
 
+use crate::host::Host;
 use crate::membership::members::Membership;
 use crate::replication::state_machine::StateMachine;
 use crate::storage::group_store::{GroupStore, Owner};
@@ -51,7 +52,8 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Kept> for OnFiles {
         };
         let me = NodeIdentity::new("test", 1, &[]).unwrap();
         let nobody = Peers::new(&world, &me);
-        let store = GroupStore::open(&world, owner, wal, log, nobody, events_sender)
+        let host = Host::start(&world, wal, nobody).await.unwrap();
+        let store = GroupStore::open(&world, &host, owner, log, events_sender)
             .await
             .unwrap();
         let kept = Kept {

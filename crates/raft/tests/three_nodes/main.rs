@@ -19,7 +19,7 @@ use zonemq_queue::command::{Command, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{Content, NewMessage};
 use zonemq_raft::{
-    Ended, ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, LinkKey, NodeIdentity,
+    Ended, ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, Host, LinkKey, NodeIdentity,
     PeerServer, Peers, ProposeError,
 };
 use zonemq_wal::{Options, Wal};
@@ -110,16 +110,11 @@ async fn start_in(
     };
     let recovered = recovered.groups.remove(&GROUP).unwrap_or_default();
     let listener = world.network().bind(addresses[&id]).await.unwrap();
-    let group = Group::start(
-        &world,
-        config,
-        wal.clone(),
-        recovered,
-        peers.clone(),
-        events_sender,
-    )
-    .await
-    .unwrap();
+    let host = Host::start(&world, wal.clone(), peers.clone())
+        .await
+        .unwrap();
+    let group = Group::start(&world, &host, config, recovered, events_sender);
+    let group = group.await.unwrap();
     let (forwarded, _) = mpsc::channel(1);
     let (inspections, mut inspected) = mpsc::channel::<ForwardedRequest>(1);
     tokio::spawn(async move {

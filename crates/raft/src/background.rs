@@ -1,0 +1,130 @@
+//! The threads and rate limits for background work. All groups of a node share them, so many groups take no more from
+//! the clients than one.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use tokio::sync::{Mutex, mpsc};
+use tokio::time::sleep;
+use zonemq_world::{Disk, Urgency, World};
+
+use crate::storage::background_drop::BackgroundDrop;
+
+/// One thread for each kind of work, so that a long job delays only jobs of its own kind. Clones share them.
+#[derive(Clone, Debug)]
+pub(crate) struct Background {
+    pub(crate) snapshot_writer: Worker,
+    pub(crate) snapshot_reader: Worker,
+    pub(crate) state_hashes: Worker,
+    pub(crate) scrub: Worker,
+    pub(crate) compactor: Worker,
+    pub(crate) drop: BackgroundDrop,
+    pub(crate) scrub_pace: Pace,
+    pub(crate) compaction_pace: Pace,
+    pub(crate) first_copy_pace: Pace,
+}
+
+impl Background {
+    pub(crate) fn start<W: World>(world: &W) -> io::Result<Background> {
+        let worker = |name| Worker::start(world.disk(), name);
+        Ok(Background {
+            snapshot_writer: worker("snapshots")?,
+            snapshot_reader: worker("snapshot-reader")?,
+            state_hashes: worker("state-hashes")?,
+            scrub: worker("scrub")?,
+            compactor: worker("compactor")?,
+            drop: BackgroundDrop::start(world)?,
+            scrub_pace: Pace::default(),
+            compaction_pace: Pace::default(),
+            first_copy_pace: Pace::default(),
+        })
+    }
+}
+
+/// A thread for tasks that block on the disk or compute for a long time. It ends when all clones are dropped and all
+/// tasks have ended.
+#[derive(Clone, Debug)]
+pub(crate) struct Worker {
+    // Without a limit of its own: a group starts one task, or one for each snapshot file that it opens.
+    tasks: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
+}
+
+impl Worker {
+    fn start(disk: &impl Disk, name: &str) -> io::Result<Worker> {
+        let (tasks, mut new) = mpsc::unbounded_channel();
+        disk.spawn(name, Urgency::Background, async move {
+            let mut running = FuturesUnordered::new();
+            loop {
+                tokio::select! {
+                    biased;
+                    Some(task) = new.recv() => running.push(task),
+                    Some(()) = running.next() => {}
+                    else => return,
+                }
+            }
+        })?;
+        Ok(Worker { tasks })
+    }
+
+    /// Runs a task beside the others.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        // If the thread has ended, the task is dropped, and its callers find their channels closed.
+        let _ = self.tasks.send(task.boxed());
+    }
+}
+
+/// Limits the rate of tasks that pause after each portion of their work. Clones share the limit.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Pace(Arc<Mutex<()>>);
+
+impl Pace {
+    /// Pauses for this long, after all earlier pauses have ended.
+    pub(crate) async fn pause(&self, time: Duration) {
+        let _turn = self.0.lock().await;
+        sleep(time).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread;
+
+    use futures_util::future::join_all;
+    use tokio::sync::oneshot;
+    use tokio::time::Instant;
+    use zonemq_world::real::RealWorld;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn tasks_share_one_thread_and_a_waiting_task_does_not_hold_up_the_next() {
+        let worker = Worker::start(RealWorld::new().disk(), "test").unwrap();
+        let (second_ran, of_second) = oneshot::channel();
+        let (both_ran, threads) = oneshot::channel();
+        worker.spawn(async move {
+            let second = of_second.await.unwrap();
+            both_ran.send([thread::current().id(), second]).unwrap();
+        });
+        worker.spawn(async move { second_ran.send(thread::current().id()).unwrap() });
+        drop(worker);
+        let [first, second] = threads.await.unwrap();
+        assert_eq!(first, second);
+        assert_ne!(first, thread::current().id());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn many_tasks_together_are_as_slow_as_one() {
+        let (pace, began) = (Pace::default(), Instant::now());
+        let task = async |_| {
+            for _ in 0..5 {
+                pace.pause(Duration::from_secs(1)).await;
+            }
+        };
+        join_all((0..12).map(task)).await;
+        assert_eq!(began.elapsed(), Duration::from_mins(1));
+    }
+}
