@@ -96,7 +96,13 @@ impl Node {
         metrics.add_connections(limit.usage());
         let (applied_events, events) = mpsc::channel(WAITING_EVENTS);
         let log = recovered.groups.remove(&GROUP).unwrap_or_default();
-        let host = Host::start(&world, wal.clone(), peers.clone()).await?;
+        let host = Host::start(
+            &world,
+            wal.clone(),
+            peers.clone(),
+            config.snapshot_log_bytes,
+        )
+        .await?;
         let group = Group::start(&world, &host, group_config(&config), log, applied_events).await?;
         let group = Arc::new(group);
 
@@ -313,7 +319,6 @@ fn group_config(config: &NodeConfig) -> GroupConfig {
         voters: config.members.iter().map(|member| member.id).collect(),
         bootstrap: config.bootstrap,
         snapshots: data_folder::snapshots_folder(&config.data),
-        snapshot_log_bytes: config.snapshot_log_bytes,
         scrub_pause: config.scrub_pause,
         compare_every: config.compare_every,
         knows: config.build.knows,

@@ -41,7 +41,7 @@ use crate::replication::network::{LEADERSHIP_PROOF_LASTS, PeerNetwork};
 use crate::replication::rpc_handlers::GroupService;
 use crate::replication::state_machine::StateMachine;
 use crate::snapshots::file::{NewerRules, SnapshotError};
-use crate::snapshots::schedule::snapshot_when_due;
+use crate::snapshots::schedule::Scheduled;
 use crate::storage::group_store::{GroupStore, Owner, StoreError};
 use crate::storage::log_store::LogStore;
 use crate::storage::message_bodies::MessageBodies;
@@ -66,9 +66,6 @@ pub struct GroupConfig {
     pub bootstrap: bool,
     /// The directory for snapshots.
     pub snapshots: PathBuf,
-    /// A snapshot is due when the log has grown by this many bytes since the last one, or by twice the size of a
-    /// snapshot if that is more. Under full load the log may grow to four times as much.
-    pub snapshot_log_bytes: u64,
     /// The pause between two scrubs, which read and check everything that is stored.
     pub scrub_pause: Duration,
     /// The states of all replicas are compared every so many entries.
@@ -215,11 +212,12 @@ impl Group {
             pace: background.scrub_pace.clone(),
         };
         let scrubbed = scrub.start(&background.scrub);
-        tasks.spawn(snapshot_when_due(
+        host.schedule(Scheduled::new(
+            config.group,
             raft.clone(),
-            store.applied_bytes,
             store.applied.clone(),
-            config.snapshot_log_bytes,
+            store.applied_bytes,
+            store.compactor,
         ));
         let applied = store.applied;
         let stamper = Stamper {

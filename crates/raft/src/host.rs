@@ -1,14 +1,18 @@
-//! What all Raft groups of a node share: the log, the connections to the peers, and the background threads.
+//! What all Raft groups of a node share: the log, the schedule of its snapshots, the connections to the peers, and
+//! the background threads.
 
 use std::io;
 use std::sync::Arc;
 
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zonemq_wal::Wal;
 use zonemq_world::World;
 
 use crate::background::Background;
 use crate::codec::DecodeError;
+use crate::snapshots::schedule::{self, Scheduled};
 use crate::transport::peers::Peers;
 
 /// Why the groups of a node cannot start.
@@ -30,21 +34,38 @@ pub struct Host {
     pub(crate) background: Background,
     /// The heartbeats of all groups are sent at whole intervals after this.
     pub(crate) started: Instant,
+    scheduled: mpsc::UnboundedSender<Scheduled>,
+    _tasks: JoinSet<()>,
 }
 
 impl Host {
     /// Prepares a node for its groups, which are started with [`Group::start`](crate::Group::start).
+    ///
+    /// Snapshots are due when the log has grown by `snapshot_log_bytes` since the last ones, or by twice their size if
+    /// that is more. Under full load the log may grow to four times as much.
     pub async fn start<W: World>(
         world: &W,
         wal: Wal,
         peers: Peers,
+        snapshot_log_bytes: u64,
     ) -> Result<Arc<Host>, HostError> {
         peers.me.disk_times.load(world, &wal).await?;
+        let (scheduled, new) = mpsc::unbounded_channel();
+        let mut tasks = JoinSet::new();
+        tasks.spawn(schedule::run(wal.clone(), snapshot_log_bytes, new));
         Ok(Arc::new(Host {
             wal,
             peers,
             background: Background::start(world)?,
             started: Instant::now(),
+            scheduled,
+            _tasks: tasks,
         }))
+    }
+
+    /// Adds a group to the schedule of snapshots.
+    pub(crate) fn schedule(&self, group: Scheduled) {
+        // The receiver lives as long as `self`.
+        let _ = self.scheduled.send(group);
     }
 }

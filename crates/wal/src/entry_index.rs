@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::live_data::LiveData;
 use crate::record::{GroupId, Record, Seed};
 use crate::segment::SegmentId;
 use crate::summary::{GroupSummary, Summary};
@@ -49,6 +50,8 @@ pub struct SealedSegment {
     pub payload_bytes: u64,
     /// The highest index that the group has in it.
     pub last_index: u64,
+    /// The live bytes of all other groups in it; `None` until each of them has reported those.
+    pub live_bytes_of_others: Option<u64>,
 }
 
 /// Consecutive entries in one segment: four bytes for each.
@@ -70,6 +73,8 @@ struct GroupIndex {
 pub(crate) struct EntryIndex {
     segments: BTreeMap<SegmentId, Segment>,
     groups: BTreeMap<GroupId, GroupIndex>,
+    /// The latest report of each group.
+    pub(crate) live: BTreeMap<GroupId, LiveData>,
 }
 
 impl EntryIndex {
@@ -98,10 +103,13 @@ impl EntryIndex {
         let current = self.current();
         let sealed = self.segments.range(..current);
         let sealed = sealed.filter_map(|(id, segment)| {
+            let others = segment.last_indexes.iter().filter(|(it, _)| **it != group);
+            let others = others.map(|(other, last)| self.live.get(other)?.bytes_in(*id, *last));
             Some(SealedSegment {
                 id: *id,
                 payload_bytes: segment.payload_bytes,
                 last_index: *segment.last_indexes.get(&group)?,
+                live_bytes_of_others: others.sum(),
             })
         });
         sealed.collect()

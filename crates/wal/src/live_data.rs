@@ -16,6 +16,14 @@ pub struct LiveData {
     pub bytes: BTreeMap<SegmentId, u64>,
 }
 
+impl LiveData {
+    /// The live bytes in a segment in which the group's highest index is `last`; `None` if it is not covered.
+    pub(crate) fn bytes_in(&self, segment: SegmentId, last: u64) -> Option<u64> {
+        let is_covered = last <= self.through && segment < self.before;
+        is_covered.then(|| self.bytes.get(&segment).copied().unwrap_or(0))
+    }
+}
+
 /// Whether no group needs a segment any more.
 pub(crate) fn is_garbage(
     segment: SegmentId,
@@ -24,13 +32,8 @@ pub(crate) fn is_garbage(
     purged: impl Fn(GroupId) -> Option<u64>,
 ) -> bool {
     let is_dead_to = |(group, last): (&GroupId, &u64)| {
-        let known = live.get(group);
-        let is_garbage = |live: &LiveData| {
-            *last <= live.through
-                && segment < live.before
-                && live.bytes.get(&segment).is_none_or(|bytes| *bytes == 0)
-        };
-        known.is_some_and(is_garbage) && Some(*last) <= purged(*group)
+        let bytes = live.get(group).and_then(|it| it.bytes_in(segment, *last));
+        bytes == Some(0) && Some(*last) <= purged(*group)
     };
     last_indexes.iter().all(is_dead_to)
 }

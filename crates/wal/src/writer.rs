@@ -67,7 +67,6 @@ pub(crate) struct Writer<W: World> {
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
     carried: BTreeMap<GroupId, Carried>,
-    live: BTreeMap<GroupId, LiveData>,
     view: Arc<LogView<W::Disk>>,
 }
 
@@ -136,7 +135,6 @@ impl<W: World> Writer<W> {
             writes: FEW_WRITES,
             cautious_writes: 0,
             buffer: Vec::new(),
-            live: BTreeMap::new(),
             view: view.clone(),
         };
         if writer.current.end == RECORDS_START {
@@ -157,7 +155,7 @@ impl<W: World> Writer<W> {
             self.write(records).await?;
         }
         if !live.is_empty() {
-            self.live.extend(live);
+            self.view.index_mut().places.live.extend(live);
             self.retire_dead().await?;
         }
         Ok(())
@@ -359,7 +357,7 @@ impl<W: World> Writer<W> {
         let is_garbage = |segment: &Sealed| {
             let places = &self.view.index().places;
             let last_indexes = places.last_indexes(segment.id);
-            last_indexes.is_some_and(|last| is_garbage(segment.id, last, &self.live, purged))
+            last_indexes.is_some_and(|last| is_garbage(segment.id, last, &places.live, purged))
         };
         let dead = self.sealed.iter().filter(|segment| is_garbage(segment));
         let segments: Vec<SegmentId> = dead.map(|segment| segment.id).collect();

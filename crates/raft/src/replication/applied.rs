@@ -22,6 +22,12 @@ pub(crate) fn applied_index(applied: &Applied) -> Option<u64> {
     applied.last_applied.map(|last| last.index)
 }
 
+/// The applied state, if this is its last entry. A clone is cheap: pages of messages are copied on write.
+pub(crate) fn state_at(applied: &Applied, index: u64) -> Option<State> {
+    let applied = applied.read().unwrap_or_else(PoisonError::into_inner);
+    (applied.last_applied?.index == index).then(|| applied.state.clone())
+}
+
 /// The index of the last applied entry, and the hash of the state after it.
 pub(crate) fn fingerprint(applied: &Applied) -> (u64, u64) {
     let applied = applied.read().unwrap_or_else(PoisonError::into_inner);

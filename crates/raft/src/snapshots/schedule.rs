@@ -1,52 +1,122 @@
-//! Decides when a snapshot is taken: by the growth of the log, by the number of deleted messages, and when members have
+//! Decides when snapshots are taken: by the growth of the log, by the number of deleted messages, and when members have
 //! changed.
+//!
+//! A segment of the log can be removed only when no group needs it. So the groups of a node are counted together, and
+//! take their snapshots together, in rounds. Otherwise an idle group would keep every segment that it has written to.
 
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use tokio::sync::mpsc;
 use tokio::time::{Instant, interval};
 use zonemq_queue::state::State;
+use zonemq_wal::{GroupId, Wal};
 
 use crate::raft::Raft;
 use crate::replication::applied::{self, Applied, AppliedBytes};
+use crate::storage::compaction::Compactor;
 
 const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
+/// openraft keeps the latest entries of a group for followers that are slightly behind, however old they are. They are
+/// purged once this many full segments follow theirs.
+const KEPT_SEGMENTS: u64 = 4;
 
-/// Takes snapshots when they are due: see [`is_due`].
-pub(crate) async fn snapshot_when_due(
+/// A group in the schedule.
+pub(crate) struct Scheduled {
+    group: GroupId,
     raft: Raft,
-    applied_bytes: AppliedBytes,
     applied: Applied,
-    log_bytes: u64,
-) {
-    let messages = || applied::read(&applied, State::messages);
+    applied_bytes: AppliedBytes,
+    compactor: Compactor,
+    bytes_at_last: u64,
+    messages_at_last: u64,
+    members: MembersSeen,
+}
+
+/// Starts a round when it is due: see [`is_due`]. Groups join through `new`, and leave when they end.
+pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiver<Scheduled>) {
+    let mut groups: Vec<Scheduled> = Vec::new();
     let mut checks = interval(SNAPSHOT_CHECK);
-    let mut bytes_at_last = 0;
-    let mut messages_at_last = messages();
     let mut last = Instant::now();
-    let mut members = MembersSeen::begin(applied::read(&applied, revision));
     loop {
         checks.tick().await;
-        let bytes = applied_bytes.now();
-        let since_last = SinceLast {
-            applied_bytes: bytes - bytes_at_last,
-            messages_before: messages_at_last,
-            messages_now: messages(),
+        groups.extend(std::iter::from_fn(|| new.try_recv().ok()));
+        groups.retain(|group| group.raft.metrics().borrow_watched().running_state.is_ok());
+        let mut since_last = SinceLast {
             time: last.elapsed(),
+            ..SinceLast::default()
         };
-        let snapshot = raft.metrics().borrow_watched().snapshot;
-        members.update(applied::read(&applied, revision), || {
-            applied::applied_index(&applied)
-        });
-        if !is_due(since_last, log_bytes) && !members.lack(snapshot.map(|last| last.index)) {
-            continue;
+        let mut lacks_members = false;
+        for group in &mut groups {
+            since_last.applied_bytes += group.applied_bytes.now() - group.bytes_at_last;
+            since_last.messages_before += group.messages_at_last;
+            since_last.messages_now += applied::read(&group.applied, State::messages);
+            lacks_members |= group.lacks_members();
         }
-        bytes_at_last = bytes;
-        messages_at_last = since_last.messages_now;
-        last = Instant::now();
-        if raft.trigger().snapshot().await.is_err() {
-            return;
+        if is_due(since_last, log_bytes) || lacks_members {
+            last = Instant::now();
+            for group in &mut groups {
+                group.take_turn(&wal).await;
+            }
         }
+    }
+}
+
+impl Scheduled {
+    pub(crate) fn new(
+        group: GroupId,
+        raft: Raft,
+        applied: Applied,
+        applied_bytes: AppliedBytes,
+        compactor: Compactor,
+    ) -> Scheduled {
+        Scheduled {
+            bytes_at_last: 0,
+            messages_at_last: applied::read(&applied, State::messages),
+            members: MembersSeen::begin(applied::read(&applied, revision)),
+            group,
+            raft,
+            applied,
+            applied_bytes,
+            compactor,
+        }
+    }
+
+    /// The last entry in the latest snapshot.
+    fn snapshot_index(&self) -> Option<u64> {
+        let snapshot = self.raft.metrics().borrow_watched().snapshot;
+        snapshot.map(|last| last.index)
+    }
+
+    fn lacks_members(&mut self) -> bool {
+        let (snapshot, applied) = (self.snapshot_index(), &self.applied);
+        let revision = applied::read(applied, revision);
+        self.members
+            .update(revision, || applied::applied_index(applied));
+        self.members.lack(snapshot)
+    }
+
+    /// Gives up as much of the log as possible. Errors mean that Raft has ended, which is reported elsewhere.
+    async fn take_turn(&mut self, wal: &Wal) {
+        self.bytes_at_last = self.applied_bytes.now();
+        self.messages_at_last = applied::read(&self.applied, State::messages);
+        let snapshot = self.snapshot_index();
+        if let Some(old) = self.last_old_entry(wal).min(snapshot) {
+            let _ = self.raft.trigger().purge_log(old).await;
+        }
+        match snapshot.and_then(|index| Some((applied::state_at(&self.applied, index)?, index))) {
+            // Nothing has changed, but other groups may have left this one alone in some segments.
+            Some((state, index)) => self.compactor.snapshot_taken(state, index),
+            None => drop(self.raft.trigger().snapshot().await),
+        }
+    }
+
+    /// The last entry before the [`KEPT_SEGMENTS`].
+    fn last_old_entry(&self, wal: &Wal) -> Option<u64> {
+        let first_kept = wal.current_segment().0.saturating_sub(KEPT_SEGMENTS);
+        let sealed = wal.sealed_segments(self.group).into_iter();
+        let old = sealed.filter(|segment| segment.id.0 < first_kept);
+        old.map(|segment| segment.last_index).max()
     }
 }
 
@@ -96,8 +166,8 @@ const MANY_MESSAGES: u64 = 10_000;
 const PAUSE: Duration = Duration::from_secs(2);
 const MAX_IN_A_PAUSE: u64 = 4;
 
-/// The changes since the last snapshot.
-#[derive(Clone, Copy, Debug)]
+/// The changes of all groups since the last round.
+#[derive(Clone, Copy, Debug, Default)]
 struct SinceLast {
     applied_bytes: u64,
     messages_before: u64,

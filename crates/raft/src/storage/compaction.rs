@@ -102,15 +102,8 @@ impl Work {
     /// Copies the live data of sparse segments to the end of the log.
     async fn rewrite_sparse(&self, state: &State, mut live: LiveData) {
         let purged = self.log.purged_index();
-        let is_sparse = |segment: &SealedSegment| {
-            let wanted = live.bytes.get(&segment.id).copied().unwrap_or(0);
-            segment.id < live.before
-                && Some(segment.last_index) <= purged
-                && wanted > 0
-                && wanted * SPARSE < segment.payload_bytes
-        };
         let sealed = self.wal.sealed_segments(self.group);
-        let sparse = sealed.iter().filter(|segment| is_sparse(segment));
+        let sparse = sealed.iter().filter(|it| is_sparse(it, &live, purged));
         let mut sparse: BTreeMap<SegmentId, Vec<ContentPlace>> =
             sparse.map(|segment| (segment.id, Vec::new())).collect();
         if sparse.is_empty() {
@@ -155,6 +148,17 @@ impl Work {
         }
         is_whole
     }
+}
+
+/// Whether a group should copy its live data out of a segment. The data of all groups counts: otherwise, groups that
+/// share a full segment would copy their parts again and again.
+fn is_sparse(segment: &SealedSegment, live: &LiveData, purged: Option<u64>) -> bool {
+    let own = live.bytes.get(&segment.id).copied().unwrap_or(0);
+    let is_small = |others| (own + others) * SPARSE < segment.payload_bytes;
+    segment.id < live.before
+        && Some(segment.last_index) <= purged
+        && own > 0
+        && segment.live_bytes_of_others.is_some_and(is_small)
 }
 
 /// The result of reading a message body.
@@ -251,6 +255,27 @@ mod tests {
         ];
         let of_both = vec![(1, vec![part(0)]), (2, vec![part(10)])];
         assert_eq!(to_rewrite(&places, deleted), (of_both, true));
+    }
+
+    #[test]
+    fn a_segment_is_sparse_by_the_live_data_of_all_groups() {
+        let is_sparse_with = |live_bytes_of_others| {
+            let segment = SealedSegment {
+                id: SegmentId(1),
+                payload_bytes: 100,
+                last_index: 9,
+                live_bytes_of_others,
+            };
+            let live = LiveData {
+                through: 9,
+                before: SegmentId(2),
+                bytes: BTreeMap::from([(segment.id, 10)]),
+            };
+            is_sparse(&segment, &live, Some(9))
+        };
+        assert!(is_sparse_with(Some(39)));
+        assert!(!is_sparse_with(Some(40)));
+        assert!(!is_sparse_with(None));
     }
 
     #[test]

@@ -51,6 +51,7 @@ pub(crate) struct GroupStore {
     pub(crate) guard: VoteGuard,
     pub(crate) consistency_check: ConsistencyCheck,
     pub(crate) applied_bytes: AppliedBytes,
+    pub(crate) compactor: Compactor,
     pub(crate) time: QueueTime,
     pub(crate) machine: StateMachine,
     pub(crate) stopped_by: Arc<OnceLock<NewerRules>>,
@@ -130,7 +131,6 @@ impl GroupStore {
             applied: applied.clone(),
         };
         let compactor = Compactor::start(background, repair.clone());
-        let recorder = peers.me.recorder.clone();
         let consistency_check = ConsistencyCheck::start(
             &background.state_hashes,
             group,
@@ -151,11 +151,11 @@ impl GroupStore {
             latest,
             snapshot_store,
             Watchers {
-                compactor,
+                compactor: compactor.clone(),
                 consistency_check: consistency_check.clone(),
                 applied_bytes: applied_bytes.clone(),
                 time: time.clone(),
-                recorder,
+                recorder: peers.me.recorder.clone(),
             },
             events,
             background.drop.clone(),
@@ -171,6 +171,7 @@ impl GroupStore {
             guard,
             consistency_check,
             applied_bytes,
+            compactor,
             time,
             machine,
             stopped_by,

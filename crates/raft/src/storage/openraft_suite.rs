@@ -52,7 +52,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Kept> for OnFiles {
         };
         let me = NodeIdentity::new("test", 1, &[]).unwrap();
         let nobody = Peers::new(&world, &me);
-        let host = Host::start(&world, wal, nobody).await.unwrap();
+        let host = Host::start(&world, wal, nobody, 1 << 20).await.unwrap();
         let store = GroupStore::open(&world, &host, owner, log, events_sender)
             .await
             .unwrap();

@@ -1,7 +1,8 @@
-//! Three nodes of one group in one process, on real files and loopback connections.
+//! Three nodes in one process, on real files and loopback connections.
 
 mod damaged_data;
 mod empty_disks;
+mod many_groups;
 mod old_copies;
 mod silent_clients;
 
@@ -28,11 +29,16 @@ use zonemq_world::{Chance, Network, World};
 
 const GROUP: GroupId = GroupId(0);
 const TIMEOUT: Duration = Duration::from_secs(20);
+const SEGMENT_BYTES: u64 = 1 << 20;
+/// A few dozen messages.
+const SNAPSHOT_LOG_BYTES: u64 = 4 << 10;
 /// The limit on connections to each node.
 const MAX_CONNECTIONS: usize = 64;
 
 struct TestNode {
     group: Group,
+    /// The groups after [`GROUP`].
+    more_groups: Vec<Group>,
     peers: Peers,
     wal: Wal,
     server: PeerServer,
@@ -41,7 +47,9 @@ struct TestNode {
 impl TestNode {
     async fn stop(self) {
         drop(self.server);
-        self.group.stop().await;
+        for group in self.more_groups.iter().chain([&self.group]) {
+            group.stop().await;
+        }
         self.wal.close().await;
     }
 }
@@ -78,9 +86,19 @@ async fn start_in(
     cluster: &str,
     folder: &Path,
 ) -> TestNode {
+    start_with_groups(1, id, addresses, cluster, folder).await
+}
+
+async fn start_with_groups(
+    groups: u32,
+    id: u64,
+    addresses: &BTreeMap<u64, SocketAddr>,
+    cluster: &str,
+    folder: &Path,
+) -> TestNode {
     let world = RealWorld::new();
     let options = Options {
-        segment_bytes: 1 << 20,
+        segment_bytes: SEGMENT_BYTES,
         open_segments: 4,
         progress: zonemq_wal::Progress::default(),
         directory: folder.join("log"),
@@ -95,26 +113,26 @@ async fn start_in(
     }
     let (events_sender, mut events) = mpsc::channel(16);
     tokio::spawn(async move { while events.recv().await.is_some() {} });
-    let config = GroupConfig {
-        // A few dozen messages.
-        snapshot_log_bytes: 4 << 10,
-        scrub_pause: Duration::from_secs(1),
-        compare_every: 4,
-        knows: Rules::NEWEST,
-        progress: zonemq_wal::Progress::default(),
-        group: GROUP,
-        me: id,
-        voters: BTreeSet::from([1, 2, 3]),
-        bootstrap: id == 1,
-        snapshots: folder.join("snapshots"),
-    };
-    let recovered = recovered.groups.remove(&GROUP).unwrap_or_default();
     let listener = world.network().bind(addresses[&id]).await.unwrap();
-    let host = Host::start(&world, wal.clone(), peers.clone())
-        .await
-        .unwrap();
-    let group = Group::start(&world, &host, config, recovered, events_sender);
-    let group = group.await.unwrap();
+    let host = Host::start(&world, wal.clone(), peers.clone(), SNAPSHOT_LOG_BYTES);
+    let host = host.await.unwrap();
+    let mut started = Vec::new();
+    for group in (0..groups).map(GroupId) {
+        let config = GroupConfig {
+            scrub_pause: Duration::from_secs(1),
+            compare_every: 4,
+            knows: Rules::NEWEST,
+            progress: zonemq_wal::Progress::default(),
+            group,
+            me: id,
+            voters: BTreeSet::from([1, 2, 3]),
+            bootstrap: id == 1,
+            snapshots: folder.join("snapshots"),
+        };
+        let recovered = recovered.groups.remove(&group).unwrap_or_default();
+        let group = Group::start(&world, &host, config, recovered, events_sender.clone());
+        started.push(group.await.unwrap());
+    }
     let (forwarded, _) = mpsc::channel(1);
     let (inspections, mut inspected) = mpsc::channel::<ForwardedRequest>(1);
     tokio::spawn(async move {
@@ -126,13 +144,14 @@ async fn start_in(
     let server = PeerServer::start::<RealWorld>(
         listener,
         peers.clone(),
-        &[&group],
+        &started.iter().collect::<Vec<_>>(),
         forwarded,
         inspections,
         MAX_CONNECTIONS,
     );
     TestNode {
-        group,
+        group: started.remove(0),
+        more_groups: started,
         peers,
         wal,
         server,
