@@ -100,6 +100,7 @@ impl Node {
             &world,
             wal.clone(),
             peers.clone(),
+            &[GROUP],
             config.snapshot_log_bytes,
         )
         .await?;

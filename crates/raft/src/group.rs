@@ -183,10 +183,6 @@ impl Group {
         tasks.spawn(clock_sync.run());
         let (guard, repair) = (store.guard, &store.contents.repair);
         tasks.spawn(guard.clone().run(raft.clone(), log.clone(), repair.clone()));
-        if config.group == GroupId::CLUSTER {
-            let disk_times = peers.me.disk_times.clone();
-            tasks.spawn(disk_times.run(peers.clone(), config.group, log.clone()));
-        }
         let voter = Elections {
             raft: raft.clone(),
             log: log.clone(),

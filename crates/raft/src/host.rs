@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use zonemq_wal::Wal;
+use zonemq_wal::{GroupId, Wal};
 use zonemq_world::World;
 
 use crate::background::Background;
@@ -39,7 +39,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// Prepares a node for its groups, which are started with [`Group::start`](crate::Group::start).
+    /// Prepares a node for these groups, which are started with [`Group::start`](crate::Group::start).
     ///
     /// Snapshots are due when the log has grown by `snapshot_log_bytes` since the last ones, or by twice their size if
     /// that is more. Under full load the log may grow to four times as much.
@@ -47,12 +47,15 @@ impl Host {
         world: &W,
         wal: Wal,
         peers: Peers,
+        groups: &[GroupId],
         snapshot_log_bytes: u64,
     ) -> Result<Arc<Host>, HostError> {
-        peers.me.disk_times.load(world, &wal).await?;
+        let disk_times = peers.me.disk_times.clone();
+        disk_times.load(world, &wal, groups).await?;
         let (scheduled, new) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
         tasks.spawn(schedule::run(wal.clone(), snapshot_log_bytes, new));
+        tasks.spawn(disk_times.run(peers.clone(), wal.clone()));
         Ok(Arc::new(Host {
             wal,
             peers,

@@ -7,6 +7,7 @@ use std::time::Duration;
 #[derive(Debug, Default)]
 pub struct Stats {
     written_bytes: AtomicU64,
+    written_entries: AtomicU64,
     sync_nanos: AtomicU64,
     /// Indexed by [`bucket_of`].
     syncs: [AtomicU64; BUCKETS],
@@ -44,6 +45,10 @@ impl Stats {
         self.syncs[bucket_of(nanos)].fetch_add(1, Ordering::Relaxed);
     }
 
+    pub(crate) fn count_entry(&self) {
+        self.written_entries.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// Returns whether the value has changed.
     pub(crate) fn note_lack_of_space(&self, lacks_space: bool) -> bool {
         self.lacks_space.swap(lacks_space, Ordering::Relaxed) != lacks_space
@@ -58,6 +63,11 @@ impl Stats {
     /// The bytes of records, including their headers.
     pub fn written_bytes(&self) -> u64 {
         self.written_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The number of entries of all groups.
+    pub fn written_entries(&self) -> u64 {
+        self.written_entries.load(Ordering::Relaxed)
     }
 
     /// How long the writes took to become durable.

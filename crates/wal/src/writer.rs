@@ -335,7 +335,8 @@ impl<W: World> Writer<W> {
                 Record::PurgeThrough { index, payload, .. } => {
                     carried.purged = Some((*index, payload.clone()));
                 }
-                Record::Entry { .. } | Record::TruncateAfter { .. } | Record::Retained { .. } => {}
+                Record::Entry { .. } => self.stats.count_entry(),
+                Record::TruncateAfter { .. } | Record::Retained { .. } => {}
             }
         }
         let segment = self.current.id();

@@ -119,7 +119,7 @@ impl VoteGuard {
 
     /// A rollback that a peer has just reported counts at once.
     fn seen(&self, completeness: Completeness) -> Completeness {
-        if completeness != Completeness::Empty && self.disk_times.is_rolled_back() {
+        if completeness != Completeness::Empty && self.disk_times.is_rolled_back_for(self.group) {
             Completeness::RolledBack
         } else {
             completeness
@@ -223,7 +223,7 @@ impl VoteGuard {
         let before = *self.completeness.borrow();
         if matches!(before, Completeness::Empty | Completeness::RolledBack) {
             let note = note.record(self.group);
-            self.disk_times.recover(vec![note]).await?;
+            self.disk_times.recover(self.group, vec![note]).await?;
         } else {
             self.note(note).await?;
         }
@@ -254,7 +254,7 @@ impl VoteGuard {
         loop {
             tokio::select! {
                 biased;
-                () = self.disk_times.until_rolled_back(is_news) => {
+                () = self.disk_times.until_rolled_back(self.group, is_news) => {
                     tracing::error!(
                         group = self.group.0,
                         lost = ?self.disk_times.rolled_back_by(),
@@ -266,7 +266,7 @@ impl VoteGuard {
                     step_down(&raft, &log, &repair.membership).await;
                 }
                 is_whole = self.fill(&raft, &repair) => if is_whole {
-                    self.disk_times.until_rolled_back(is_news).await;
+                    self.disk_times.until_rolled_back(self.group, is_news).await;
                 } else {
                     return;
                 }

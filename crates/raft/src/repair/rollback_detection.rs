@@ -21,7 +21,7 @@ use zonemq_wal::{GroupId, Record, Wal, WalFailed};
 use zonemq_world::{Clock, World};
 
 use crate::codec::{self, DecodeError};
-use crate::types::{LogId, NodeId};
+use crate::types::NodeId;
 
 /// The notes are stored under a group id of their own, because older releases ignore unknown groups.
 const NOTES: GroupId = GroupId(u32::MAX);
@@ -118,6 +118,8 @@ struct Shared {
     store: tokio::sync::Mutex<Option<Store>>,
     /// The latest disk time that a peer knows and this node does not remember; 0 if there is none.
     forgotten: AtomicU64,
+    /// For each group: whether it has yet to note which entries it has lost by that. Locked while `forgotten` changes.
+    affected: Mutex<BTreeMap<GroupId, bool>>,
     /// Notifies of changes of `forgotten`.
     news: watch::Sender<()>,
     /// The peers with which this process has compared notes.
@@ -127,8 +129,14 @@ struct Shared {
 }
 
 impl DiskTimes {
-    /// Loads the notes from the log.
-    pub(crate) async fn load<W: World>(&self, world: &W, wal: &Wal) -> Result<(), DecodeError> {
+    /// Loads the notes from the log of these groups.
+    pub(crate) async fn load<W: World>(
+        &self,
+        world: &W,
+        wal: &Wal,
+        groups: &[GroupId],
+    ) -> Result<(), DecodeError> {
+        *self.affected() = groups.iter().map(|group| (*group, false)).collect();
         if let Some(noted) = wal.note_at_opening(NOTES) {
             *self.notes() = codec::decode_start(&noted)?;
         }
@@ -142,6 +150,13 @@ impl DiskTimes {
 
     fn notes(&self) -> MutexGuard<'_, Notes> {
         self.0.notes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn affected(&self) -> MutexGuard<'_, BTreeMap<GroupId, bool>> {
+        self.0
+            .affected
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The latest disk time of a peer, which is sent to it in each greeting.
@@ -161,7 +176,13 @@ impl DiskTimes {
         };
         let forgotten = heard.filter(|heard| !told.includes(*heard));
         if let Some(forgotten) = forgotten.filter(|_| !is_planted(Bug::OlderDiskUnnoticed)) {
-            self.0.forgotten.fetch_max(forgotten, Ordering::SeqCst);
+            let mut affected = self.affected();
+            if self.0.forgotten.fetch_max(forgotten, Ordering::SeqCst) < forgotten {
+                affected
+                    .values_mut()
+                    .for_each(|is_affected| *is_affected = true);
+            }
+            drop(affected);
             self.0.news.send_replace(());
         }
         self.0.met.send_if_modified(|met| met.insert(peer));
@@ -179,15 +200,20 @@ impl DiskTimes {
         let _ = met.wait_for(|met| met.contains(&peer)).await;
     }
 
-    /// Whether the disk was rolled back and the node has not recovered from that yet.
+    /// Whether the disk was rolled back and some group has not recovered from that yet.
     pub(crate) fn is_rolled_back(&self) -> bool {
         self.0.forgotten.load(Ordering::SeqCst) > 0
     }
 
-    /// Waits until a rollback is detected and `is_news` is true.
-    pub(crate) async fn until_rolled_back(&self, is_news: impl Fn() -> bool) {
+    /// Whether the disk was rolled back and this group has not recovered from that yet.
+    pub(crate) fn is_rolled_back_for(&self, group: GroupId) -> bool {
+        self.is_rolled_back() && self.affected().get(&group) != Some(&false)
+    }
+
+    /// Waits until a rollback of this group is detected and `is_news` is true.
+    pub(crate) async fn until_rolled_back(&self, group: GroupId, is_news: impl Fn() -> bool) {
         let mut news = self.0.news.subscribe();
-        while !(self.is_rolled_back() && is_news()) {
+        while !(self.is_rolled_back_for(group) && is_news()) {
             // The sender lives as long as `self`.
             let _ = news.changed().await;
         }
@@ -211,21 +237,32 @@ impl DiskTimes {
         self.write(Vec::new(), later).await
     }
 
-    /// Ends a rollback: `records` say which entries the node has lost. Earlier reports no longer count. Everything is
-    /// written durably at once, or nothing.
-    pub(crate) async fn recover(&self, records: Vec<Record>) -> Result<(), WalFailed> {
+    /// Ends the rollback of a group: `records` say which entries it has lost. With the last group, earlier reports no
+    /// longer count. Until then, the rollback is detected again after a restart. Everything is written durably at once,
+    /// or nothing.
+    pub(crate) async fn recover(
+        &self,
+        group: GroupId,
+        records: Vec<Record>,
+    ) -> Result<(), WalFailed> {
         let forgotten = self.0.forgotten.load(Ordering::SeqCst);
+        // A later report may arrive in the meantime, which affects all groups again.
+        let is_latest = || self.0.forgotten.load(Ordering::SeqCst) == forgotten;
+        let mut is_last = false;
         self.write(records, |notes, now| {
-            notes.recovered_at = notes.next(now).max(forgotten + 1);
-            notes.told.clear();
+            let mut affected = self.affected();
+            affected.insert(group, !is_latest());
+            is_last = affected.values().all(|is_affected| !is_affected);
+            if is_last {
+                notes.recovered_at = notes.next(now).max(forgotten + 1);
+                notes.told.clear();
+            }
         })
         .await?;
-        // Keep a later report that has arrived in the meantime.
-        let order = Ordering::SeqCst;
-        let _ = self
-            .0
-            .forgotten
-            .compare_exchange(forgotten, 0, order, order);
+        let _affected = self.affected();
+        if is_last && is_latest() {
+            self.0.forgotten.store(0, Ordering::SeqCst);
+        }
         Ok(())
     }
 
@@ -271,13 +308,16 @@ pub(crate) fn begin_anew<W: World>(world: &W) -> Record {
 /// When a disk time was last reported to a peer.
 #[derive(Debug)]
 struct Informed {
-    /// The last entry of this node's log at that moment.
-    last: Option<LogId>,
+    /// How many entries this process had written at that moment.
+    entries: u64,
     at: Instant,
 }
 
 #[cfg(test)]
 mod tests {
+    use zonemq_wal::{Options, Progress};
+    use zonemq_world::real::RealWorld;
+
     use super::*;
 
     const PEER: NodeId = 2;
@@ -317,6 +357,44 @@ mod tests {
         for forgotten in [6, 8, 10] {
             assert!(is_older_when_shown(Some(forgotten)), "{forgotten}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_rollback_is_detected_until_each_group_has_noted_what_it_has_lost() {
+        let (world, folder) = (RealWorld::new(), tempfile::tempdir().unwrap());
+        let groups = [GroupId(0), GroupId(1)];
+        let start = async || {
+            let options = Options {
+                segment_bytes: 1 << 20,
+                open_segments: 4,
+                progress: Progress::default(),
+                directory: folder.path().to_owned(),
+            };
+            let (wal, _) = Wal::open(&world, options).await.unwrap();
+            let times = DiskTimes::default();
+            times.load(&world, &wal, &groups).await.unwrap();
+            times.compare(PEER, Some(9));
+            (wal, times)
+        };
+        let affected = |times: &DiskTimes| groups.map(|group| times.is_rolled_back_for(group));
+
+        let (wal, times) = start().await;
+        times.recover(groups[0], Vec::new()).await.unwrap();
+        times.compare(PEER, Some(9));
+        assert_eq!(affected(&times), [false, true]);
+        wal.close().await;
+
+        let (wal, times) = start().await;
+        assert_eq!(affected(&times), [true, true]);
+        for group in groups {
+            times.recover(group, Vec::new()).await.unwrap();
+        }
+        assert!(!times.is_rolled_back());
+        wal.close().await;
+
+        let (wal, times) = start().await;
+        assert_eq!(affected(&times), [false, false]);
+        wal.close().await;
     }
 
     #[test]

@@ -50,9 +50,12 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Kept> for OnFiles {
             knows: Rules::NEWEST,
             progress: zonemq_wal::Progress::default(),
         };
+        let groups = [group];
         let me = NodeIdentity::new("test", 1, &[]).unwrap();
         let nobody = Peers::new(&world, &me);
-        let host = Host::start(&world, wal, nobody, 1 << 20).await.unwrap();
+        let host = Host::start(&world, wal, nobody, &groups, 1 << 20)
+            .await
+            .unwrap();
         let store = GroupStore::open(&world, &host, owner, log, events_sender)
             .await
             .unwrap();

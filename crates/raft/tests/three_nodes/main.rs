@@ -114,10 +114,17 @@ async fn start_with_groups(
     let (events_sender, mut events) = mpsc::channel(16);
     tokio::spawn(async move { while events.recv().await.is_some() {} });
     let listener = world.network().bind(addresses[&id]).await.unwrap();
-    let host = Host::start(&world, wal.clone(), peers.clone(), SNAPSHOT_LOG_BYTES);
+    let groups: Vec<GroupId> = (0..groups).map(GroupId).collect();
+    let host = Host::start(
+        &world,
+        wal.clone(),
+        peers.clone(),
+        &groups,
+        SNAPSHOT_LOG_BYTES,
+    );
     let host = host.await.unwrap();
     let mut started = Vec::new();
-    for group in (0..groups).map(GroupId) {
+    for group in groups.iter().copied() {
         let config = GroupConfig {
             scrub_pause: Duration::from_secs(1),
             compare_every: 4,

@@ -7,14 +7,13 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_planted::{Limit, limit};
-use zonemq_wal::{GroupId, WalFailed};
+use zonemq_wal::{GroupId, Wal, WalFailed};
 
 use super::{DiskTime, DiskTimes, Informed, ReportedTime};
 use crate::codec;
-use crate::storage::log_store::LogStore;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
-use crate::types::{LogId, NodeId};
+use crate::types::NodeId;
 
 /// The interval of the reports while the log grows. A rollback by less than this may not be detected.
 const SECONDS_BETWEEN: usize = 10;
@@ -23,27 +22,27 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl DiskTimes {
     /// Sends the reports until the log fails.
-    pub(crate) async fn run(self, peers: Peers, group: GroupId, log: LogStore) {
+    pub(crate) async fn run(self, peers: Peers, wal: Wal) {
         let mut met = self.0.met.subscribe();
         let informed = &self.0.informed;
         loop {
-            let last = log.last();
+            let entries = wal.stats().written_entries();
             let mut due = met.borrow_and_update().clone();
             if self.is_rolled_back() {
                 informed.send_modify(BTreeMap::clear);
                 due.clear();
             }
             let is_outdated =
-                |told: Option<&Informed>| told.is_none_or(|told| told.is_outdated(last));
+                |told: Option<&Informed>| told.is_none_or(|told| told.is_outdated(entries));
             due.retain(|peer| is_outdated(informed.borrow().get(peer)));
             // Another process with the id of this node may have asked whether this one runs.
             due.retain(|peer| *peer != peers.me.node && !peers.me.security.was_removed(*peer));
-            let told = due.into_iter().map(|peer| self.inform(&peers, group, peer));
+            let told = due.into_iter().map(|peer| self.inform(&peers, peer));
             for told in join_all(told).await {
                 match told {
                     Ok(Some(peer)) => {
                         let told = Informed {
-                            last,
+                            entries,
                             at: Instant::now(),
                         };
                         informed.send_modify(|informed| {
@@ -64,15 +63,10 @@ impl DiskTimes {
     }
 
     /// Reports a new disk time to a peer. Returns the peer if it has confirmed the report.
-    async fn inform(
-        &self,
-        peers: &Peers,
-        group: GroupId,
-        peer: NodeId,
-    ) -> Result<Option<NodeId>, WalFailed> {
+    async fn inform(&self, peers: &Peers, peer: NodeId) -> Result<Option<NodeId>, WalFailed> {
         let told = self.notes().told(peer);
         // First make sure that the peer has the previous one, which may be from an earlier process.
-        if told.confirmed < told.latest && !self.tell(peers, group, peer, told.latest).await {
+        if told.confirmed < told.latest && !self.tell(peers, peer, told.latest).await {
             return Ok(None);
         }
         let mut latest = 0;
@@ -85,14 +79,14 @@ impl DiskTimes {
             notes.told.insert(peer, ReportedTime { confirmed, latest });
         })
         .await?;
-        let knows = self.tell(peers, group, peer, latest).await;
+        let knows = self.tell(peers, peer, latest).await;
         Ok(knows.then_some(peer))
     }
 
-    async fn tell(&self, peers: &Peers, group: GroupId, peer: NodeId, time: DiskTime) -> bool {
+    async fn tell(&self, peers: &Peers, peer: NodeId, time: DiskTime) -> bool {
         // Older releases answer this request and ignore its content.
         let message = Bytes::from(codec::encode(&time));
-        let call = peers.call(peer, Service::Acknowledged, group, message);
+        let call = peers.call(peer, Service::Acknowledged, GroupId::CLUSTER, message);
         let knows = matches!(timeout(REPLY_TIMEOUT, call).await, Ok(Ok(_)));
         tracing::debug!(
             peer,
@@ -114,7 +108,7 @@ fn pause() -> Duration {
 }
 
 impl Informed {
-    fn is_outdated(&self, last: Option<LogId>) -> bool {
-        self.last != last && self.at.elapsed() >= pause()
+    fn is_outdated(&self, entries: u64) -> bool {
+        self.entries != entries && self.at.elapsed() >= pause()
     }
 }
