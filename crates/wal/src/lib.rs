@@ -34,8 +34,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -57,7 +57,7 @@ pub use crate::replay::{DamagedWrite, EntryId, Recovered, RecoveredEntry, Recove
 pub use crate::segment::SegmentId;
 pub use crate::stats::{Stats, SyncTimes};
 pub use crate::write_queue::Completion;
-use crate::write_queue::{Message, WriteInline, WriteQueue};
+use crate::write_queue::Message;
 use crate::writer::Writer;
 
 /// The number of reader threads; each blocks while it waits for the disk.
@@ -71,9 +71,6 @@ pub struct Wal {
     // The queue has no limit of its own. The proposer and openraft's replication limit the entries that are not durable
     // yet.
     messages: mpsc::UnboundedSender<Message>,
-    /// Wakes the log's thread, which owns the queue. `Wal` must not: queued completions may hold a `Wal`.
-    calls: mpsc::UnboundedSender<()>,
-    queue: Weak<dyn WriteInline>,
     failure: watch::Receiver<Option<WalFailed>>,
     stats: Arc<Stats>,
     readers: Arc<Readers>,
@@ -127,7 +124,6 @@ impl Wal {
         options: Options,
     ) -> Result<(Wal, Recovered), OpenError> {
         let (messages, waiting) = mpsc::unbounded_channel();
-        let (calls, called) = mpsc::unbounded_channel();
         let (failure_sender, failure) = watch::channel(None);
         let stats = Arc::new(Stats::default());
         let (opened_sender, opened) = oneshot::channel();
@@ -139,18 +135,16 @@ impl Wal {
             async move {
                 match Writer::open(world, options, stats, failure_sender).await {
                     Ok((writer, view, recovered)) => {
-                        let queue = Arc::new(WriteQueue::new(writer, waiting));
-                        let opened = (Arc::downgrade(&queue), view, recovered);
                         // If the caller is gone, no records will be appended.
-                        let _ = opened_sender.send(Ok(opened));
-                        queue.answer(called).await;
+                        let _ = opened_sender.send(Ok((view, recovered)));
+                        write_queue::run(writer, waiting).await;
                     }
                     Err(error) => drop(opened_sender.send(Err(error))),
                 }
             }
         });
         spawned.map_err(|source| DiskError::new(&directory, source))?;
-        let (queue, view, recovered) = opened.await.map_err(|_| {
+        let (view, recovered) = opened.await.map_err(|_| {
             DiskError::new(&directory, io::Error::other("the log's thread has ended"))
         })??;
         let mut questions = Vec::with_capacity(READERS);
@@ -170,8 +164,6 @@ impl Wal {
         let notes = groups.filter_map(|(group, log)| Some((*group, log.note.clone()?)));
         let wal = Wal {
             messages,
-            calls,
-            queue,
             failure,
             stats,
             readers: Arc::new(Readers {
@@ -255,42 +247,11 @@ impl Wal {
     pub fn retire(&self, group: GroupId, live: LiveData) {
         // A log that has failed or was closed removes nothing.
         let _ = self.messages.send(Message::Live { group, live });
-        self.call();
     }
 
     /// Appends records, in the order of the calls. They are durable when `done` is called with `Ok`.
     pub fn append(&self, records: Vec<Record>, done: Completion) {
-        self.hand_over(stored(records), done);
-        self.call();
-    }
-
-    /// Appends records and waits until they are durable.
-    pub async fn append_durably(&self, records: Vec<Record>) -> Result<(), WalFailed> {
-        let (done, durable) = oneshot::channel();
-        // The caller may have stopped waiting.
-        self.append(records, Box::new(|result| drop(done.send(result))));
-        durable.await.unwrap_or(Err(WalFailed::Closed))
-    }
-
-    /// Like [`Wal::append`], for a caller that expects no other load on the log or on its runtime. If the append is
-    /// small and the disk is fast, a task of the caller's runtime writes it after all other ready tasks have run, so
-    /// that no thread has to be woken. Must be called in a tokio runtime.
-    pub fn append_inline(&self, records: Vec<Record>, done: Completion) {
-        let records = stored(records);
-        let bytes = write_queue::bytes_of(&records);
-        self.hand_over(records, done);
-        let queue = self.queue.clone();
-        let mut call = CallWhenDropped(Some(self.calls.clone()));
-        tokio::spawn(async move {
-            if let Some(queue) = queue.upgrade()
-                && queue.write_inline(bytes).await
-            {
-                call.0.take();
-            }
-        });
-    }
-
-    fn hand_over(&self, records: Vec<Stored>, done: Completion) {
+        let records = records.into_iter().map(Stored::Record).collect();
         if let Err(mpsc::error::SendError(Message::Append { done, .. })) =
             self.messages.send(Message::Append { records, done })
         {
@@ -299,10 +260,12 @@ impl Wal {
         }
     }
 
-    /// Wakes the log's thread.
-    fn call(&self) {
-        // If the thread has ended, there is nothing to do.
-        let _ = self.calls.send(());
+    /// Appends records and waits until they are durable.
+    pub async fn append_durably(&self, records: Vec<Record>) -> Result<(), WalFailed> {
+        let (done, durable) = oneshot::channel();
+        // The caller may have stopped waiting.
+        self.append(records, Box::new(|result| drop(done.send(result))));
+        durable.await.unwrap_or(Err(WalFailed::Closed))
     }
 
     /// Becomes `Some` for good when the log has failed.
@@ -321,7 +284,6 @@ impl Wal {
         let path = self.map.missing().await?;
         // If the writer has ended, the log takes no records anyway.
         let _ = self.messages.send(Message::Removed(path.clone()));
-        self.call();
         Some(WalFailed::Removed(path))
     }
 
@@ -329,26 +291,8 @@ impl Wal {
     pub async fn close(self) {
         let (done, closed) = oneshot::channel();
         if self.messages.send(Message::Close { done }).is_ok() {
-            self.call();
             // An error means that the writer has already ended.
             let _ = closed.await;
         }
     }
-}
-
-/// Wakes the log's thread when it is dropped, unless the work is done. This also covers a task that ends with its
-/// runtime.
-struct CallWhenDropped(Option<mpsc::UnboundedSender<()>>);
-
-impl Drop for CallWhenDropped {
-    fn drop(&mut self) {
-        if let Some(calls) = self.0.take() {
-            // As in `call`.
-            let _ = calls.send(());
-        }
-    }
-}
-
-fn stored(records: Vec<Record>) -> Vec<Stored> {
-    records.into_iter().map(Stored::Record).collect()
 }

@@ -24,7 +24,7 @@ use crate::replay::Recovered;
 use crate::segment::{RECORDS_START, SegmentId};
 use crate::segment_file::{Current, Sealed};
 use crate::stats::Stats;
-use crate::write_batch::{self, SECTOR_BYTES};
+use crate::write_batch;
 
 /// The buffer of a larger batch, which is rare, is freed.
 const BUFFER_BYTES: usize = 4 << 20;
@@ -33,13 +33,6 @@ const BUFFER_BYTES: usize = 4 << 20;
 /// with three nodes on one machine, the others need memory as well. A client that reads older messages brings their
 /// segments back into the cache.
 const CACHED_SEGMENTS: usize = 32;
-
-/// After a write that took longer than this, no write is inline for a while, because heartbeats and votes would wait
-/// for the disk as well. On busy processors one write in a hundred takes more than a millisecond, so the limit is
-/// higher.
-const QUICK_WRITE: Duration = Duration::from_millis(4);
-/// Inline writes resume after this many fast writes in a row.
-const CAUTIOUS_WRITES: u32 = 64;
 
 /// The pause before another attempt if the disk is full.
 const SPACE_PAUSE: Duration = Duration::from_secs(1);
@@ -62,8 +55,6 @@ pub(crate) struct Writer<W: World> {
     current: Current<File<W>>,
     /// The number of writes to the current segment. A log that was just opened counts as having small writes.
     writes: u64,
-    /// How many more writes must be fast before one may be inline.
-    cautious_writes: u32,
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
     carried: BTreeMap<GroupId, Carried>,
@@ -133,7 +124,6 @@ impl<W: World> Writer<W> {
             sealed: position.sealed,
             current,
             writes: FEW_WRITES,
-            cautious_writes: 0,
             buffer: Vec::new(),
             view: view.clone(),
         };
@@ -170,13 +160,6 @@ impl<W: World> Writer<W> {
     /// Closes the files.
     pub(crate) async fn close(self) {
         self.preallocator.close().await;
-    }
-
-    /// Whether an append of this size would be durable soon: the disk is fast, and the current segment has room.
-    pub(crate) fn can_write_inline(&self, bytes: u64) -> bool {
-        // A batch adds less than the size of its records plus one sector.
-        let needed = 2 * bytes + SECTOR_BYTES as u64;
-        self.cautious_writes == 0 && self.current.end + needed <= self.current.length
     }
 
     /// Writes records durably, in a new segment if they do not fit.
@@ -264,7 +247,6 @@ impl<W: World> Writer<W> {
         let offsets = write_batch::encode(stored, &last_entries, seed, at, &mut bytes);
         let end = start + bytes.len() as u64;
         assert!(end <= self.current.length, "a batch fits into its segment");
-        let began = self.world.clock().elapsed();
         let sync = loop {
             match self.make_durable(&bytes).await {
                 Err(error) if is_lack_of_space(&error) => self.go_on_with_a_copy(&error).await?,
@@ -278,13 +260,6 @@ impl<W: World> Writer<W> {
         };
         self.stats.count_write(bytes.len(), sync);
         self.writes += 1;
-        // The write itself may be slow, too, if there is much other disk traffic.
-        let took = self.world.clock().elapsed().saturating_sub(began);
-        self.cautious_writes = if took <= QUICK_WRITE {
-            self.cautious_writes.saturating_sub(1)
-        } else {
-            CAUTIOUS_WRITES
-        };
         self.current.end = end;
         if bytes.capacity() <= BUFFER_BYTES {
             bytes.clear();

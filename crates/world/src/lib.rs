@@ -125,8 +125,7 @@ pub enum Urgency {
 /// A disk, whose operations may fail.
 ///
 /// The methods are asynchronous so that a simulated disk can be slow. The real ones block. Call them from a task that
-/// was started with [`Disk::spawn`]; a task that serves requests may call them only if it has nothing else to do and
-/// the disk has been fast.
+/// was started with [`Disk::spawn`], never from one that serves requests.
 pub trait Disk: Clone + Send + Sync + 'static {
     /// An open file.
     type File: DiskFile;

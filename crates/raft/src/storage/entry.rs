@@ -104,14 +104,6 @@ struct BatchHead {
     requests: Vec<RequestHead>,
 }
 
-/// The first fields of a [`BatchHead`].
-#[derive(Deserialize)]
-struct BatchStart {
-    _stamp: Millis,
-    _nonce: u128,
-    requests_count: u64,
-}
-
 #[derive(Serialize, Deserialize)]
 struct RequestHead {
     id: RequestId,
@@ -282,19 +274,6 @@ fn head_of(bytes: &[u8]) -> Result<(&[u8], usize), EntryError> {
 fn decode_head(payload: &Payload) -> Result<(BatchHead, usize), EntryError> {
     let (head, end) = head_of(&payload.0)?;
     Ok((codec::decode(head)?, end))
-}
-
-/// Whether this is one entry with one request, which means that a single client is waiting.
-pub(crate) fn are_one_request(entries: &[LogEntry]) -> bool {
-    let [entry] = entries else {
-        return false;
-    };
-    match &entry.payload {
-        EntryPayload::Normal(payload) => head_of(&payload.0)
-            .and_then(|(head, _)| Ok(codec::decode_start::<BatchStart>(head)?))
-            .is_ok_and(|start| start.requests_count == 1),
-        EntryPayload::Blank | EntryPayload::Membership(_) => false,
-    }
 }
 
 /// Decodes a batch, and returns the identities and locations of its messages. The checksums of contents are for reading

@@ -341,7 +341,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<LogEntry> = entries.into_iter().collect();
-        let is_one_request = entry::are_one_request(&entries);
         let records = entries
             .iter()
             .map(|entry| entry::to_record(self.group, entry));
@@ -354,13 +353,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 self.recorder.record(appended(first.log_id, last.log_id));
             }
         }
-        let (until, truncations, is_alone) = {
+        let (until, truncations) = {
             let mut log = self.locked();
             for entry in entries {
                 log.push(entry);
             }
-            let is_alone = log.is_alone(is_one_request);
-            (log.next_index(), log.truncations, is_alone)
+            (log.next_index(), log.truncations)
         };
         if is_planted(Bug::AppendAcknowledgedAtOnce) {
             callback.io_completed(Ok(()));
@@ -376,11 +374,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             }
             callback.io_completed(result.map_err(io::Error::other));
         });
-        if is_alone {
-            self.wal.append_inline(records, done);
-        } else {
-            self.wal.append(records, done);
-        }
+        self.wal.append(records, done);
         Ok(())
     }
 

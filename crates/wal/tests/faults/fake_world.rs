@@ -6,13 +6,10 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
-use tokio::task::Id;
-use zonemq_world::real::{RealWorld, Tcp};
+use zonemq_world::real::{RealWorld, SystemClock, Tcp};
 use zonemq_world::{Disk, DiskFile, OpenMode, Urgency, World};
 
-use crate::fake_clock::FakeClock;
 use crate::random_source::RandomSource;
 
 pub(crate) const SECTOR: usize = 512;
@@ -53,13 +50,13 @@ impl FakeWorld {
 }
 
 impl World for FakeWorld {
-    type Clock = FakeClock;
+    type Clock = SystemClock;
     type Disk = FakeDisk;
     type Network = Tcp;
     type Chance = RandomSource;
 
-    fn clock(&self) -> &FakeClock {
-        &self.disk.clock
+    fn clock(&self) -> &SystemClock {
+        self.real.clock()
     }
     fn disk(&self) -> &FakeDisk {
         &self.disk
@@ -75,7 +72,6 @@ impl World for FakeWorld {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FakeDisk {
     platter: Arc<Mutex<Platter>>,
-    clock: FakeClock,
     life: u64,
 }
 
@@ -88,10 +84,6 @@ struct Platter {
     /// How many more operations succeed.
     power_off_after: Option<u64>,
     failing_syncs: bool,
-    /// How long each sync takes.
-    sync_time: Duration,
-    /// The task that stands for the log's thread.
-    log_writer: Option<Id>,
     /// After how many more operations a single one fails like this.
     failing_operation: Option<(u64, io::ErrorKind)>,
     /// Whether a segment was replaced by another file.
@@ -191,15 +183,6 @@ impl FakeDisk {
         self.platter().power_off_after = Some(operations);
     }
 
-    pub(crate) fn take_for_a_sync(&self, time: Duration) {
-        self.platter().sync_time = time;
-    }
-
-    /// Whether the caller runs on the log's thread.
-    pub(crate) fn is_log_writer(&self) -> bool {
-        self.platter().log_writer == tokio::task::try_id()
-    }
-
     pub(crate) fn fail_syncs(&self) {
         self.platter().failing_syncs = true;
     }
@@ -282,12 +265,9 @@ impl FakeDisk {
             failing_operation: None,
             has_replaced_a_segment: false,
             operations: 0,
-            sync_time: platter.sync_time,
-            log_writer: None,
         };
         FakeDisk {
             platter: Arc::new(Mutex::new(copy)),
-            clock: FakeClock::default(),
             life: self.life,
         }
     }
@@ -408,14 +388,11 @@ impl Disk for FakeDisk {
 
     fn spawn(
         &self,
-        name: &str,
+        _name: &str,
         _urgency: Urgency,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> io::Result<()> {
-        let task = tokio::spawn(task);
-        if name == "log-writer" {
-            self.platter().log_writer = Some(task.id());
-        }
+        tokio::spawn(task);
         Ok(())
     }
 }
@@ -467,8 +444,8 @@ impl DiskFile for FakeFile {
     }
 
     async fn sync_data(&self) -> io::Result<()> {
-        let takes = self.disk.platter().sync_time;
-        self.disk.clock.pass(takes).await;
+        // Other tasks run while a real disk works.
+        tokio::task::yield_now().await;
         let mut platter = self.disk.operate()?;
         let mut synced = FakeDisk::fails(&mut platter);
         if platter.failing_syncs {

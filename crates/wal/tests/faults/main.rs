@@ -3,10 +3,8 @@
 mod cached;
 mod damage;
 mod errors;
-mod fake_clock;
 mod fake_world;
 mod flips;
-mod inline;
 mod model;
 mod power_loss;
 mod random_source;

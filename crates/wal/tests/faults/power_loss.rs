@@ -159,12 +159,7 @@ async fn live(wal: &Wal, start: Groups, steps: &[Step], random: &impl Chance) ->
             // Some steps do not wait for the result.
             let _ = sender.send(());
         });
-        if random.next_u64().is_multiple_of(2) {
-            wal.append_inline(records, done);
-        } else {
-            wal.append(records, done);
-        }
-        // A step that waits has no other load, so its append may be written inline.
+        wal.append(records, done);
         if matches!(step, Step::Wait) || random.next_u64().is_multiple_of(2) {
             receiver.await.expect("every append is answered");
         }

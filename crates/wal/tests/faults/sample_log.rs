@@ -162,12 +162,7 @@ pub(crate) async fn play(wal: &Wal, steps: &[Step]) -> usize {
             Step::Append(records) => {
                 let (sender, receiver) = tokio::sync::oneshot::channel();
                 let done = Box::new(|result| drop(sender.send(result)));
-                // Every other append is written inline.
-                if acknowledged.is_multiple_of(2) {
-                    wal.append_inline(records.clone(), done);
-                } else {
-                    wal.append(records.clone(), done);
-                }
+                wal.append(records.clone(), done);
                 let result = receiver.await.expect("every append is answered");
                 assert!(
                     !(refused && result.is_ok()),

@@ -391,23 +391,6 @@ mod tests {
     }
 
     #[test]
-    fn single_requests_are_recognized() {
-        let one = entry_of(vec![send(3)]);
-        assert!(entry::are_one_request(std::slice::from_ref(&one)));
-        assert!(!entry::are_one_request(&[one.clone(), one]));
-        assert!(!entry::are_one_request(&[]));
-        for requests in [2, 300] {
-            let several = entry_of(vec![send(1); requests]);
-            assert!(!entry::are_one_request(&[several]), "{requests}");
-        }
-        let blank = LogEntry {
-            log_id: LogId::new_term_index(1, 1),
-            payload: EntryPayload::Blank,
-        };
-        assert!(!entry::are_one_request(&[blank]));
-    }
-
-    #[test]
     fn invalid_batches_are_summarized_as_unreadable() {
         let seen = EntrySummary::of(&LogEntry {
             log_id: LogId::new_term_index(1, 1),

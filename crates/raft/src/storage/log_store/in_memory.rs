@@ -9,9 +9,6 @@ use crate::types::{LogEntry, LogId, Vote};
 
 /// The latest entries are kept in memory up to this size. Entries that are not durable yet are always kept.
 pub(super) const TAIL_BYTES: usize = 16 << 20;
-/// After this many appends in a row with one request each, the load is low: probably a single client that waits for
-/// each reply. Under more load, requests share entries.
-const LONE_APPENDS: u32 = 8;
 /// The memory that an entry needs beside its payload.
 const ENTRY_BYTES: usize = 128;
 
@@ -32,8 +29,6 @@ pub(super) struct Log {
     pub(super) durable_until: u64,
     /// How often the log was truncated. An append from before a truncation does not make the new entries durable.
     pub(super) truncations: u64,
-    /// The number of latest appends in a row that had one request each.
-    lone_appends: u32,
 }
 
 pub(super) fn payload_bytes(entry: &LogEntry) -> usize {
@@ -75,16 +70,6 @@ impl Log {
         self.last = Some(entry.log_id);
         self.tail.push_back(entry);
         self.shorten_tail();
-    }
-
-    /// Records whether an append has one request. Returns whether a single client seems to be active.
-    pub(super) fn is_alone(&mut self, is_one_request: bool) -> bool {
-        self.lone_appends = if is_one_request {
-            self.lone_appends.saturating_add(1)
-        } else {
-            0
-        };
-        self.lone_appends >= LONE_APPENDS
     }
 
     /// Entries below `until` are durable, if the log was not truncated since they were appended. Returns the index after
@@ -154,23 +139,5 @@ impl Log {
             })
             .cloned()
             .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn eight_entries_with_one_request_mean_a_single_client() {
-        let mut log = Log::default();
-        for _ in 0..2 {
-            for _ in 0..7 {
-                assert!(!log.is_alone(true));
-            }
-            assert!(log.is_alone(true));
-            assert!(log.is_alone(true));
-            assert!(!log.is_alone(false));
-        }
     }
 }
