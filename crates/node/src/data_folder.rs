@@ -3,12 +3,11 @@
 
 use std::path::{Path, PathBuf};
 
-use zonemq_raft::{PromoteError, StoredGroup};
+use zonemq_raft::{GroupId, PromoteError, StoredGroup};
 use zonemq_wal::{DamagedWrite, OfflineLog, OpenError, Options, Progress};
 use zonemq_world::World;
 
 use crate::config::NodeConfig;
-use crate::leader::protocol::GROUP;
 
 /// Content of a data folder.
 #[derive(Debug)]
@@ -33,7 +32,7 @@ impl Stored {
         let log = OfflineLog::read(world, &log_folder(data), progress).await?;
         let snapshots = snapshots_folder(data);
         Ok(Stored {
-            group: StoredGroup::read(world, &log, GROUP, &snapshots, progress).await,
+            group: StoredGroup::read(world, &log, GroupId::CLUSTER, &snapshots, progress).await,
             segments: log.segments,
             log_bytes: log.bytes,
             damage: log.recovered.damage,
@@ -57,7 +56,7 @@ impl Stored {
             open_segments: 1,
             progress: Progress::default(),
         };
-        zonemq_raft::promote_copy(world, log, GROUP, &self.group, voter).await
+        zonemq_raft::promote_copy(world, log, GroupId::CLUSTER, &self.group, voter).await
     }
 }
 

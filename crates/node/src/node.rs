@@ -3,10 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{join_all, select_all};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use zonemq_queue::command::Event;
 use zonemq_raft::{
-    Ended, Exclusion, Group, GroupConfig, Host, LogThrottle, NodeIdentity, PeerServer, Peers,
+    Ended, Exclusion, Group, GroupConfig, GroupId, Host, LogThrottle, NodeIdentity, PeerServer,
+    Peers,
 };
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
@@ -39,8 +42,8 @@ use crate::leader::admission::Admission;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::long_polling::Waiters;
 use crate::leader::message_counts::MessageCounters;
-use crate::leader::protocol::GROUP;
 use crate::leader::queue_history::QueueHistory;
+use crate::leader::request_ids::Session;
 use crate::leader::rules_upgrade::RulesUpgrade;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::ContractChecker;
@@ -50,7 +53,7 @@ use crate::membership::reconciler;
 use crate::metrics::registry::Metrics;
 use crate::node_state::NodeState;
 use crate::routing::forwarding;
-use crate::routing::request_ids::Session;
+use crate::routing::groups::{Groups, HOSTED};
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
 use crate::tls::acceptor::port;
@@ -64,7 +67,7 @@ const WAITING_INSPECTIONS: usize = 8;
 /// A running node.
 #[derive(Debug)]
 pub struct Node {
-    group: Arc<Group>,
+    groups: Groups,
     wal: Wal,
     stop: watch::Sender<bool>,
     /// Serves clients; ends after `stop`.
@@ -94,63 +97,80 @@ impl Node {
         metrics.add_log(wal.stats());
         let limit = ConnectionLimit::new(file_descriptors.clients);
         metrics.add_connections(limit.usage());
-        let (applied_events, events) = mpsc::channel(WAITING_EVENTS);
-        let log = recovered.groups.remove(&GROUP).unwrap_or_default();
+        let snapshot_log_bytes = config.snapshot_log_bytes;
         let host = Host::start(
             &world,
             wal.clone(),
             peers.clone(),
-            &[GROUP],
-            config.snapshot_log_bytes,
+            &HOSTED,
+            snapshot_log_bytes,
         )
         .await?;
-        let group = Group::start(&world, &host, group_config(&config), log, applied_events).await?;
-        let group = Arc::new(group);
+        let (mut replicas, mut events) = (Vec::new(), Vec::new());
+        for id in HOSTED {
+            let (applied_events, its_events) = mpsc::channel(WAITING_EVENTS);
+            let log = recovered.groups.remove(&id).unwrap_or_default();
+            let group = Group::start(
+                &world,
+                &host,
+                group_config(&config, id),
+                log,
+                applied_events,
+            );
+            replicas.push(Arc::new(group.await?));
+            events.push(its_events);
+        }
+        let cluster = replicas[0].clone();
 
         let (stop, stopping) = watch::channel(false);
-        let waiters = Waiters::default();
         let disk_monitor = DiskMonitor::new(wal.stats());
         let (folder, segment_bytes) = (config.data.clone(), config.segment_bytes);
-        let watching = disk_monitor.watch(&world, wal.clone(), folder, segment_bytes, &group);
+        let watching = disk_monitor.watch(&world, wal.clone(), folder, segment_bytes, &replicas);
         watching.map_err(StartError::Thread)?;
         let (settled, bootstrap_barrier) = BootstrapBarrier::channel();
-        let keyring = Arc::new(Keyring::new(&config.cluster_keys, group.clone()));
+        let keyring = Arc::new(Keyring::new(&config.cluster_keys, cluster.clone()));
         let random = Randomness::of(world.chance());
-        let leader = LeaderService {
-            group: group.clone(),
-            waiters: waiters.clone(),
-            disk_monitor: disk_monitor.clone(),
-            message_counters: MessageCounters::default(),
-            queue_history: QueueHistory::default(),
-            admission: Admission::default(),
-            contracts: ContractChecker::new(&world),
-            bootstrap_barrier,
-            authorizer: Authorizer::default(),
-            encryption: Encryption::new(&config, keyring.clone(), random),
-            filters_known_in_term: Arc::default(),
-        };
+        let encryption = Encryption::new(&config, keyring.clone(), random);
+        let (admission, authorizer) = (Admission::default(), Authorizer::default());
+        let contracts = ContractChecker::new(&world);
+        let mut background = JoinSet::new();
+        let services = replicas.iter().zip(events).map(|(group, events)| {
+            let service = LeaderService {
+                group: group.clone(),
+                session: Arc::new(Session::new(world.chance().next_u64())),
+                waiters: Waiters::default(),
+                disk_monitor: disk_monitor.clone(),
+                message_counters: MessageCounters::default(),
+                queue_history: QueueHistory::default(),
+                admission: admission.clone(),
+                contracts: contracts.clone(),
+                bootstrap_barrier: bootstrap_barrier.clone(),
+                authorizer: authorizer.clone(),
+                encryption: encryption.clone(),
+                filters_known_in_term: Arc::default(),
+            };
+            start_queue_tasks(config.id, &service, events, &mut background);
+            service
+        });
+        let groups = Groups::new(services.collect());
         let (passed_on, forwarded) = mpsc::channel(WAITING_FORWARDED);
         let (inspect, inspections) = mpsc::channel(WAITING_INSPECTIONS);
-        let mut background = JoinSet::new();
-        background.spawn(leader.clone().wake_receivers(config.id, events));
-        background.spawn(queue_readings::keep_history(config.id, leader.clone()));
-        background.spawn(forwarding::serve(leader.clone(), forwarded));
-        background.spawn(exchange_reports(config.id, &group, &peers, &disk_monitor));
+        background.spawn(forwarding::serve(groups.clone(), forwarded));
+        background.spawn(exchange_reports(config.id, &cluster, &peers, &disk_monitor));
         let (me, most) = (peers.clone(), file_descriptors.peers);
+        let served: Vec<&Group> = replicas.iter().map(Arc::as_ref).collect();
         let peer_server =
-            PeerServer::start::<W>(peer_listener, me, &[&group], passed_on, inspect, most);
+            PeerServer::start::<W>(peer_listener, me, &served, passed_on, inspect, most);
 
         if let Some(faults) = &config.faults {
             faults.record_to(&recorder);
         }
         background.spawn(keep_time(config.faults.clone()));
-        let session = Arc::new(Session::new(world.chance().next_u64()));
-        start_queue_tasks(config.id, &group, &session, &mut background);
         let router = Router {
             me: config.id,
-            session,
             peers,
-            leader,
+            groups: groups.clone(),
+            bootstrap_barrier,
             request_timeout: config.request_timeout,
             stopping: stopping.clone(),
             failures: LogThrottle::default(),
@@ -165,9 +185,10 @@ impl Node {
             world,
             member_list: MemberList::new(&config.members),
             config,
-            group: group.clone(),
+            groups: groups.clone(),
             router,
-            waiters,
+            disk_monitor,
+            encryption,
             metrics,
             recorder,
             cluster_views: ClusterViews::default(),
@@ -182,7 +203,7 @@ impl Node {
         let answer = move |caller, request| endpoints.clone().answer(caller, request);
         serving.spawn(server::serve(api, tls, answer, limit, stopping));
         Ok(Node {
-            group,
+            groups,
             wal,
             stop,
             serving,
@@ -191,9 +212,9 @@ impl Node {
         })
     }
 
-    /// The Raft group that this node serves.
-    pub fn group(&self) -> &Arc<Group> {
-        &self.group
+    /// The Raft groups that this node hosts, the cluster's own first.
+    pub fn groups(&self) -> impl Iterator<Item = &Arc<Group>> {
+        self.groups.all()
     }
 
     /// Resolves when the node must stop, with the reason.
@@ -205,11 +226,12 @@ impl Node {
             let failure = failure.ok().and_then(|failure| failure.clone());
             failure.as_ref().map_or_else(ended, NodeFailure::from)
         };
+        let any_ended = select_all(self.groups().map(|group| Box::pin(group.ended())));
         tokio::select! {
             // The log first: its failure ends Raft as well.
             biased;
             reason = log_failed => reason,
-            ended = self.group.ended() => match (ended, self.wal.check_files().await) {
+            (ended, ..) = any_ended => match (ended, self.wal.check_files().await) {
                 (Ended::NewerRules(newer), _) => NodeFailure::NewerRules(newer.to_string()),
                 (Ended::Excluded(Exclusion::Removed), _) => NodeFailure::NoMember,
                 (Ended::Excluded(Exclusion::DuplicateNode(elsewhere)), _) => {
@@ -225,15 +247,15 @@ impl Node {
         }
     }
 
-    /// Hands over leadership if this node leads, lets running requests finish, and stops.
+    /// Hands over the groups that this node leads, lets running requests finish, and stops.
     pub async fn shutdown(mut self) {
-        self.group.hand_over_leadership().await;
+        join_all(self.groups().map(|group| group.hand_over_leadership())).await;
         // The receiver lives in the serving task.
         let _ = self.stop.send(true);
         while self.serving.join_next().await.is_some() {}
         drop(self.peer_server);
         self.background.shutdown().await;
-        self.group.stop().await;
+        join_all(self.groups.all().map(|group| group.stop())).await;
         self.wal.close().await;
     }
 }
@@ -253,13 +275,16 @@ fn watch<W: World>(
     background.spawn(cluster_secrets::wrap_for_all_keys(state.clone()));
 }
 
-/// Starts the leader's background tasks for queues.
+/// Starts the background tasks for the queues of one group.
 fn start_queue_tasks(
     me: u64,
-    group: &Arc<Group>,
-    session: &Arc<Session>,
+    service: &LeaderService,
+    events: mpsc::Receiver<Vec<Event>>,
     background: &mut JoinSet<()>,
 ) {
+    let LeaderService { group, session, .. } = service;
+    background.spawn(service.clone().wake_receivers(me, events));
+    background.spawn(queue_readings::keep_history(me, service.clone()));
     background.spawn(message_moves::run(me, group.clone(), session.clone()));
     background.spawn(expirations::run(me, group.clone(), session.clone()));
 }
@@ -313,9 +338,9 @@ fn defaults(config: &NodeConfig) -> Defaults {
     }
 }
 
-fn group_config(config: &NodeConfig) -> GroupConfig {
+fn group_config(config: &NodeConfig, group: GroupId) -> GroupConfig {
     GroupConfig {
-        group: GROUP,
+        group,
         me: config.id,
         voters: config.members.iter().map(|member| member.id).collect(),
         bootstrap: config.bootstrap,

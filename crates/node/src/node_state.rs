@@ -12,12 +12,14 @@ use crate::access::request_time::Now;
 use crate::config::NodeConfig;
 use crate::console::queue_query::QueueReadings;
 use crate::console::viewers::ClusterViews;
+use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
+use crate::encryption::message_bodies::Encryption;
 use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
-use crate::leader::long_polling::Waiters;
 use crate::membership::member_list::MemberList;
 use crate::metrics::registry::Metrics;
+use crate::routing::groups::Groups;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
 
@@ -28,9 +30,10 @@ pub(crate) struct NodeState<W: World> {
     pub(crate) config: NodeConfig,
     pub(crate) member_list: MemberList,
     pub(crate) defaults: zonemq_sqs::Defaults,
-    pub(crate) group: Arc<Group>,
+    pub(crate) groups: Groups,
     pub(crate) router: Router,
-    pub(crate) waiters: Waiters,
+    pub(crate) disk_monitor: DiskMonitor,
+    pub(crate) encryption: Encryption,
     pub(crate) metrics: Metrics,
     pub(crate) recorder: Recorder,
     pub(crate) cluster_views: ClusterViews,
@@ -44,14 +47,19 @@ pub(crate) struct NodeState<W: World> {
 }
 
 impl<W: World> NodeState<W> {
+    /// The group with the data of the cluster itself.
+    pub(crate) fn cluster(&self) -> &Group {
+        self.groups.cluster()
+    }
+
     /// The current time for checking signatures.
     pub(crate) fn now(&self) -> Now {
-        Now::of(self.world.clock(), &self.group)
+        Now::of(self.world.clock(), self.cluster())
     }
 
     /// Updates the links to the members in the replicated state.
     pub(crate) fn update_members(&self, members: &Members) {
-        let (served, faults) = (self.group.members(), self.config.faults.as_ref());
+        let (served, faults) = (self.cluster().members(), self.config.faults.as_ref());
         let peers = &self.router.peers;
         self.member_list.update(members, &served, peers, faults);
     }

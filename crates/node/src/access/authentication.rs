@@ -124,7 +124,7 @@ impl Authenticator {
         router: &Router,
         now: impl FnOnce() -> Now,
     ) -> Result<CallerClaim, Denied> {
-        let group = &router.leader.group;
+        let group = router.groups.cluster();
         if matches!(self.mode, Authentication::AsFounded { .. })
             && group.read(State::is_new)
             && group.status().copy != CopyState::Complete
@@ -192,7 +192,7 @@ impl Authenticator {
         if !founds || self.mode != (Authentication::AsFounded { asks: true }) {
             return Ok(());
         }
-        let group = &router.leader.group;
+        let group = router.groups.cluster();
         if group.read(|state| state.access_keys().requires_signatures() || !state.is_new()) {
             return Ok(());
         }
@@ -311,7 +311,7 @@ impl Authenticator {
                 who: Proven::Root,
             });
         }
-        let group = &router.leader.group;
+        let group = router.groups.cluster();
         let lookup = || group.read(|state| state.access_keys().get(id).cloned());
         let mut stored = lookup();
         if stored.is_none() || !self.keyring.is_unlocked() {

@@ -143,7 +143,7 @@ async fn check_operator_or_local<W: World>(
     if node.origin_check.allows_operator(ip, uri, headers) && check_direct(headers).is_ok() {
         return Ok(request);
     }
-    if node.authenticator.requires_signatures(&node.group) {
+    if node.authenticator.requires_signatures(node.cluster()) {
         let signed = check_signed(node, request).await;
         return signed
             .map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"));

@@ -120,9 +120,9 @@ async fn explain<W: World>(
         region: question.region,
         name: question.queue,
     };
-    let leader = &node.router.leader;
-    let now = node.group.time().now();
-    let explanation = node.group.read(|state| {
+    let leader = node.groups.of_queue(&queue);
+    let now = leader.group.time().now();
+    let explanation = leader.group.read(|state| {
         let authorizer = &leader.authorizer;
         authorizer.explain(state, &by, &question.action, &queue, now)
     });
@@ -147,7 +147,7 @@ async fn answer<W: World>(
 }
 
 fn list<W: World>(node: &NodeState<W>) -> Vec<KeyInfo> {
-    node.group.read(|state| {
+    node.cluster().read(|state| {
         let keys = state.access_keys().iter().map(|(id, key)| KeyInfo {
             id: id.to_owned(),
             user: key.user.clone(),

@@ -19,8 +19,8 @@ pub(crate) async fn live() -> &'static str {
 /// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks are listed in both
 /// cases.
 pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
-    let disk_monitor = &node.router.leader.disk_monitor;
-    let group = node.group.status();
+    let disk_monitor = &node.disk_monitor;
+    let group = node.cluster().status();
     let reason = health_problem(&group, disk_monitor.leader_hears_majority());
     let status = if reason.is_some() {
         StatusCode::SERVICE_UNAVAILABLE

@@ -35,7 +35,7 @@ async fn recover<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Json(Recovery { from }): Json<Recovery>,
 ) -> Response {
-    let refused = match node.group.recover_from(from).await {
+    let refused = match node.cluster().recover_from(from).await {
         Ok(()) => return StatusCode::NO_CONTENT.into_response(),
         Err(refused) => refused,
     };

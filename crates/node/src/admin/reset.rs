@@ -69,7 +69,9 @@ async fn delete_all<W: World>(node: &NodeState<W>) -> Result<(usize, usize), Str
     })
     .await?;
     let is_known = || {
-        node.group
+        node.groups
+            .with_all_queues()
+            .group
             .read(|state| state.queues().any(|(key, _)| *key == newest))
     };
     let known = async {
@@ -79,7 +81,7 @@ async fn delete_all<W: World>(node: &NodeState<W>) -> Result<(usize, usize), Str
     };
     let in_time = timeout(node.config.request_timeout, known).await;
     in_time.map_err(|_| "this node is behind the leader: try again".to_owned())?;
-    let (queues, topics) = node.group.read(|state| {
+    let (queues, topics) = node.groups.with_all_queues().group.read(|state| {
         let queues = state.queues().filter(|(key, _)| !key.is_outbox());
         let queues: Vec<QueueKey> = queues.map(|(key, _)| key.clone()).collect();
         let topics = state.topics().details();

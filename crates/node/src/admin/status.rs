@@ -84,15 +84,15 @@ impl Status {
     /// The current status of a node.
     pub(crate) fn of<W: World>(node: &NodeState<W>) -> Status {
         let config = &node.config;
-        let group = node.group.status();
-        let cluster = node.group.read(|state| state.cluster().clone());
-        let silent: Vec<u64> = node.group.silent().collect();
+        let group = node.cluster().status();
+        let cluster = node.cluster().read(|state| state.cluster().clone());
+        let silent: Vec<u64> = node.cluster().silent().collect();
         let silent = (group.role == Role::Leader).then_some(&silent[..]);
         let member_list = node.member_list.current();
         let members = member_list.iter();
-        let replicas = node.member_list.replicas(&node.group.members());
-        let compared = node.group.last_compared();
-        let disk_monitor = &node.router.leader.disk_monitor;
+        let replicas = node.member_list.replicas(&node.cluster().members());
+        let compared = node.cluster().last_compared();
+        let disk_monitor = &node.disk_monitor;
         let (copy, filled_at_index) = match group.copy {
             CopyState::Complete => ("whole", None),
             CopyState::Empty => ("empty", None),
@@ -107,7 +107,7 @@ impl Status {
                 .own()
                 .map_or_else(String::new, |own| own.api.to_string()),
             members: members
-                .map(|member| MemberInfo::of(member, &node.group, silent))
+                .map(|member| MemberInfo::of(member, node.cluster(), silent))
                 .collect(),
             role: group.role.as_str(),
             term: group.term,
@@ -124,7 +124,7 @@ impl Status {
             compared_index: compared.map(|(index, _)| index),
             compared_hash: compared.map(|(_, hash)| format!("{hash:016x}")),
             rules_wait_for: cluster.holding_back(&replicas).collect(),
-            must_sign: node.authenticator.requires_signatures(&node.group),
+            must_sign: node.authenticator.requires_signatures(node.cluster()),
             disk: disk_monitor.disk(),
             full_disks: disk_monitor.full_disks(),
             refuses_sends: disk_monitor.are_sends_refused(group.role == Role::Leader),

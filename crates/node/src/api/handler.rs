@@ -177,7 +177,7 @@ async fn answer<W: World>(
     match router.execute(command, asked_by).await {
         // The leader's error has no details, since every release must understand it.
         Ok(Err(CommandError::StorageFull)) => {
-            let rejection = router.leader.disk_monitor.latest_rejection_message().await;
+            let rejection = node.disk_monitor.latest_rejection_message().await;
             call.unavailable(&rejection, request_id)
         }
         Ok(reply) => {

@@ -106,7 +106,11 @@ pub(crate) async fn adapt_to_rules(
 
 fn supports_subscription_links(router: &Router) -> bool {
     let rules = |state: &State| state.cluster().rules;
-    router.leader.group.read(rules).know_subscription_links()
+    router
+        .groups
+        .cluster()
+        .read(rules)
+        .know_subscription_links()
 }
 
 fn subscribes_https(command: &TopicCommand) -> bool {

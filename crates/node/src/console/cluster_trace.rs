@@ -108,8 +108,8 @@ fn merged_life(nodes: &[NodeTrace]) -> (Vec<LifeEvent>, Option<u64>) {
 }
 
 async fn with_content<W: World>(node: &NodeState<W>, id: MessageId) -> Option<PeekedMessage> {
-    let state = node.group.read(Clone::clone);
-    let now = state.queue_time(node.group.time().now());
+    let state = node.groups.with_all_queues().group.read(Clone::clone);
+    let now = state.queue_time(node.groups.with_all_queues().group.time().now());
     let found = node.world.compute(move || state.find_message(id)).await;
     let (_, message) = found.flatten()?;
     let content = content_of(node, &message).await;

@@ -46,7 +46,7 @@ pub(super) async fn return_messages<W: World>(
     let ids = chosen.messages.iter().map(|id| message_id(id));
     let ids = ids.collect::<Result<BTreeSet<_>, _>>()?;
     let queue = queue_named(&node, &name, &uri)?;
-    let state = node.group.read(Clone::clone);
+    let state = node.groups.of_queue(&queue).group.read(Clone::clone);
     if !state.cluster().rules.return_single_dead_letters() {
         let sentence =
             "not possible before all nodes run this release: redrive the whole queue instead\n";

@@ -13,7 +13,7 @@ use http_body_util::Full;
 use serde::de::IgnoredAny;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
-use zonemq_raft::{ForwardedRequest, MAX_RECENT_ENTRIES};
+use zonemq_raft::{ForwardedRequest, GroupId, MAX_RECENT_ENTRIES};
 use zonemq_world::{Address, World};
 
 use super::inspection::{Inspection, OF_THIS_NODE};
@@ -27,7 +27,6 @@ use crate::admin::status::Status;
 use crate::config::Member;
 use crate::event_catalog::topics::topics_of;
 use crate::http::client::send_request;
-use crate::leader::protocol::GROUP;
 use crate::node_state::NodeState;
 
 /// A node without a response by then counts as unreachable.
@@ -59,7 +58,8 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             without_queues,
         } => {
             // All nodes have the same queues. The leader tells them, or everybody if there is none.
-            let has_queues = !without_queues && node.group.status().hears_leader != Some(true);
+            let has_queues = !without_queues
+                && node.groups.with_all_queues().group.status().hears_leader != Some(true);
             let entries = (*entries).min(MAX_RECENT_ENTRIES);
             let overview = overview_of(node, entries, has_queues).await;
             serde_json::to_string(&overview).ok()
@@ -78,7 +78,7 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             serde_json::to_string(&QueueReport::detailed(node, queue)?).ok()
         }
         Inspection::QueueHistory(queue, window) => {
-            let history = &node.router.leader.queue_history;
+            let history = &node.groups.of_queue(queue).queue_history;
             serde_json::to_string(&history.curves(queue, *window)).ok()
         }
     }
@@ -90,7 +90,7 @@ pub(super) async fn answer_of_leader<W: World>(
     uri: &Uri,
     query: &Inspection,
 ) -> Result<Response, (StatusCode, String)> {
-    let leader = node.group.status().leader;
+    let leader = node.groups.with_all_queues().group.status().leader;
     let members = node.member_list.current();
     let mut others = members.iter();
     let leader = others.find(|it| Some(it.id) == leader && it.id != node.config.id);
@@ -139,7 +139,10 @@ async fn query_remote<W: World>(
     query: &Inspection,
 ) -> Result<Bytes, String> {
     let question = serde_json::to_vec(query).map_err(|error| error.to_string())?;
-    let link = node.router.peers.inspect(member.id, GROUP, question.into());
+    let link = node
+        .router
+        .peers
+        .inspect(member.id, GroupId::CLUSTER, question.into());
     let at_its_address = async {
         if !member.api.is_loopback() {
             return Err("its link does not respond".to_owned());

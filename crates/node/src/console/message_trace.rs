@@ -68,10 +68,10 @@ pub(super) async fn here<W: World>(
 
 /// The state of the message on this node.
 pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Trace {
-    let group = &node.group;
+    let group = &node.groups.with_all_queues().group;
     // On a clone, so that requests are not blocked: clones share their pages.
     let state = group.read(Clone::clone);
-    let stamp = node.group.time().now();
+    let stamp = node.groups.with_all_queues().group.time().now();
     let now = state.queue_time(stamp);
     let found = node.world.compute(move || state.find_message(id)).await;
     let found = found.flatten();
@@ -84,7 +84,7 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
         (None, Some((index, _))) => Some(*index),
         (None, None) => entry_that_sent(node, id).await,
     };
-    let history = node.router.leader.message_counters.events.of(id);
+    let history = node.groups.with_all_queues().message_counters.events.of(id);
     let timeout = |queue: &QueueKey| group.read(|state| state.visibility_timeout(queue));
     let durable_index = group.durable_index();
     let status = group.status();
@@ -117,7 +117,7 @@ pub(super) async fn body<W: World>(
 ) -> Result<Response, (StatusCode, String)> {
     let id = message_id(&id)?;
     let missing = |why| (StatusCode::NOT_FOUND, format!("{why}\n"));
-    let state = node.group.read(Clone::clone);
+    let state = node.groups.with_all_queues().group.read(Clone::clone);
     let found = node.world.compute(move || state.find_message(id)).await;
     let (_, message) = found
         .flatten()
@@ -134,12 +134,14 @@ pub(super) async fn body<W: World>(
 
 /// The log entry of a message that was published to a topic, and the queues that hold it.
 async fn published<W: World>(node: &NodeState<W>, id: MessageId) -> Option<(u64, Vec<String>)> {
-    let past = node
-        .group
-        .search_sent_messages(MAX_RECENT_ENTRIES, 1, |sent, _| sent == id);
+    let past = node.groups.with_all_queues().group.search_sent_messages(
+        MAX_RECENT_ENTRIES,
+        1,
+        |sent, _| sent == id,
+    );
     let past = past.await;
     let sent = past.ok()?.found.pop()?;
-    let state = node.group.read(Clone::clone);
+    let state = node.groups.with_all_queues().group.read(Clone::clone);
     let holders = move || state.holders(&BTreeSet::from([sent.place]));
     let mut holders = node.world.compute(holders).await?;
     let queues = holders.remove(&sent.place).unwrap_or_default();
@@ -150,7 +152,13 @@ async fn published<W: World>(node: &NodeState<W>, id: MessageId) -> Option<(u64,
 /// Searches the last entries, which list the first of their messages.
 async fn entry_that_sent<W: World>(node: &NodeState<W>, id: MessageId) -> Option<u64> {
     let id = id.to_string();
-    let entries = node.group.last_entries(MAX_RECENT_ENTRIES).await.ok()?;
+    let entries = node
+        .groups
+        .with_all_queues()
+        .group
+        .last_entries(MAX_RECENT_ENTRIES)
+        .await
+        .ok()?;
     let sent_it = |kind: &EntryKind| match kind {
         EntryKind::Batch { message_ids, .. } => message_ids.contains(&id),
         EntryKind::Blank | EntryKind::Membership { .. } | EntryKind::Unreadable { .. } => false,

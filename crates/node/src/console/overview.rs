@@ -92,7 +92,7 @@ pub(super) async fn overview_of<W: World>(
         entries if has_queues => Some(log_of(node, entries).await),
         entries => Some(log_of(node, entries).await.shortened()),
     };
-    let group = &node.group;
+    let group = node.cluster();
     let durable_indexes = group.durable_indexes().into_iter();
     let (queues, more_queues) = if has_queues {
         queues(node)
@@ -117,12 +117,13 @@ pub(super) async fn overview_of<W: World>(
 }
 
 fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
-    let stamp = node.group.time().now();
-    let waiting = node.waiters.by_queue();
+    let service = node.groups.with_all_queues();
+    let stamp = service.group.time().now();
+    let waiting = service.waiters.by_queue();
     let mut sources: BTreeMap<QueueKey, Vec<String>> = BTreeMap::new();
-    let message_counters = &node.router.leader.message_counters;
+    let message_counters = &service.message_counters;
     let (mut keys, mut queues) = (Vec::new(), Vec::new());
-    let more = node.group.read(|state| {
+    let more = service.group.read(|state| {
         let now = state.queue_time(stamp);
         let mut all = state.queues().filter(|(key, _)| !key.is_outbox());
         for (key, description) in all.by_ref().take(MAX_QUEUES) {

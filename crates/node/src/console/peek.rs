@@ -78,11 +78,12 @@ pub(super) async fn peek<W: World>(
     let search = text_in(&uri, "search").filter(|text| !text.is_empty());
     let search = search.map(|text| Search(text.to_lowercase()));
     let queue = queue_named(&node, &name, &uri)?;
-    let applied_index = node.group.status().applied_index;
-    let now = node.group.time().now();
-    let now = node.group.read(|state| state.queue_time(now));
+    let group = &node.groups.of_queue(&queue).group;
+    let applied_index = group.status().applied_index;
+    let now = group.time().now();
+    let now = group.read(|state| state.queue_time(now));
     let next = |after, limit| {
-        let seen = node.group.read(|state| state.peek(&queue, after, limit));
+        let seen = group.read(|state| state.peek(&queue, after, limit));
         seen.ok_or_else(|| {
             let sentence = format!("there is no queue {} on this node\n", queue.name);
             (StatusCode::NOT_FOUND, sentence)

@@ -55,16 +55,17 @@ pub(super) async fn history<W: World>(
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
     let queue = queue_named(&node, &name, &uri)?;
-    let own = &node.router.leader.queue_history;
+    let service = node.groups.of_queue(&queue);
+    let own = &service.queue_history;
     let intervals = number_in(&uri, "intervals", INTERVALS)?.clamp(1, MAX_INTERVALS);
-    let mut window = own.window(node.group.time().now(), intervals);
+    let mut window = own.window(service.group.time().now(), intervals);
     window.from_millis = number_in(&uri, "from_millis", window.from_millis)?;
     window.interval_millis = number_in(&uri, "interval_millis", window.interval_millis)?.max(1);
     if text_in(&uri, OF_THIS_NODE).is_some() {
         return Ok(Json(own.curves(&queue, window)).into_response());
     }
     let query = Inspection::QueueHistory(queue.clone(), window);
-    let leader = node.group.status().leader.unwrap_or(node.config.id);
+    let leader = service.group.status().leader.unwrap_or(node.config.id);
     let mut asked = Vec::new();
     for member in node.member_list.current().iter().cloned() {
         let (node, query) = (node.clone(), query.clone());

@@ -22,7 +22,11 @@ pub(super) fn queue_named<W: World>(
         name: name.to_owned(),
     };
     let exists = |key: &QueueKey| {
-        let found = node.group.read(|state| state.statistics_of(key).is_some());
+        let found = node
+            .groups
+            .of_queue(key)
+            .group
+            .read(|state| state.statistics_of(key).is_some());
         found && !key.is_outbox()
     };
     if exists(&preferred) {
@@ -31,7 +35,7 @@ pub(super) fn queue_named<W: World>(
     let is_or_any = |wanted: &Option<String>, value: &String| {
         wanted.as_ref().is_none_or(|wanted| wanted == value)
     };
-    let mut found: Vec<QueueKey> = node.group.read(|state| {
+    let mut found: Vec<QueueKey> = node.groups.with_all_queues().group.read(|state| {
         let is_meant = |key: &&QueueKey| {
             key.name == name
                 && !key.is_outbox()

@@ -74,7 +74,7 @@ fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
     {
         return Arc::clone(all);
     }
-    let readings = read_queues(&node.router.leader).into_iter();
+    let readings = read_queues(node.groups.with_all_queues()).into_iter();
     let of_clients = readings.filter(|reading| !reading.key.is_outbox());
     let mut all: Vec<Ranked> = of_clients.map(|it| ranked(node, it)).collect();
     // Stable: within a rank by account, region and name.
@@ -90,8 +90,11 @@ pub(super) fn page_of<W: World>(node: &NodeState<W>, query: &QueueQuery) -> Queu
     let count = |show| all.iter().filter(|queue| queue.is_shown(show)).count();
     let is_wanted = |queue: &&Ranked| queue.is_shown(query.show) && queue.matches(&query.search);
     let matching = || all.iter().filter(is_wanted);
-    let history = &node.router.leader.queue_history;
-    let window = history.window(node.group.time().now(), CURVE_INTERVALS);
+    let history = &node.groups.with_all_queues().queue_history;
+    let window = history.window(
+        node.groups.with_all_queues().group.time().now(),
+        CURVE_INTERVALS,
+    );
     let queues = matching().skip(query.offset).take(query.limit);
     QueuePage {
         node: node.config.id,
@@ -102,7 +105,9 @@ pub(super) fn page_of<W: World>(node: &NodeState<W>, query: &QueueQuery) -> Queu
         matching: matching().count(),
         queues: queues
             // The order may be some seconds old, but the numbers are current.
-            .filter_map(|queue| read_queue(&node.router.leader, &queue.reading.key))
+            .filter_map(|queue| {
+                read_queue(node.groups.of_queue(&queue.reading.key), &queue.reading.key)
+            })
             .map(|reading| ListedQueue {
                 report: QueueReport::of(node, &reading),
                 curve: history.curves(&reading.key, window).visible,

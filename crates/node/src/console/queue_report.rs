@@ -42,7 +42,7 @@ pub(super) struct QueueReport {
 
 /// What this node knows of the messages that wait in a queue.
 pub(super) fn backlog_of<W: World>(node: &NodeState<W>, reading: &QueueReading) -> Backlog {
-    let leader = &node.router.leader;
+    let leader = node.groups.of_queue(&reading.key);
     let (key, holds) = (&reading.key, reading.holds);
     let now = leader.group.time().now();
     let mut backlog = Backlog {
@@ -57,7 +57,7 @@ pub(super) fn backlog_of<W: World>(node: &NodeState<W>, reading: &QueueReading) 
     if holds.messages() == 0 {
         return backlog;
     }
-    backlog.waiting_receivers = node.waiters.at(key);
+    backlog.waiting_receivers = leader.waiters.at(key);
     let last_receive = leader.message_counters.last_receive(key);
     let since = last_receive.max(leader.queue_history.leads_since());
     backlog.idle_millis = since.map(|since| now.millis_since(since));
@@ -78,6 +78,8 @@ impl QueueReport {
         let (key, holds) = (&reading.key, reading.holds);
         let backlog = backlog_of(node, reading);
         let links = node
+            .groups
+            .of_queue(key)
             .group
             .read(|state| state.dead_letter_links(key, MAX_SOURCES));
         let DeadLetterLinks { target, sources } = links.unwrap_or_default();
@@ -101,7 +103,7 @@ impl QueueReport {
 
     /// The current state of one queue, with the names of locked message groups.
     pub(super) fn detailed<W: World>(node: &NodeState<W>, queue: &QueueKey) -> Option<QueueReport> {
-        let reading = read_queue(&node.router.leader, queue)?;
+        let reading = read_queue(node.groups.of_queue(queue), queue)?;
         let mut report = QueueReport::of(node, &reading);
         if let Reason::Locked(_) = backlog_of(node, &reading).reason()
             && let Some(locked) = locked_groups(node, queue)
@@ -122,10 +124,10 @@ fn reason(backlog: &Backlog, sources: &[QueueKey]) -> String {
 
 /// Which message groups of a FIFO queue are locked, and for how long.
 fn locked_groups<W: World>(node: &NodeState<W>, queue: &QueueKey) -> Option<String> {
-    let now = node.group.time().now();
-    let (now, first) = node
-        .group
-        .read(|state| (state.queue_time(now), state.peek(queue, None, MAX_LOCKED)));
+    let group = &node.groups.of_queue(queue).group;
+    let now = group.time().now();
+    let (now, first) =
+        group.read(|state| (state.queue_time(now), state.peek(queue, None, MAX_LOCKED)));
     let mut locked: Vec<(String, u64)> = Vec::new();
     for message in first? {
         let (MessageState::InFlightUntil(until), Some(group)) =

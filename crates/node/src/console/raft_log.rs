@@ -59,7 +59,7 @@ pub(super) async fn log<W: World>(
 
 /// The end of this node's log.
 pub(super) async fn log_of<W: World>(node: &NodeState<W>, entries: u64) -> Log {
-    let group = &node.group;
+    let group = node.cluster();
     let (entries, problem) = match group.last_entries(entries).await {
         Ok(entries) => (entries, None),
         Err(error) => (Vec::new(), Some(error.to_string())),

@@ -33,7 +33,7 @@ fn kept_millis() -> u64 {
 
 /// What this node has recorded during the last time.
 pub(super) async fn recorded_here<W: World>(node: &NodeState<W>, millis: u64) -> OwnRecording {
-    let entries = node.group.last_entries(MAX_RECENT_ENTRIES).await;
+    let entries = node.cluster().last_entries(MAX_RECENT_ENTRIES).await;
     let entries = entries.unwrap_or_default();
     OwnRecording {
         commands: entries.iter().map(EntryCommand::from).collect(),

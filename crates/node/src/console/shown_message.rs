@@ -132,8 +132,13 @@ pub(super) async fn content_of<W: World>(
     node: &NodeState<W>,
     message: &InspectedMessage,
 ) -> Result<Content, String> {
-    let mut content = node.group.content_at(message.content).await?;
-    let decrypted = node.router.leader.encryption.decrypt(&mut content);
+    let mut content = node
+        .groups
+        .with_all_queues()
+        .group
+        .content_at(message.content)
+        .await?;
+    let decrypted = node.encryption.decrypt(&mut content);
     decrypted.map_err(|why| format!("it is encrypted: {why}"))?;
     Ok(content)
 }

@@ -7,12 +7,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
-use zonemq_raft::{Group, Peers};
+use zonemq_raft::{Group, GroupId, Peers};
 
 use super::decision::{Decision, FreeSpace, decide, pausable_followers};
 use super::monitor::{CHECK_PAUSES, DiskMonitor, DiskSpace, LeaderDecision};
 use crate::console::inspection::Inspection;
-use crate::leader::protocol::GROUP;
 
 /// A node that does not respond in time is queried again in the next round.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -182,7 +181,7 @@ impl Coordinator {
 
     async fn ask(&self, node: u64) -> Option<Report> {
         let question = serde_json::to_vec(&Inspection::Status).ok()?;
-        let answer = self.peers.inspect(node, GROUP, question.into());
+        let answer = self.peers.inspect(node, GroupId::CLUSTER, question.into());
         let answer = timeout(RESPONSE_TIMEOUT, answer).await.ok()?.ok()?;
         serde_json::from_slice(&answer).ok()
     }

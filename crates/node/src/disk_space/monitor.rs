@@ -2,12 +2,13 @@
 //! disks, so that messages can still be deleted, votes stored and snapshots written.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_queue::state::State;
 use zonemq_raft::Group;
 use zonemq_wal::{Stats, Wal};
 use zonemq_world::{Disk, Urgency, World};
@@ -158,36 +159,41 @@ impl DiskMonitor {
         self.rejection_message()
     }
 
-    /// Monitors the disk of a folder and the existence of the log, until `group` is used nowhere else.
+    /// Monitors the disk of a folder and the existence of the log, until the groups are used nowhere else.
     pub(crate) fn watch<W: World>(
         &self,
         world: &W,
         wal: Wal,
         folder: PathBuf,
         segment_bytes: u64,
-        group: &Arc<Group>,
+        groups: &[Arc<Group>],
     ) -> std::io::Result<()> {
         let disk = world.disk().clone();
-        let group = Arc::downgrade(group);
+        let groups: Vec<_> = groups.iter().map(Arc::downgrade).collect();
         let space = self.clone();
         world
             .disk()
             .spawn("disk-space", Urgency::Background, async move {
                 let mut last_snapshot = LastSnapshot::default();
                 let mut log_seen: Option<Instant> = None;
-                while let Some(group) = group.upgrade() {
-                    let messages = group.read(zonemq_queue::state::State::messages);
+                while let Some(groups) =
+                    groups.iter().map(Weak::upgrade).collect::<Option<Vec<_>>>()
+                {
+                    let messages = groups.iter().map(|group| group.read(State::messages)).sum();
                     let reserve =
                         RESERVED_SEGMENTS * segment_bytes + messages * SNAPSHOT_MESSAGE_BYTES;
                     // If free space cannot be read, the disk does not count as full.
                     let free = disk.free_bytes(&folder).await.unwrap_or(u64::MAX);
                     space.record(free, reserve);
                     let is_wanted = space.disk().is_full || space.decision().has_paused_followers;
-                    let now = (group.applied_index(), Instant::now());
+                    let applied = groups.iter().map(|group| group.applied_index()).sum();
+                    let now = (applied, Instant::now());
                     if last_snapshot.is_outdated(is_wanted, messages, now) {
-                        group.take_snapshot().await;
+                        for group in &groups {
+                            group.take_snapshot().await;
+                        }
                     }
-                    drop(group);
+                    drop(groups);
                     if log_seen.is_none_or(|at| at.elapsed() >= CHECK_PAUSES[0]) {
                         // Problems are reported as a failure of the log.
                         let _ = wal.check_files().await;
@@ -229,7 +235,7 @@ impl DiskMonitor {
 #[derive(Debug, Default)]
 struct LastSnapshot {
     messages: u64,
-    /// Its last entry, and when it was taken; `None` while there is enough space.
+    /// The number of applied entries, and when it was taken; `None` while there is enough space.
     taken: Option<(u64, Instant)>,
 }
 

@@ -25,7 +25,7 @@ pub(crate) async fn secret<W: World>(
 ) -> Option<Secret<Vec<u8>>> {
     let keyring = &node.keyring;
     let stored = |state: &State| state.access_keys().secret(name).map(<[u8]>::to_vec);
-    if let Some(sealed) = node.group.read(stored) {
+    if let Some(sealed) = node.cluster().read(stored) {
         return keyring.decrypt(name, &sealed);
     }
     if !keyring.has_cluster_key() || !node.router.supports_encryption().await {
@@ -64,7 +64,7 @@ pub(crate) async fn wrap_for_all_keys<W: World>(node: Arc<NodeState<W>>) {
         sleep(pause).await;
         pause = longest.min(pause * 2);
         let has_key = node
-            .group
+            .cluster()
             .read(|state: &State| !state.access_keys().wrapped_keys().is_empty());
         let command = has_key.then(|| node.keyring.wrap_for_missing_key(node.world.chance()));
         if let Some(command) = command.flatten() {

@@ -75,8 +75,8 @@ pub(super) async fn story<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Path(correlation_id): Path<String>,
 ) -> Result<Json<Story>, (StatusCode, String)> {
-    let group = &node.group;
-    let encryption = &node.router.leader.encryption;
+    let group = &node.groups.with_all_queues().group;
+    let encryption = &node.encryption;
     let is_wanted = |_, content: &mut Content| {
         encryption.decrypt(content).is_ok() && belongs_to(&correlation_id, content)
     };

@@ -29,7 +29,7 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
 async fn events<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Value> {
     // On a clone, so that requests are not blocked: clones share their pages.
-    let state = node.group.read(Clone::clone);
+    let state = node.groups.with_all_queues().group.read(Clone::clone);
     let topics: Vec<TopicDetails> = state.topics().details().collect();
     let queues = state.queues().filter(|(key, _)| !key.is_outbox());
     let queues = queues.map(|(key, description)| (QueueKey::clone(key), description));

@@ -95,7 +95,7 @@ impl SubscriberInfo {
 /// Topics as applied on this node.
 pub(crate) fn topics_of<W: World>(node: &NodeState<W>) -> Topics {
     // On a clone, so that requests are not blocked: clones share their pages.
-    let state = node.group.read(Clone::clone);
+    let state = node.groups.with_all_queues().group.read(Clone::clone);
     let mut all = state.topics().details();
     let seen: Vec<TopicDetails> = all.by_ref().take(MAX_TOPICS).collect();
     let more_topics = all.next().is_some();
@@ -116,7 +116,7 @@ pub(crate) fn topics_of<W: World>(node: &NodeState<W>) -> Topics {
             arn: arn_of_topic(&topic.key),
             fifo: topic.key.is_fifo(),
             contract: contract.and_then(|text| Contract::parse(text)),
-            breaches: node.router.leader.contracts.of(&topic.key),
+            breaches: node.groups.of_topic(&topic.key).contracts.of(&topic.key),
             subscribers: subscribers.collect(),
             tags: topic.tags,
         }
@@ -181,6 +181,8 @@ pub(super) async fn recipients<W: World>(
         deduplication_id: None,
     };
     let recipients = node
+        .groups
+        .of_topic(&topic)
         .group
         .read(|state| state.recipients_of(&topic, &content));
     let recipients = recipients.ok_or((StatusCode::NOT_FOUND, "there is no such topic\n"))?;

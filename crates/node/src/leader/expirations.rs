@@ -12,7 +12,7 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_raft::{Group, Leadership};
 
-use crate::routing::request_ids::Session;
+use crate::leader::request_ids::Session;
 
 /// Pause between two checks of all queues.
 const PAUSE: Duration = Duration::from_millis(500);

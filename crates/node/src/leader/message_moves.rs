@@ -10,7 +10,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MoveTaskId, QueueKey};
 use zonemq_raft::{Group, Leadership, ProposeError};
 
-use crate::routing::request_ids::Session;
+use crate::leader::request_ids::Session;
 
 /// Pause between checks for tasks, and between steps of a task with a rate limit.
 const PAUSE: Duration = Duration::from_millis(100);

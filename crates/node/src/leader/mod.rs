@@ -10,6 +10,7 @@ pub(crate) mod message_moves;
 pub(crate) mod protocol;
 pub(crate) mod queue_history;
 pub(crate) mod queue_readings;
+pub(crate) mod request_ids;
 pub(crate) mod rules_upgrade;
 pub(crate) mod service;
 pub(crate) mod topic_contracts;

@@ -5,10 +5,6 @@ use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::command::{Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::time::Seconds;
-use zonemq_raft::GroupId;
-
-/// One Raft group holds all queues.
-pub(crate) const GROUP: GroupId = GroupId(0);
 
 /// A request to the leader, on this node or forwarded to another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

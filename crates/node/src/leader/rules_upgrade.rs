@@ -54,7 +54,7 @@ impl RulesUpgrade {
 
     /// The next command, if any.
     fn next<W: World>(&self, node: &NodeState<W>) -> Option<Command> {
-        let group = &node.group;
+        let group = node.cluster();
         let now = group.time().now();
         let (cluster, is_new, are_known, founding) = group.read(|state| {
             let are_known = state.members().are_known();
@@ -75,7 +75,7 @@ impl RulesUpgrade {
         let raised = self.raised(&cluster, &replicas, is_new, now);
         let are_registered = replicas.iter().all(|node| cluster.nodes.contains_key(node));
         // Bodies are encrypted from the first message on.
-        let keyring = node.router.leader.encryption.keyring_without_key(&cluster);
+        let keyring = node.encryption.keyring_without_key(&cluster);
         let must_record_members = cluster.rules.know_members() && !are_known;
         let has_initial_data = keyring.is_none() && !must_record_members;
         let is_settled = raised.is_none() && (are_registered || !is_new) && has_initial_data;

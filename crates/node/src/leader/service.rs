@@ -21,6 +21,7 @@ use super::long_polling::Waiters;
 use super::message_counts::MessageCounters;
 use super::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use super::queue_history::QueueHistory;
+use super::request_ids::Session;
 use super::topic_contracts::ContractChecker;
 use crate::access::policies::authorizer::Authorizer;
 use crate::disk_space::monitor::DiskMonitor;
@@ -40,6 +41,9 @@ enum Poll {
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderService {
     pub(crate) group: Arc<Group>,
+    /// Numbers the requests of this node to the group, whichever node leads. With one session for all groups, a request
+    /// that hangs would keep the replies of the others in memory.
+    pub(crate) session: Arc<Session>,
     pub(crate) waiters: Waiters,
     pub(crate) disk_monitor: DiskMonitor,
     pub(crate) message_counters: MessageCounters,

@@ -116,7 +116,7 @@ async fn list<W: World>(
     OperatorRequest(_): OperatorRequest,
 ) -> Json<Vec<MemberInfo>> {
     let seen = query_members(&node).await;
-    let members = node.group.members();
+    let members = node.cluster().members();
     let overviews = seen.iter().filter_map(|(.., overview)| overview.as_ref());
     let last_log_index = overviews.map(|it| it.last_log_index).max().unwrap_or(0);
     let listed = seen
@@ -156,7 +156,7 @@ async fn list<W: World>(
         } else {
             "learner"
         }),
-        answers: node.group.answers(id),
+        answers: node.cluster().answers(id),
         applied_index: None,
         last_log_index,
         copy: None,
@@ -168,7 +168,7 @@ async fn list<W: World>(
 async fn query_members<W: World>(
     node: &Arc<NodeState<W>>,
 ) -> Vec<(Member, NodeRole, Option<Overview>)> {
-    let known = node.group.read(|state| state.members().clone());
+    let known = node.cluster().read(|state| state.members().clone());
     // Includes nodes that have just joined.
     node.update_members(&known);
     let mut asking = JoinSet::new();
@@ -206,14 +206,14 @@ async fn change<W: World>(
         return rejoin(&node, *id, zone).await;
     }
     // Waits for an election to end.
-    let is_served = node.group.wait_for(|now| {
+    let is_served = node.cluster().wait_for(|now| {
         now.hears_majority.or(now.hears_leader) == Some(true) && now.copy == CopyState::Complete
     });
     if timeout(node.config.request_timeout, is_served)
         .await
         .is_err()
     {
-        let why = if node.group.status().hears_leader == Some(true) {
+        let why = if node.cluster().status().hears_leader == Some(true) {
             "this node is still receiving its data, and does not know all members yet: send the request to another node"
         } else {
             "this node hears no majority, which every change needs. If the data of the missing nodes is lost for \
@@ -222,10 +222,10 @@ async fn change<W: World>(
         return error_response(StatusCode::SERVICE_UNAVAILABLE, why);
     }
     // In a new cluster this takes only a moment.
-    let bootstrap_barrier = &node.router.leader.bootstrap_barrier;
-    bootstrap_barrier.wait(&node.group).await;
+    let bootstrap_barrier = &node.router.bootstrap_barrier;
+    bootstrap_barrier.wait(node.cluster()).await;
     if !node
-        .group
+        .cluster()
         .read(|state| state.cluster().rules.know_members())
     {
         return error_response(
@@ -307,13 +307,13 @@ async fn join<W: World>(node: &Arc<NodeState<W>>, new_node: NewNode) -> Response
         Err(response) => return response,
     };
     // Wait until its entry is applied, so that nodes that join at the same time learn about each other.
-    let is_known = node.group.wait_for(|_| {
-        let group = &node.group;
+    let is_known = node.cluster().wait_for(|_| {
+        let group = node.cluster();
         group.read(|state| state.members().nodes().contains_key(&id))
     });
     // If this takes too long, the response contains the members known by now.
     let _ = timeout(node.config.request_timeout, is_known).await;
-    let members = node.group.read(|state| state.members().clone());
+    let members = node.cluster().read(|state| state.members().clone());
     node.update_members(&members);
     join_response(node, id)
 }
@@ -326,7 +326,7 @@ async fn address_conflict<W: World>(
 ) -> Option<(u64, Address)> {
     let own = [&place.api, &place.peer].map(|address| address.parse::<Address>().ok());
     let is_same_disk = |id: &u64| {
-        node.group.read(|state| {
+        node.cluster().read(|state| {
             let known = state.members().nodes().get(id);
             known.is_some_and(|known| known.disk == Some(disk))
         })
@@ -368,7 +368,7 @@ async fn apply_change<W: World>(
     node: &Arc<NodeState<W>>,
     change: Change,
 ) -> Result<Accepted, Response> {
-    let revision = node.group.read(|state| state.members().revision());
+    let revision = node.cluster().read(|state| state.members().revision());
     let seen = query_members(node).await.into_iter();
     let seen: Vec<MemberStatus> = seen
         .map(|(member, wanted, overview)| MemberStatus {

@@ -59,15 +59,15 @@ struct Reconciler {
 
 impl Reconciler {
     async fn run_round<W: World>(&mut self, node: &NodeState<W>) -> Round {
-        let status = node.group.status();
+        let status = node.cluster().status();
         if status.role == Role::Learner && status.hears_leader != Some(true) {
             // A learner does not campaign. It may have moved, or been removed.
-            node.router.peers.greet(node.group.id()).await;
+            node.router.peers.greet(node.cluster().id()).await;
         }
         let (members, rules) = node
-            .group
+            .cluster()
             .read(|state| (state.members().clone(), state.cluster().rules));
-        let latest = Some((members.revision(), node.group.members()));
+        let latest = Some((members.revision(), node.cluster().members()));
         if self.applied != latest {
             node.update_members(&members);
             self.applied = latest;
@@ -77,7 +77,7 @@ impl Reconciler {
         }
         let me = node.config.id;
         // The node stays until the others do not rely on it any more. If it leads, it removes itself from the voters.
-        if members.have_removed(me) && !node.group.may_lead() {
+        if members.have_removed(me) && !node.cluster().may_lead() {
             node.router.peers.note_removal();
             return Round::Idle;
         }
@@ -97,7 +97,7 @@ impl Reconciler {
         }
         let votes =
             |id: &u64| matches!(members.nodes().get(id), Some(it) if it.wanted == NodeRole::Voter);
-        let silent: Vec<u64> = node.group.silent().filter(votes).collect();
+        let silent: Vec<u64> = node.cluster().silent().filter(votes).collect();
         for node in self.unresponsive.record(Instant::now(), &silent) {
             tracing::warn!("n{node} does not answer. {}", advice_if_lost(node));
         }
@@ -142,7 +142,7 @@ impl Reconciler {
         node: &NodeState<W>,
         wanted: &WantedMembers,
     ) -> Round {
-        let group = &node.group;
+        let group = node.cluster();
         let now = Instant::now();
         let length = group.status().last_log_index;
         self.catch_up.record(now, length, &group.durable_indexes());

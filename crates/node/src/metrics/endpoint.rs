@@ -65,7 +65,7 @@ async fn text<W: World>(node: Arc<NodeState<W>>, named: NamedQueues) -> Result<B
         let faults = faults.map_or(0, |board| board.active().len());
         let usage = its.world.usage();
         its.metrics
-            .render(&its.router.leader, named, faults, usage.as_ref())
+            .render(&its.groups, named, faults, usage.as_ref())
     };
     node.metrics.scrapes.render(&node.world, named, make).await
 }

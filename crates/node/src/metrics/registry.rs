@@ -27,7 +27,7 @@ use super::queues::QueueMetrics;
 use super::scrapes::ScrapeLimiter;
 use crate::config::NodeConfig;
 use crate::http::connection_limit::ConnectionUsage;
-use crate::leader::service::LeaderService;
+use crate::routing::groups::Groups;
 use crate::tls::certificate::ShownCertificate;
 
 /// Prefix of all metrics except those of the process.
@@ -230,12 +230,13 @@ impl Metrics {
     /// `usage` is `None` in a simulated world.
     pub(super) fn render(
         &self,
-        leader: &LeaderService,
+        groups: &Groups,
         named: &NamedQueues,
         active_faults: usize,
         usage: Option<&Usage>,
     ) -> String {
-        self.read_group(&leader.group);
+        groups.all().for_each(|group| self.read_group(group));
+        let leader = groups.with_all_queues();
         self.queues.read(leader, named);
         self.waiting_receivers
             .set(gauge_value(leader.waiters.count() as u64));
@@ -244,7 +245,7 @@ impl Metrics {
         let reserve = gauge_value(leader.disk_monitor.reserve_bytes());
         self.disk_reserve.set(reserve);
         self.active_faults.set(gauge_value(active_faults as u64));
-        let ahead_millis = leader.group.time().wall_clock_ahead_millis();
+        let ahead_millis = groups.cluster().time().wall_clock_ahead_millis();
         #[expect(
             clippy::cast_precision_loss,
             reason = "no clock is wrong by 300,000 years"

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
-use zonemq_raft::{ForwardedRequest, Peers, codec};
+use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
 
-use crate::leader::protocol::{GROUP, LeaderReply, LeaderRequest};
-use crate::leader::service::LeaderService;
+use super::groups::Groups;
+use crate::leader::protocol::{LeaderReply, LeaderRequest};
 
 /// The response of the other node. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,10 +23,11 @@ enum ForwardReply {
 pub(crate) async fn to_leader(
     peers: &Peers,
     node: u64,
+    group: GroupId,
     request: &LeaderRequest,
 ) -> Result<LeaderReply, String> {
     let reply = peers
-        .forward(node, GROUP, codec::encode(request).into())
+        .forward(node, group, codec::encode(request).into())
         .await
         .map_err(|error| error.to_string())?;
     match codec::decode(&reply).map_err(|error| error.to_string())? {
@@ -36,15 +37,17 @@ pub(crate) async fn to_leader(
 }
 
 /// Serves forwarded requests until `forwarded` closes.
-pub(crate) async fn serve(leader: LeaderService, mut forwarded: mpsc::Receiver<ForwardedRequest>) {
+pub(crate) async fn serve(groups: Groups, mut forwarded: mpsc::Receiver<ForwardedRequest>) {
     while let Some(ForwardedRequest {
-        request, mut reply, ..
+        group,
+        request,
+        mut reply,
     }) = forwarded.recv().await
     {
-        let leader = leader.clone();
+        let groups = groups.clone();
         tokio::spawn(async move {
             let answer = tokio::select! {
-                answer = answer(&leader, &request) => answer,
+                answer = answer(&groups, group, &request) => answer,
                 // The other node does not wait any more: a receiver leaves the queue of waiting receivers.
                 () = reply.closed() => return,
             };
@@ -53,7 +56,11 @@ pub(crate) async fn serve(leader: LeaderService, mut forwarded: mpsc::Receiver<F
     }
 }
 
-async fn answer(leader: &LeaderService, request: &[u8]) -> ForwardReply {
+async fn answer(groups: &Groups, group: GroupId, request: &[u8]) -> ForwardReply {
+    let Some(leader) = groups.get(group) else {
+        let reason = format!("the node has no replica of group {}", group.0);
+        return ForwardReply::TryAgain { reason };
+    };
     let request: LeaderRequest = match codec::decode(request) {
         Ok(request) => request,
         Err(error) => {

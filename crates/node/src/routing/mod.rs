@@ -1,5 +1,5 @@
-//! Routes requests to the leader, on this node or on another one.
+//! Routes requests to the leader of their group, on this node or on another one.
 
 pub(crate) mod forwarding;
-pub(crate) mod request_ids;
+pub(crate) mod groups;
 pub(crate) mod router;

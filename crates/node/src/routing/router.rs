@@ -1,7 +1,6 @@
-//! Routes requests to the leader, on this node or one hop away, and retries with the same request id until the
-//! deadline.
+//! Routes requests to the leader of their group, on this node or one hop away, and retries with the same request id
+//! until the deadline.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -13,11 +12,13 @@ use zonemq_queue::command::{Command, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::Seconds;
-use zonemq_raft::{LogThrottle, Peers};
+use zonemq_raft::{Group, LogThrottle, Peers};
 
 use super::forwarding;
-use super::request_ids::{Session, Ticket};
+use super::groups::Groups;
+use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
+use crate::leader::request_ids::Ticket;
 use crate::leader::service::LeaderService;
 
 /// SQS's maximum wait time.
@@ -36,9 +37,9 @@ pub(crate) struct Unavailable {
 #[derive(Debug)]
 pub(crate) struct Router {
     pub(crate) me: u64,
-    pub(crate) session: Arc<Session>,
     pub(crate) peers: Peers,
-    pub(crate) leader: LeaderService,
+    pub(crate) groups: Groups,
+    pub(crate) bootstrap_barrier: BootstrapBarrier,
     /// Time to find a leader with a majority.
     pub(crate) request_timeout: Duration,
     /// Turns true when the node shuts down: receivers stop waiting.
@@ -106,13 +107,14 @@ impl Router {
             (by.proven.is_some() || command.changes_queues()) && self.records_callers()
         });
         let since = Instant::now();
+        let service = self.groups.of_command(&command);
         // Unauthorized receivers are rejected without waiting.
         let is_allowed = asked_by
             .as_ref()
-            .is_none_or(|by| self.leader.allows(by, &command).is_ok());
-        let mut waits = is_allowed && self.should_wait_first(&command);
+            .is_none_or(|by| service.allows(by, &command).is_ok());
+        let mut waits = is_allowed && should_wait_first(service, &command);
         if waits {
-            self.leader.admission.admitted().await;
+            service.admission.admitted().await;
         }
         loop {
             let routed = match &command {
@@ -124,10 +126,10 @@ impl Router {
                     since,
                 },
                 command => {
-                    RoutedRequest::Execute(command, asked_by.as_deref(), self.session.begin())
+                    RoutedRequest::Execute(command, asked_by.as_deref(), service.session.begin())
                 }
             };
-            match self.retry_until_reply(&routed).await? {
+            match self.retry_until_reply(service, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
                 LeaderReply::NothingYet => waits = true,
                 LeaderReply::Ready => waits = false,
@@ -151,10 +153,10 @@ impl Router {
     }
 
     async fn rules_support(&self, enough: fn(Rules) -> bool) -> bool {
-        let group = &self.leader.group;
+        let group = self.groups.cluster();
         let is_supported = || group.read(|state| enough(state.cluster().rules));
         if !is_supported() {
-            self.leader.bootstrap_barrier.wait(group).await;
+            self.bootstrap_barrier.wait(group).await;
         }
         is_supported()
     }
@@ -162,39 +164,24 @@ impl Router {
     /// Every node supports the rules that are in force here.
     fn records_callers(&self) -> bool {
         let rules = |state: &State| state.cluster().rules;
-        self.leader.group.read(rules).record_requesters()
-    }
-
-    /// Whether a receiver should wait before its first attempt: it allows waiting, and no message is known here.
-    fn should_wait_first(&self, command: &Command) -> bool {
-        match command {
-            Command::ReceiveMessages {
-                queue,
-                wait_time: Some(Seconds(1..)),
-                attempt_id: None,
-                ..
-            } => match self.leader.readiness(queue) {
-                Readiness::Empty | Readiness::At(_) => true,
-                Readiness::Now | Readiness::NoQueue => false,
-            },
-            _ => false,
-        }
+        self.groups.cluster().read(rules).record_requesters()
     }
 
     /// Retries until there is a reply.
     async fn retry_until_reply(
         &self,
+        service: &LeaderService,
         routed: &RoutedRequest<'_>,
     ) -> Result<LeaderReply, Unavailable> {
         let deadline = Instant::now() + self.request_timeout + routed.extra_time();
-        let mut leadership = self.leader.group.leadership();
+        let mut leadership = service.group.leadership();
         let mut last_error = None;
         loop {
             let leader = leadership.borrow_and_update().leader;
             tokio::select! {
                 // A request is nearly always woken by its reply, and then polls nothing else.
                 biased;
-                result = self.attempt(leader, routed) => match result {
+                result = self.attempt(service, leader, routed) => match result {
                     Ok(reply) => return Ok(reply),
                     Err(reason) => {
                         tracing::debug!(%reason, "an attempt failed");
@@ -207,12 +194,12 @@ impl Router {
                 () = self.stopped(), if matches!(routed, RoutedRequest::Wait { .. }) => {
                     return Ok(LeaderReply::Done(Ok(Outcome::Received(Vec::new()))));
                 }
-                () = sleep_until(deadline) => return Err(self.unavailable(leader, last_error)),
+                () = sleep_until(deadline) => return Err(self.unavailable(&service.group, leader, last_error)),
             }
             tokio::select! {
                 Ok(()) = leadership.changed() => {}
                 () = sleep(RETRY_PAUSE) => {}
-                () = sleep_until(deadline) => return Err(self.unavailable(leader, last_error)),
+                () = sleep_until(deadline) => return Err(self.unavailable(&service.group, leader, last_error)),
             }
         }
     }
@@ -225,13 +212,14 @@ impl Router {
 
     async fn attempt(
         &self,
+        service: &LeaderService,
         leader: Option<u64>,
         routed: &RoutedRequest<'_>,
     ) -> Result<LeaderReply, String> {
         let with_new_id = match routed {
-            RoutedRequest::Execute(command, by, _) if is_planted(Bug::RetryUnderANewId) => {
-                Some(RoutedRequest::Execute(command, *by, self.session.begin()))
-            }
+            RoutedRequest::Execute(command, by, _) if is_planted(Bug::RetryUnderANewId) => Some(
+                RoutedRequest::Execute(command, *by, service.session.begin()),
+            ),
             _ => None,
         };
         let request = || with_new_id.as_ref().unwrap_or(routed).request();
@@ -239,15 +227,28 @@ impl Router {
             // There is no leader to try. The caller waits for a change of leadership.
             None => std::future::pending().await,
             Some(node) if node == self.me => {
-                let served = self.leader.serve(request()).await;
+                let served = service.serve(request()).await;
                 served.map_err(|error| error.to_string())
             }
-            Some(node) => Box::pin(forwarding::to_leader(&self.peers, node, &request())).await,
+            Some(node) => {
+                Box::pin(forwarding::to_leader(
+                    &self.peers,
+                    node,
+                    service.group.id(),
+                    &request(),
+                ))
+                .await
+            }
         }
     }
 
-    fn unavailable(&self, leader: Option<u64>, last_error: Option<String>) -> Unavailable {
-        let voters = self.leader.group.members().all_voters().len();
+    fn unavailable(
+        &self,
+        group: &Group,
+        leader: Option<u64>,
+        last_error: Option<String>,
+    ) -> Unavailable {
+        let voters = group.members().all_voters().len();
         let majority = voters / 2 + 1;
         let seconds = self.request_timeout.as_secs_f64();
         let reason = match leader {
@@ -270,5 +271,21 @@ impl Router {
             );
         }
         Unavailable { reason }
+    }
+}
+
+/// Whether a receiver should wait before its first attempt: it allows waiting, and no message is known here.
+fn should_wait_first(service: &LeaderService, command: &Command) -> bool {
+    match command {
+        Command::ReceiveMessages {
+            queue,
+            wait_time: Some(Seconds(1..)),
+            attempt_id: None,
+            ..
+        } => match service.readiness(queue) {
+            Readiness::Empty | Readiness::At(_) => true,
+            Readiness::Now | Readiness::NoQueue => false,
+        },
+        _ => false,
     }
 }

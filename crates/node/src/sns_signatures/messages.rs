@@ -43,7 +43,7 @@ impl<W: World> NodeState<W> {
             let topic = state.topics().get(topic);
             SignatureVersion::of(topic.and_then(Topic::signature_version))
         };
-        let version = self.group.read(version);
+        let version = self.groups.of_topic(topic).group.read(version);
         let signature = self.signer.cache.entry(version, &text);
         let signature = signature
             .get_or_try_init(async || {
@@ -77,7 +77,7 @@ impl<W: World> NodeState<W> {
         }
         let chance = self.world.chance().clone();
         let is_there = |state: &State| state.access_keys().secret(KEY_NAME).is_some();
-        let new = if self.group.read(is_there) {
+        let new = if self.cluster().read(is_there) {
             Vec::new()
         } else {
             let make = move || SigningKey::make(&chance);

@@ -27,6 +27,7 @@ use super::hosts::{Host, Permit};
 use super::server_address::Server;
 use crate::config::PlainHttp;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 use crate::routing::router::Unavailable;
 
@@ -101,7 +102,12 @@ impl<W: World> Worker<W> {
             called_at.map(str::to_owned)
         };
         let public_url = config.public_url.clone();
-        let endpoint = public_url.or_else(|| node.group.read(called_at));
+        let endpoint = public_url.or_else(|| {
+            node.groups
+                .of_topic(&subscriber.topic)
+                .group
+                .read(called_at)
+        });
         // For subscriptions that were created by an earlier release.
         let own = || Some(format!("{scheme}://{}", config.own()?.api));
         let links = Links {
@@ -156,8 +162,13 @@ impl<W: World> Worker<W> {
         while deliveries.join_next().await.is_some() {}
     }
 
+    /// The group of the topic, which also holds the queue of this subscription.
+    fn service(&self) -> &LeaderService {
+        self.node.groups.of_topic(&self.topic)
+    }
+
     fn settings(&self) -> Option<DeliverySettings> {
-        self.node.group.read(|state| {
+        self.service().group.read(|state| {
             let subscriber = state.topics().subscriber(&self.topic, self.subscription)?;
             let server = subscriber.web_server.clone()?;
             let own = server.delivery_policy.as_deref();
@@ -188,7 +199,7 @@ impl<W: World> Worker<W> {
         let confirmation = Confirmation::of_end(&ended, server.token, id, now, &self.links);
         let own = server.delivery_policy.as_deref();
         let policy = self
-            .node
+            .service()
             .group
             .read(|state| DeliveryPolicy::of(self.topic_policy(state), own));
         let what = "was not told that its subscription has ended";
@@ -278,7 +289,7 @@ impl<W: World> Worker<W> {
                 waited_millis: 0,
             };
             let wait = LeaderRequest::Wait(Box::new(receiver));
-            match self.node.router.leader.serve(wait).await {
+            match self.service().serve(wait).await {
                 Ok(LeaderReply::Ready) => return,
                 Ok(LeaderReply::Done(_) | LeaderReply::NothingYet) => {}
                 // This worker ends soon.

@@ -26,7 +26,7 @@ type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>
 
 /// Runs until the group ends.
 pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
-    let mut leadership = node.group.leadership();
+    let mut leadership = node.groups.with_all_queues().group.leadership();
     let tls = Arc::new(Tls::default());
     let me = node.config.id;
     let leads = |now: &Leadership| now.leader == Some(me);
@@ -55,7 +55,11 @@ fn update_workers<W: World>(
     workers: &mut Workers,
     tasks: &mut JoinSet<()>,
 ) {
-    let subscribers: Vec<Subscriber> = node.group.read(|state| state.topics().webhooks().collect());
+    let subscribers: Vec<Subscriber> = node
+        .groups
+        .with_all_queues()
+        .group
+        .read(|state| state.topics().webhooks().collect());
     let mut before = std::mem::take(workers);
     for subscriber in subscribers {
         let Some(server) = &subscriber.web_server else {
@@ -82,7 +86,7 @@ fn update_workers<W: World>(
     for ((topic, id), (_, task)) in before {
         task.abort();
         let ended = |state: &State| state.topics().ended(&topic, id);
-        let ended = node.group.read(ended);
+        let ended = node.groups.with_all_queues().group.read(ended);
         if let Some(ended) = ended
             && let Some(server) = &ended.web_server
         {

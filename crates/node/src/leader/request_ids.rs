@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use zonemq_queue::command::{Command, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 
-/// A session of this node's router. The state machine keeps the replies to its open requests, so that a retry never
+/// A session of this node with one group. The state machine keeps the replies to its open requests, so that a retry never
 /// takes effect twice, and drops them once the requests are finished.
 #[derive(Debug)]
 pub(crate) struct Session {
