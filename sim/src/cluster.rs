@@ -274,9 +274,18 @@ impl Cluster {
         tracing::info!(node = host.name, "restarted");
     }
 
-    /// The Raft group on a host, while its node is running and ready.
+    /// The cluster's own Raft group on a host, while its node is running and ready.
     pub(crate) fn group(&self, index: HostIndex) -> Option<Arc<Group>> {
-        self.host(index).life.with(|state| state.group.clone())
+        self.host(index)
+            .life
+            .with(|state| state.groups.first().cloned())
+    }
+
+    /// All replicas of all groups on the nodes that are running and ready.
+    pub(crate) fn replicas(&self) -> Vec<(HostIndex, Arc<Group>)> {
+        let groups = |index| self.host(index).life.with(|state| state.groups.clone());
+        let of_host = |index| groups(index).into_iter().map(move |group| (index, group));
+        self.indexes().flat_map(of_host).collect()
     }
 
     /// The position of the node on a host, while it runs.

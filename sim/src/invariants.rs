@@ -1,16 +1,32 @@
 //! Invariants of the nodes that hold at any time: Raft's safety properties from "In Search of an Understandable
-//! Consensus Algorithm", figure 3, and that an entry only counts as durable if it survives a restart.
+//! Consensus Algorithm", figure 3, and that an entry only counts as durable if it survives a restart. Terms and
+//! indexes count within one group, so each group is checked by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
-use zonemq_raft::{Group, GroupStatus, Role};
+use zonemq_raft::{Group, GroupId, GroupStatus, Role};
 
 use crate::cluster::{Cluster, HostIndex};
 
 /// The state that was seen earlier, for comparisons.
 #[derive(Debug, Default)]
 pub(crate) struct Invariants {
+    groups: BTreeMap<GroupId, Seen>,
+    /// The node of each id.
+    ids: BTreeMap<u64, HostIndex>,
+    /// New nodes that were seen as voters.
+    voters: BTreeSet<u64>,
+    /// The role of each node according to leaders.
+    memberships: BTreeMap<u64, Membership>,
+    /// New leaders of the cluster's own group since the last check, with their terms.
+    pub(crate) elected: Vec<(u64, HostIndex)>,
+    pub(crate) violations: Vec<String>,
+}
+
+/// What was seen of one group.
+#[derive(Debug, Default)]
+struct Seen {
     leaders: BTreeMap<u64, HostIndex>,
     /// The last committed entry of each term.
     committed: BTreeMap<u64, u64>,
@@ -19,18 +35,9 @@ pub(crate) struct Invariants {
     /// The hash of the state after an entry, and the first node that had it.
     states: BTreeMap<u64, (u64, HostIndex)>,
     hosts: BTreeMap<HostIndex, Known>,
-    /// The node of each id.
-    ids: BTreeMap<u64, HostIndex>,
-    /// New nodes that were seen as voters.
-    voters: BTreeSet<u64>,
-    /// The role of each node according to leaders.
-    memberships: BTreeMap<u64, Membership>,
-    /// New leaders since the last check, with their terms.
-    pub(crate) elected: Vec<(u64, HostIndex)>,
-    pub(crate) violations: Vec<String>,
 }
 
-/// The known state of a host, which outlives its node.
+/// The known state of a replica on a host, which outlives its node.
 #[derive(Debug, Default)]
 struct Known {
     /// Distinguishes the runs of a node. It is weak, so the node can end.
@@ -55,23 +62,32 @@ impl Invariants {
     pub(crate) fn check(&mut self, cluster: &Cluster, destroyed: &BTreeSet<HostIndex>) {
         for index in cluster.indexes() {
             self.check_id(cluster, index);
-            let Some(group) = cluster.group(index) else {
-                continue;
-            };
-            let status = group.status();
+        }
+        for (index, group) in cluster.replicas() {
+            let (id, status) = (group.id(), group.status());
             if !destroyed.contains(&index) {
                 self.check_durability(cluster, index, &group, status);
             }
-            self.check_log(cluster, index, status);
+            self.check_log(cluster, index, id, status);
             if status.role == Role::Leader {
-                self.check_leader(cluster, index, status);
+                self.check_leader(cluster, index, id, status);
                 self.note_durable(cluster, &group, status);
-                self.check_voters(cluster, &group, status);
-                self.check_members(&group, status);
+                if id == GroupId::CLUSTER {
+                    self.check_voters(cluster, &group, status);
+                    self.check_members(&group, status);
+                }
             }
-            let last = self.committed.entry(status.committed_term).or_default();
+            let last = self
+                .seen(id)
+                .committed
+                .entry(status.committed_term)
+                .or_default();
             *last = status.committed_index.max(*last);
         }
+    }
+
+    fn seen(&mut self, group: GroupId) -> &mut Seen {
+        self.groups.entry(group).or_default()
     }
 
     /// Durable data survives every restart: the vote, and all entries that count as committed.
@@ -82,7 +98,7 @@ impl Invariants {
         group: &Arc<Group>,
         status: GroupStatus,
     ) {
-        let known = self.hosts.entry(index).or_default();
+        let known = self.seen(group.id()).hosts.entry(index).or_default();
         let (voted, durable) = (known.vote_term, known.durable);
         known.vote_term = voted.max(status.vote_term);
         let life = Arc::downgrade(group);
@@ -90,13 +106,13 @@ impl Invariants {
         known.group = life;
         let name = &cluster.host(index).name;
         if status.vote_term < voted {
-            self.report(format!(
+            self.report_of(group.id(), &format!(
                 "durable votes: {name} has voted in term {voted}, and then only knows of term {}",
                 status.vote_term
             ));
         }
         if is_new && status.last_log_index < durable {
-            self.report(format!(
+            self.report_of(group.id(), &format!(
                 "durable before acknowledged: {name} has told that it has entry {durable} on disk, \
                  and starts with a log that ends at {}",
                 status.last_log_index
@@ -112,33 +128,45 @@ impl Invariants {
             if let Some(host) = host {
                 // Later entries can still be replaced by another leader.
                 let certain = durable.min(status.committed_index);
-                let known = self.hosts.entry(host).or_default();
+                let known = self.seen(group.id()).hosts.entry(host).or_default();
                 known.durable = known.durable.max(certain);
             }
         }
     }
 
     /// There is at most one leader in a term, and it has all entries that were committed in earlier terms.
-    fn check_leader(&mut self, cluster: &Cluster, index: HostIndex, status: GroupStatus) {
+    fn check_leader(
+        &mut self,
+        cluster: &Cluster,
+        index: HostIndex,
+        group: GroupId,
+        status: GroupStatus,
+    ) {
         let term = status.term;
         let mut is_new = false;
-        let known = *self.leaders.entry(term).or_insert_with(|| {
+        let known = *self.seen(group).leaders.entry(term).or_insert_with(|| {
             is_new = true;
             index
         });
-        if is_new {
+        if is_new && group == GroupId::CLUSTER {
             self.elected.push((term, index));
         }
         let name = &cluster.host(index).name;
         if known != index {
             let other = &cluster.host(known).name;
-            self.report(format!(
-                "election safety: {other} and {name} both led in term {term}"
-            ));
+            self.report_of(
+                group,
+                &format!("election safety: {other} and {name} both led in term {term}"),
+            );
         }
-        let committed = self.committed.range(..term).map(|(_, last)| *last).max();
+        let committed = self
+            .seen(group)
+            .committed
+            .range(..term)
+            .map(|(_, last)| *last)
+            .max();
         if is_new && committed.is_some_and(|committed| committed > status.last_log_index) {
-            self.report(format!(
+            self.report_of(group, &format!(
                 "leader completeness: {name} leads in term {term} with a log that ends at {}, though \
                  entry {} is committed",
                 status.last_log_index,
@@ -225,12 +253,22 @@ impl Invariants {
     }
 
     /// All nodes have the same entry at the same index.
-    fn check_log(&mut self, cluster: &Cluster, index: HostIndex, status: GroupStatus) {
+    fn check_log(
+        &mut self,
+        cluster: &Cluster,
+        index: HostIndex,
+        group: GroupId,
+        status: GroupStatus,
+    ) {
         let (applied, term) = (status.applied_index, status.applied_term);
-        let (known, first) = *self.applied.entry(applied).or_insert((term, index));
+        let (known, first) = *self
+            .seen(group)
+            .applied
+            .entry(applied)
+            .or_insert((term, index));
         if known != term {
             let (one, other) = (&cluster.host(first).name, &cluster.host(index).name);
-            self.report(format!(
+            self.report_of(group, &format!(
                 "log matching: entry {applied} is of term {known} at {one} and of term {term} at {other}"
             ));
         }
@@ -238,29 +276,34 @@ impl Invariants {
 
     /// Equal logs result in equal states.
     pub(crate) fn check_states(&mut self, cluster: &Cluster) {
-        let groups = cluster
-            .indexes()
-            .filter_map(|index| Some((index, cluster.group(index)?)));
-        let groups: Vec<_> = groups.collect();
+        let groups = cluster.replicas();
         for &(index, ref group) in &groups {
             // Interval between hashes of the state, which are more expensive than all other checks.
             let applied = group.applied_index();
             let there = groups
                 .iter()
-                .filter(|(_, it)| it.applied_index() == applied);
-            if !self.states.contains_key(&applied) && there.count() < 2 {
+                .filter(|(_, it)| it.id() == group.id() && it.applied_index() == applied);
+            if !self.seen(group.id()).states.contains_key(&applied) && there.count() < 2 {
                 continue;
             }
             let (applied, hash) = group.fingerprint();
-            let (known, first) = *self.states.entry(applied).or_insert((hash, index));
+            let (known, first) = *self
+                .seen(group.id())
+                .states
+                .entry(applied)
+                .or_insert((hash, index));
             if known != hash {
                 let (one, other) = (&cluster.host(first).name, &cluster.host(index).name);
-                self.report(format!(
+                self.report_of(group.id(), &format!(
                     "state machine safety: {one} and {other} have applied entry {applied} and differ"
                 ));
             }
             cluster.coverage.add("states compared", 1);
         }
+    }
+
+    fn report_of(&mut self, group: GroupId, violation: &str) {
+        self.report(format!("{violation} (group {})", group.0));
     }
 
     fn report(&mut self, violation: String) {

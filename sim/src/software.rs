@@ -50,7 +50,8 @@ pub(crate) struct Life(Arc<Mutex<LifeState>>);
 
 #[derive(Debug, Default)]
 pub(crate) struct LifeState {
-    pub(crate) group: Option<Arc<Group>>,
+    /// The groups of a running node, the cluster's own first.
+    pub(crate) groups: Vec<Arc<Group>>,
     pub(crate) end: Option<End>,
 }
 
@@ -106,7 +107,7 @@ impl Software {
 async fn run_node(world: SimWorld, config: NodeConfig, life: Life) -> turmoil::Result {
     let end = match Node::start(world, config).await {
         Ok(node) => {
-            life.with(|state| state.group = Some(node.group().clone()));
+            life.with(|state| state.groups = node.groups().cloned().collect());
             End {
                 reason: node.failed().await.to_string(),
                 refuses_its_data: false,
