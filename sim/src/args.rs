@@ -63,6 +63,9 @@ pub(crate) struct CaseArgs {
     /// Inject a bug into the nodes: `bugs --help` lists them
     #[arg(long, value_parser = bug)]
     pub(crate) plant: Option<Bug>,
+    /// Add so many Raft groups without queues to each node. Their members never change
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=64))]
+    pub(crate) idle_groups: Option<u32>,
     /// Let one sync call of a node fail: n1:17 is the 17th call of n1
     #[arg(long, value_name = "NODE:NUMBER")]
     pub(crate) failing_sync: Option<FailingSync>,

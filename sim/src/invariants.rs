@@ -150,6 +150,8 @@ impl Invariants {
         });
         if is_new && group == GroupId::CLUSTER {
             self.elected.push((term, index));
+        } else if is_new {
+            cluster.coverage.add("leaders of other groups", 1);
         }
         let name = &cluster.host(index).name;
         if known != index {

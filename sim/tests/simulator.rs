@@ -157,6 +157,16 @@ fn a_leader_far_away_is_replaced_when_it_dies_and_not_before() {
 }
 
 #[test]
+fn several_groups_on_each_node_keep_every_promise() {
+    for scenario in ["leader-restart", "disk-rolled-back"] {
+        let run = ["run", scenario, "--seed", "1", "--seconds", "12"];
+        let (code, text) = simulate(&[&run[..], &["--idle-groups", "2", "--verbose"]].concat());
+        assert_eq!(code, Some(0), "{text}");
+        assert!(text.contains("leaders of other groups"), "{text}");
+    }
+}
+
+#[test]
 fn every_lesson_shows_what_it_says_and_its_recording_is_the_trace() {
     let (code, text) = simulate(&["lecture"]);
     assert_eq!(code, Some(0), "{text}");

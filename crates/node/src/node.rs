@@ -53,7 +53,7 @@ use crate::membership::reconciler;
 use crate::metrics::registry::Metrics;
 use crate::node_state::NodeState;
 use crate::routing::forwarding;
-use crate::routing::groups::{Groups, HOSTED};
+use crate::routing::groups::{self, Groups};
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
 use crate::tls::acceptor::port;
@@ -97,17 +97,17 @@ impl Node {
         metrics.add_log(wal.stats());
         let limit = ConnectionLimit::new(file_descriptors.clients);
         metrics.add_connections(limit.usage());
-        let snapshot_log_bytes = config.snapshot_log_bytes;
+        let (hosted, snapshot_log_bytes) = (groups::hosted(), config.snapshot_log_bytes);
         let host = Host::start(
             &world,
             wal.clone(),
             peers.clone(),
-            &HOSTED,
+            &hosted,
             snapshot_log_bytes,
         )
         .await?;
         let (mut replicas, mut events) = (Vec::new(), Vec::new());
-        for id in HOSTED {
+        for id in hosted {
             let (applied_events, its_events) = mpsc::channel(WAITING_EVENTS);
             let log = recovered.groups.remove(&id).unwrap_or_default();
             let group = Group::start(

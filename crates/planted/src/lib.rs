@@ -1,12 +1,14 @@
 //! Changes that only the simulator's build can make to a node: injected bugs, which prove that the simulator and its
-//! judge would find them, and smaller limits.
+//! judge would find them, smaller limits, and idle groups.
 //!
 //! Each bug is one wrong line, where a developer could really make that mistake. Without the feature `plant`, which
 //! only the simulator's build has, [`is_planted`] is the constant `false` and the compiler removes all bugs. A process
 //! has at most one.
 
+mod idle_groups;
 mod limits;
 
+pub use idle_groups::*;
 pub use limits::*;
 
 macro_rules! bugs {

@@ -5,24 +5,28 @@
 
 use std::sync::Arc;
 
+use zonemq_planted::idle_groups;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_raft::{Group, GroupId};
 
 use crate::leader::service::LeaderService;
 
-/// The groups that each node hosts.
-pub(crate) const HOSTED: [GroupId; 1] = [GroupId::CLUSTER];
+/// The groups that each node hosts, the cluster's own first.
+pub(crate) fn hosted() -> Vec<GroupId> {
+    let idle = (1..=idle_groups()).map(GroupId);
+    [GroupId::CLUSTER].into_iter().chain(idle).collect()
+}
 
 /// The groups of this node, each with its service. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Groups(Arc<[LeaderService]>);
 
 impl Groups {
-    /// Takes a service for each of the [`HOSTED`] groups, in that order.
+    /// Takes a service for each of the [`hosted`] groups, in that order.
     pub(crate) fn new(services: Vec<LeaderService>) -> Groups {
         let ids = services.iter().map(|service| service.group.id());
-        assert!(ids.eq(HOSTED), "each hosted group has a service");
+        assert!(ids.eq(hosted()), "each hosted group has a service");
         Groups(services.into())
     }
 
