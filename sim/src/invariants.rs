@@ -19,8 +19,8 @@ pub(crate) struct Invariants {
     voters: BTreeSet<u64>,
     /// The role of each node according to leaders.
     memberships: BTreeMap<u64, Membership>,
-    /// New leaders of the cluster's own group since the last check, with their terms.
-    pub(crate) elected: Vec<(u64, HostIndex)>,
+    /// New leaders since the last check, with their groups and terms.
+    pub(crate) elected: Vec<(GroupId, u64, HostIndex)>,
     pub(crate) violations: Vec<String>,
 }
 
@@ -148,10 +148,8 @@ impl Invariants {
             is_new = true;
             index
         });
-        if is_new && group == GroupId::CLUSTER {
-            self.elected.push((term, index));
-        } else if is_new {
-            cluster.coverage.add("leaders of other groups", 1);
+        if is_new {
+            self.elected.push((group, term, index));
         }
         let name = &cluster.host(index).name;
         if known != index {

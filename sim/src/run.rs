@@ -9,6 +9,7 @@ use turmoil::Sim;
 use zonemq_history::event::{Event, What};
 use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::Rules;
+use zonemq_raft::GroupId;
 use zonemq_report::{Fault, Node, Violation};
 use zonemq_scenario::Scenario;
 use zonemq_sim_determinism as determinism;
@@ -196,9 +197,12 @@ impl Run {
         self.steps += 1;
         self.invariants
             .check(&self.cluster, self.injector.destroyed());
-        for (term, leader) in self.invariants.elected.drain(..) {
+        for (group, term, leader) in self.invariants.elected.drain(..) {
             let name = &self.cluster.host(leader).name;
-            let what = format!("{name} leads in term {term}");
+            let what = match group {
+                GroupId::CLUSTER => format!("{name} leads in term {term}"),
+                GroupId(group) => format!("{name} leads group {group} in term {term}"),
+            };
             self.injector.note(self.cluster.now(), what);
         }
         if let Some(observer) = &self.observer {

@@ -96,10 +96,15 @@ fn every_scenario_keeps_every_promise() {
 /// When somebody began to lead in a run of so many seconds. Behind its end all nodes get the newest build,
 /// and are restarted for that.
 fn elections(scenario: &str, seconds: u32) -> Vec<f64> {
+    elections_with(scenario, seconds, &[], " leads in term ")
+}
+
+/// The same with more options, for the elections that are announced with these words.
+fn elections_with(scenario: &str, seconds: u32, options: &[&str], words: &str) -> Vec<f64> {
     let arguments = ["run", scenario, "--seconds", &seconds.to_string()];
-    let (code, text) = simulate(&[&arguments[..], &["--verbose"]].concat());
+    let (code, text) = simulate(&[&arguments[..], options, &["--verbose"]].concat());
     assert_eq!(code, Some(0), "{text}");
-    let elections = text.lines().filter(|line| line.contains(" leads in term "));
+    let elections = text.lines().filter(|line| line.contains(words));
     elections
         .filter_map(|line| line.split_whitespace().next()?.parse().ok())
         .filter(|at| *at < f64::from(seconds))
@@ -156,14 +161,23 @@ fn a_leader_far_away_is_replaced_when_it_dies_and_not_before() {
     assert!(elected_at.len() > 1, "{elected_at:?}");
 }
 
+/// When the first of two idle groups got a leader, in a run of twelve seconds that keeps every promise.
+fn elections_of_an_idle_group(scenario: &str) -> Vec<f64> {
+    elections_with(scenario, 12, &["--idle-groups", "2"], " leads group 1 ")
+}
+
 #[test]
 fn several_groups_on_each_node_keep_every_promise() {
     for scenario in ["leader-restart", "disk-rolled-back"] {
-        let run = ["run", scenario, "--seed", "1", "--seconds", "12"];
-        let (code, text) = simulate(&[&run[..], &["--idle-groups", "2", "--verbose"]].concat());
-        assert_eq!(code, Some(0), "{text}");
-        assert!(text.contains("leaders of other groups"), "{text}");
+        let elections = elections_of_an_idle_group(scenario);
+        assert!(elections.len() > 1, "{scenario}: {elections:?}");
     }
+}
+
+#[test]
+fn the_heartbeats_of_a_node_keep_the_leaders_of_its_idle_groups() {
+    let elections = elections_of_an_idle_group("smoke");
+    assert_eq!(elections.len(), 1, "{elections:?}");
 }
 
 #[test]

@@ -192,7 +192,7 @@ impl Group {
             group: config.group,
             membership: membership.clone(),
             has_voted,
-            node_started: host.started,
+            node_heartbeats: host.heartbeats.clone(),
             chance: world.chance().clone(),
         }
         .start(&mut tasks, &leadership);

@@ -1,17 +1,17 @@
-//! What all Raft groups of a node share: the log, the schedule of its snapshots, the connections to the peers, and
-//! the background threads.
+//! What all Raft groups of a node share: the log, the schedule of its snapshots, the connections to the peers,
+//! heartbeats, and the background threads.
 
 use std::io;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 use zonemq_wal::{GroupId, Wal};
 use zonemq_world::World;
 
 use crate::background::Background;
 use crate::codec::DecodeError;
+use crate::elections::node_heartbeats::NodeHeartbeats;
 use crate::snapshots::schedule::{self, Scheduled};
 use crate::transport::peers::Peers;
 
@@ -32,8 +32,7 @@ pub struct Host {
     pub(crate) wal: Wal,
     pub(crate) peers: Peers,
     pub(crate) background: Background,
-    /// The heartbeats of all groups are sent at whole intervals after this.
-    pub(crate) started: Instant,
+    pub(crate) heartbeats: NodeHeartbeats,
     scheduled: mpsc::UnboundedSender<Scheduled>,
     _tasks: JoinSet<()>,
 }
@@ -56,11 +55,13 @@ impl Host {
         let mut tasks = JoinSet::new();
         tasks.spawn(schedule::run(wal.clone(), snapshot_log_bytes, new));
         tasks.spawn(disk_times.run(peers.clone(), wal.clone()));
+        let heartbeats = NodeHeartbeats::new();
+        tasks.spawn(heartbeats.clone().run(peers.clone()));
         Ok(Arc::new(Host {
             wal,
             peers,
             background: Background::start(world)?,
-            started: Instant::now(),
+            heartbeats,
             scheduled,
             _tasks: tasks,
         }))

@@ -11,10 +11,12 @@ use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
+use zonemq_wal::GroupId;
 
 use super::leader_contact::LeaderContact;
+use super::node_heartbeats::{Delegation, NodeHeartbeats};
 use super::timing::{
-    HEARTBEAT_INTERVAL, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE, millis,
+    BEATS_OF_A_DELEGATION, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE,
 };
 use crate::elections::leadership::Leadership;
 use crate::membership::members::{GroupMembers, Membership};
@@ -28,7 +30,8 @@ pub(crate) struct Heartbeats {
     pub(crate) log: LogStore,
     pub(crate) membership: Membership,
     pub(crate) contact: watch::Sender<LeaderContact>,
-    pub(crate) node_started: Instant,
+    pub(crate) group: GroupId,
+    pub(crate) of_node: NodeHeartbeats,
 }
 
 impl Heartbeats {
@@ -36,9 +39,11 @@ impl Heartbeats {
     pub(crate) async fn run(self, mut leadership: watch::Receiver<Leadership>) {
         let mut stall = Stall::default();
         let mut led_since = Instant::now();
+        let mut last_sent = Instant::now();
         loop {
             if leadership.borrow_and_update().leader != Some(self.membership.me) {
                 stall = Stall::default();
+                self.of_node.delegate(self.group, None);
                 if leadership.changed().await.is_err() {
                     return;
                 }
@@ -48,6 +53,8 @@ impl Heartbeats {
             let members = self.membership.now();
             let answered = self.raft.metrics().borrow_watched().last_quorum_acked;
             let unanswered_for = answered.map_or_else(|| led_since.elapsed(), |at| at.elapsed());
+            let delegation = self.delegation(last_sent);
+            last_sent = Instant::now();
             if may_send_heartbeat(members.all_voters().len(), unanswered_for)
                 && self.raft.trigger().heartbeat().await.is_err()
             {
@@ -57,8 +64,36 @@ impl Heartbeats {
                 self.step_down().await;
                 stall = Stall::default();
             }
-            sleep_until(next_beat(self.node_started)).await;
+            let next = delegation
+                .as_ref()
+                .map_or_else(|| self.of_node.next(1), |it| it.between[1]);
+            self.of_node.delegate(self.group, delegation);
+            tokio::select! {
+                biased;
+                () = sleep_until(next) => {}
+                Ok(()) = leadership.changed() => {}
+            }
         }
+    }
+
+    /// Leaves the next heartbeats to the node, if all followers have answered the last one. The cluster's own group
+    /// never does: nodes of earlier releases take part in it, and know no heartbeats of nodes.
+    fn delegation(&self, last_sent: Instant) -> Option<Delegation> {
+        if self.group == GroupId::CLUSTER {
+            return None;
+        }
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let followers = self.membership.others();
+        let has_answered = |node: &NodeId| {
+            let answered = metrics.heartbeat.as_ref().and_then(|all| *all.get(node)?);
+            answered.is_some_and(|at| at.elapsed() <= last_sent.elapsed())
+        };
+        followers.iter().all(has_answered).then(|| Delegation {
+            vote: metrics.vote,
+            followers,
+            between: [Instant::now(), self.of_node.next(BEATS_OF_A_DELEGATION)],
+        })
     }
 
     /// Whether another node should lead: entries have waited for a majority for too long, and the other voters can do
@@ -87,13 +122,6 @@ impl Heartbeats {
             .send_modify(|contact| contact.defer(STEP_DOWN_PAUSE));
         leave_term(&self.raft, &self.log, &self.membership).await;
     }
-}
-
-/// When the next heartbeat is due. All groups that a node leads send theirs at the same moment, so the node wakes up
-/// once, and each peer gets one packet with all of them.
-fn next_beat(node_started: Instant) -> Instant {
-    let beats = millis(node_started.elapsed()) / millis(HEARTBEAT_INTERVAL);
-    node_started + Duration::from_millis((beats + 1) * millis(HEARTBEAT_INTERVAL))
 }
 
 /// Moves to the next term without a leader, and leaves the election to the other voters. Does nothing if there are
@@ -193,6 +221,7 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
+    use crate::elections::timing::HEARTBEAT_INTERVAL;
     use crate::types::{LogId, TypeConfig};
 
     /// The longest wait of an entry within a minute, if `appended` entries are appended each second and `committed`
@@ -220,17 +249,6 @@ mod tests {
         assert!(longest_wait(10, second, 10, 200).await < STALL_LIMIT / 2);
         // A slow network, on which large entries queue up.
         assert!(longest_wait(10, 3 * second, 1, 1 << 20).await < STALL_LIMIT);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn groups_that_were_elected_at_different_times_send_heartbeats_together() {
-        let started = Instant::now();
-        advance(HEARTBEAT_INTERVAL * 7).await;
-        for _ in 0..8 {
-            assert_eq!(next_beat(started), started + HEARTBEAT_INTERVAL * 8);
-            advance(HEARTBEAT_INTERVAL / 8).await;
-        }
-        assert_eq!(next_beat(started), started + HEARTBEAT_INTERVAL * 9);
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod election_timeout;
 mod heartbeats;
 mod leader_contact;
 pub(crate) mod leadership;
+pub(crate) mod node_heartbeats;
 pub mod timing;
 pub(crate) mod vote_guard;
 pub(crate) mod voter;
@@ -19,7 +20,6 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 use zonemq_wal::GroupId;
 use zonemq_world::Chance;
 
@@ -32,6 +32,7 @@ use election_timeout::ElectionTimeout;
 use heartbeats::Heartbeats;
 use leader_contact::{LeaderContact, SilenceTimer};
 use leadership::Leadership;
+use node_heartbeats::NodeHeartbeats;
 use vote_guard::VoteGuard;
 use voter::Voter;
 
@@ -46,7 +47,7 @@ pub(crate) struct Elections<C> {
     pub(crate) membership: Membership,
     /// Whether this node has ever voted or followed a leader.
     pub(crate) has_voted: bool,
-    pub(crate) node_started: Instant,
+    pub(crate) node_heartbeats: NodeHeartbeats,
     pub(crate) chance: C,
 }
 
@@ -71,7 +72,8 @@ impl<C: Chance> Elections<C> {
             log: voter.log.clone(),
             membership: self.membership.clone(),
             contact: voter.contact.clone(),
-            node_started: self.node_started,
+            group: self.group,
+            of_node: self.node_heartbeats,
         };
         tasks.spawn(heartbeats.run(leadership.clone()));
         let election_timeout = ElectionTimeout {

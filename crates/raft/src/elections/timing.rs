@@ -5,6 +5,9 @@ use std::time::Duration;
 /// How often a leader sends heartbeats.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(80);
 
+/// A group that leaves heartbeats to its node still sends one in this many.
+pub(crate) const BEATS_OF_A_DELEGATION: u64 = 5;
+
 /// How long a node votes for no other node after it has heard its leader.
 pub const LEADER_LEASE: Duration = Duration::from_millis(200);
 
@@ -90,6 +93,11 @@ const _: () = {
     assert!(millis(ELECTION_TIMEOUT) >= millis(LEADER_LEASE) + millis(HEARTBEAT_INTERVAL));
     // Answers to heartbeats arrive one round trip apart, and each confirms the time at which its heartbeat was sent.
     assert!(millis(QUORUM_LEASE) >= 2 * millis(MAX_ROUND_TRIP) + millis(HEARTBEAT_INTERVAL));
+    // A heartbeat that was answered before a delegation keeps the lease until the next one is answered.
+    assert!(
+        millis(QUORUM_LEASE)
+            >= BEATS_OF_A_DELEGATION * millis(HEARTBEAT_INTERVAL) + millis(MAX_ROUND_TRIP)
+    );
     // A vote can arrive from the most distant node.
     assert!((millis(FIRST_ROUND) << MAX_DOUBLINGS) > 2 * millis(MAX_ROUND_TRIP));
     assert!(millis(STALL_LIMIT) > 2 * millis(QUORUM_LEASE));

@@ -121,7 +121,11 @@ impl GroupService {
                 codec::encode(&self.guard.take_part(cluster_id).await.map_err(refusal)?)
             }
             Service::Time => codec::encode(&clock_sync::answer(&self.time, raft, &message)),
-            Service::Snapshot | Service::FetchSnapshot | Service::Forward | Service::Inspect => {
+            Service::Snapshot
+            | Service::FetchSnapshot
+            | Service::Forward
+            | Service::Inspect
+            | Service::NodeHeartbeat => {
                 return Err(refusal("this service is not a call to a group"));
             }
         };
@@ -135,7 +139,8 @@ impl GroupService {
         codec::encode(response)
     }
 
-    fn check_leader(&self, vote: &Vote) -> Result<(), Refusal> {
+    /// Notes that a leader was heard, unless this node must not follow it.
+    pub(crate) fn check_leader(&self, vote: &Vote) -> Result<(), Refusal> {
         if self.guard.follows(vote) {
             self.voter.heard_of(vote);
             Ok(())
@@ -172,6 +177,7 @@ impl GroupService {
             | Service::Bootstrap
             | Service::Forward
             | Service::Inspect
+            | Service::NodeHeartbeat
             | Service::Time => Err(refusal("this service is a call, not a stream")),
         };
         match result {

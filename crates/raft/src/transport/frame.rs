@@ -70,6 +70,8 @@ pub(crate) enum Service {
     Bootstrap,
     /// The queue time.
     Time,
+    /// A heartbeat for several groups.
+    NodeHeartbeat,
 }
 
 impl Service {
@@ -83,7 +85,8 @@ impl Service {
             | Service::StateHash
             | Service::DataStatus
             | Service::Bootstrap
-            | Service::Time => TrafficClass::Control,
+            | Service::Time
+            | Service::NodeHeartbeat => TrafficClass::Control,
             Service::Append => TrafficClass::Log,
             Service::Snapshot | Service::Contents | Service::FetchSnapshot => {
                 TrafficClass::Snapshot
@@ -110,6 +113,7 @@ impl Service {
             Service::DataStatus => "DataStatus",
             Service::Bootstrap => "Bootstrap",
             Service::Time => "Time",
+            Service::NodeHeartbeat => "NodeHeartbeat",
         }
     }
 
@@ -130,6 +134,7 @@ impl Service {
             Service::DataStatus => 13,
             Service::Bootstrap => 14,
             Service::Time => 15,
+            Service::NodeHeartbeat => 16,
         }
     }
 
@@ -150,6 +155,7 @@ impl Service {
             Service::DataStatus,
             Service::Bootstrap,
             Service::Time,
+            Service::NodeHeartbeat,
         ]
         .into_iter()
         .find(|service| service.to_byte() == byte)

@@ -12,6 +12,8 @@ use tokio::task::{AbortHandle, JoinSet};
 use zonemq_recording::{MessageStep, Recorder};
 use zonemq_wal::GroupId;
 
+use crate::codec;
+use crate::elections::node_heartbeats::NodeHeartbeat;
 use crate::replication::rpc_handlers::{GroupService, Refusal, RequestStream, Responder};
 use crate::transport::frame::{Frame, Service};
 use crate::transport::message_trace;
@@ -74,6 +76,18 @@ pub(crate) struct Services {
 }
 
 impl Services {
+    /// Passes the heartbeat of a node on to its groups. One that is missing here, or follows another leader, says so in
+    /// its answer to the next heartbeat of Raft.
+    fn hear(&self, message: &[u8]) -> Result<Bytes, Refusal> {
+        let heartbeat: NodeHeartbeat = codec::decode(message).map_err(|error| error.to_string())?;
+        for (group, vote) in heartbeat {
+            let _ = self
+                .group(GroupId(group))
+                .and_then(|group| group.check_leader(&vote));
+        }
+        Ok(Bytes::new())
+    }
+
     fn group(&self, group: GroupId) -> Result<&GroupService, Refusal> {
         let known = self.groups.get(&group);
         known.ok_or_else(|| format!("there is no group {} here", group.0))
@@ -171,6 +185,7 @@ impl RunningRpcs {
                 self.running
                     .spawn(async move { drop(services.inspections.send(forwarded).await) });
             }
+            Service::NodeHeartbeat => responder.answer(self.services.hear(&message)).await,
             Service::PreVote
             | Service::Vote
             | Service::TransferLeader

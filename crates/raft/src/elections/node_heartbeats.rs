@@ -1,0 +1,154 @@
+//! One heartbeat from a node to each peer, for all groups that the node leads.
+//!
+//! A Raft heartbeat passes through several tasks of openraft on both sides, which is most of the cost of an idle group.
+//! So a group whose followers all answer sends only every fifth heartbeat itself, and leaves the others to its node.
+//!
+//! A node's heartbeat only keeps a follower from starting an election. It is never counted as an answer of a majority,
+//! so neither commits nor the leader's lease depend on it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until, timeout_at};
+use zonemq_wal::GroupId;
+
+use super::timing::{HEARTBEAT_INTERVAL, millis};
+use crate::codec;
+use crate::transport::frame::Service;
+use crate::transport::peers::Peers;
+use crate::types::{NodeId, Vote};
+
+/// The groups in which the sender leads the receiver, each with the vote that has made it the leader.
+pub(crate) type NodeHeartbeat = Vec<(u32, Vote)>;
+
+/// A leader that leaves heartbeats to its node.
+#[derive(Clone, Debug)]
+pub(crate) struct Delegation {
+    pub(crate) vote: Vote,
+    pub(crate) followers: Vec<NodeId>,
+    /// The moments at which the group sends its own heartbeats. The node stops by itself at the second one, so a group
+    /// that hangs does not seem alive.
+    pub(crate) between: [Instant; 2],
+}
+
+/// The heartbeats of one node. Clones share them.
+#[derive(Clone, Debug)]
+pub(crate) struct NodeHeartbeats {
+    started: Instant,
+    delegations: watch::Sender<BTreeMap<GroupId, Delegation>>,
+}
+
+impl NodeHeartbeats {
+    pub(crate) fn new() -> NodeHeartbeats {
+        NodeHeartbeats {
+            started: Instant::now(),
+            delegations: watch::Sender::default(),
+        }
+    }
+
+    /// The next moment for heartbeats, if it is one in `beats`. All groups use the same moments, so the node wakes up
+    /// once, and each peer gets one packet.
+    pub(crate) fn next(&self, beats: u64) -> Instant {
+        let interval = beats * millis(HEARTBEAT_INTERVAL);
+        let passed = millis(self.started.elapsed()) / interval;
+        self.started + Duration::from_millis((passed + 1) * interval)
+    }
+
+    /// Sends heartbeats on behalf of a group, or stops doing so.
+    pub(crate) fn delegate(&self, group: GroupId, delegation: Option<Delegation>) {
+        self.delegations.send_if_modified(|all| match delegation {
+            Some(delegation) => all.insert(group, delegation).is_none(),
+            None => all.remove(&group).is_some(),
+        });
+    }
+
+    /// Sends the heartbeats. Sleeps while no group has delegated any.
+    pub(crate) async fn run(self, peers: Peers) {
+        let mut delegations = self.delegations.subscribe();
+        let mut now = self.next(1);
+        loop {
+            if delegations.borrow().is_empty() {
+                // The sender lives as long as `self`.
+                let _ = delegations.wait_for(|all| !all.is_empty()).await;
+                now = self.next(1);
+            }
+            sleep_until(now).await;
+            let due = self.due(now);
+            now = self.next(1);
+            let calls = due.into_iter().map(|(peer, heartbeat)| {
+                let message = codec::encode(&heartbeat).into();
+                peers.call(peer, Service::NodeHeartbeat, GroupId::CLUSTER, message)
+            });
+            // The answers say nothing. A peer that is gone is noticed by the heartbeats of the groups.
+            let _ = timeout_at(now, join_all(calls)).await;
+        }
+    }
+
+    /// The heartbeat for each peer at this moment.
+    fn due(&self, now: Instant) -> BTreeMap<NodeId, NodeHeartbeat> {
+        let mut due: BTreeMap<NodeId, NodeHeartbeat> = BTreeMap::new();
+        for (group, delegation) in &*self.delegations.borrow() {
+            let [last, next] = delegation.between;
+            for follower in delegation
+                .followers
+                .iter()
+                .filter(|_| last < now && now < next)
+            {
+                due.entry(*follower)
+                    .or_default()
+                    .push((group.0, delegation.vote));
+            }
+        }
+        due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn groups_that_were_elected_at_different_times_send_heartbeats_together() {
+        let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
+        advance(HEARTBEAT_INTERVAL * 7).await;
+        for _ in 0..8 {
+            assert_eq!(heartbeats.next(1), started + HEARTBEAT_INTERVAL * 8);
+            assert_eq!(heartbeats.next(5), started + HEARTBEAT_INTERVAL * 10);
+            advance(HEARTBEAT_INTERVAL / 8).await;
+        }
+        assert_eq!(heartbeats.next(1), started + HEARTBEAT_INTERVAL * 9);
+    }
+
+    #[test]
+    fn each_peer_gets_one_heartbeat_for_the_groups_that_it_follows_until_they_send_their_own() {
+        let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
+        let at = |beat| started + HEARTBEAT_INTERVAL * beat;
+        let vote = Vote::new_committed(7, 1);
+        for (group, followers, until) in [(1, vec![2, 3], 5), (2, vec![3, 4], 2)] {
+            let delegation = Delegation {
+                vote,
+                followers,
+                between: [at(0), at(until)],
+            };
+            heartbeats.delegate(GroupId(group), Some(delegation));
+        }
+        let (first, second) = ((1, vote), (2, vote));
+        let both = [
+            (2, vec![first]),
+            (3, vec![first, second]),
+            (4, vec![second]),
+        ];
+        assert_eq!(heartbeats.due(at(1)), both.into());
+        assert_eq!(
+            heartbeats.due(at(2)),
+            [(2, vec![first]), (3, vec![first])].into()
+        );
+        assert_eq!(heartbeats.due(at(5)), [].into());
+        heartbeats.delegate(GroupId(1), None);
+        assert_eq!(heartbeats.due(at(2)), [].into());
+    }
+}
