@@ -139,6 +139,7 @@ impl Node {
                 group: group.clone(),
                 session: Arc::new(Session::new(world.chance().next_u64())),
                 waiters: Waiters::default(),
+                move_task_started: Arc::default(),
                 disk_monitor: disk_monitor.clone(),
                 message_counters: MessageCounters::default(),
                 queue_history: QueueHistory::default(),
@@ -285,7 +286,13 @@ fn start_queue_tasks(
     let LeaderService { group, session, .. } = service;
     background.spawn(service.clone().wake_receivers(me, events));
     background.spawn(queue_readings::keep_history(me, service.clone()));
-    background.spawn(message_moves::run(me, group.clone(), session.clone()));
+    let started = service.move_task_started.clone();
+    background.spawn(message_moves::run(
+        me,
+        group.clone(),
+        session.clone(),
+        started,
+    ));
     background.spawn(expirations::run(me, group.clone(), session.clone()));
 }
 

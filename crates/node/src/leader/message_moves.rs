@@ -5,23 +5,31 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::sync::Notify;
+use tokio::time::{MissedTickBehavior, interval, timeout};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MoveTaskId, QueueKey};
 use zonemq_raft::{Group, Leadership, ProposeError};
 
 use crate::leader::request_ids::Session;
 
-/// Pause between checks for tasks, and between steps of a task with a rate limit.
+/// Pause between steps of a task with a rate limit.
 const PAUSE: Duration = Duration::from_millis(100);
+/// Pause between checks for tasks that were started at an earlier leader.
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs until the group ends.
-pub(crate) async fn run(me: u64, group: Arc<Group>, session: Arc<Session>) {
+/// Runs until the group ends. `started` is notified when this node has started a task.
+pub(crate) async fn run(me: u64, group: Arc<Group>, session: Arc<Session>, started: Arc<Notify>) {
     let mut pauses = interval(PAUSE);
     pauses.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut leadership = group.leadership();
     let leads = |now: &Leadership| now.leader == Some(me);
     while leadership.wait_for(leads).await.is_ok() {
+        if group.read(|state| state.running_move_tasks().next().is_none()) {
+            // Either way, the tasks are checked again.
+            let _ = timeout(IDLE_PAUSE, started.notified()).await;
+            continue;
+        }
         match steps(&group, &session).await {
             Ok(1..) => continue,
             // A step that moved nothing waits for its rate limit.

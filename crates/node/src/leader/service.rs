@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::asked_by::AskedBy;
@@ -45,6 +45,8 @@ pub(crate) struct LeaderService {
     /// that hangs would keep the replies of the others in memory.
     pub(crate) session: Arc<Session>,
     pub(crate) waiters: Waiters,
+    /// Wakes the driver of message move tasks.
+    pub(crate) move_task_started: Arc<Notify>,
     pub(crate) disk_monitor: DiskMonitor,
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
@@ -142,6 +144,11 @@ impl LeaderService {
             Command::GetQueueAttributes { .. } => {
                 let reply = self.group.propose(request).await?;
                 Ok(LeaderReply::Done(self.encryption.decrypt_reply(reply)))
+            }
+            Command::StartMessageMoveTask { .. } => {
+                let reply = self.group.propose(request).await;
+                self.move_task_started.notify_one();
+                reply.map(LeaderReply::Done)
             }
             _ => self.group.propose(request).await.map(LeaderReply::Done),
         }
