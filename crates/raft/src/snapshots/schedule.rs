@@ -101,7 +101,8 @@ impl Scheduled {
         self.bytes_at_last = self.applied_bytes.now();
         self.messages_at_last = applied::read(&self.applied, State::messages);
         let snapshot = self.snapshot_index();
-        if let Some(old) = self.last_old_entry(wal).min(snapshot) {
+        let old = self.last_old_entry(wal).min(snapshot);
+        if let Some(old) = old.filter(|old| self.is_replicated(*old)) {
             let _ = self.raft.trigger().purge_log(old).await;
         }
         match snapshot.and_then(|index| Some((applied::state_at(&self.applied, index)?, index))) {
@@ -109,6 +110,15 @@ impl Scheduled {
             Some((state, index)) => self.compactor.snapshot_taken(state, index),
             None => drop(self.raft.trigger().snapshot().await),
         }
+    }
+
+    /// Whether all followers have this entry, or this node does not lead. Otherwise openraft would postpone a purge, and
+    /// the purge after the next snapshot would fail its assertion that each goes further than the one before.
+    fn is_replicated(&self, index: u64) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let mut matching = metrics.replication.iter().flat_map(|all| all.values());
+        matching.all(|last| last.is_some_and(|last| last.index >= index))
     }
 
     /// The last entry before the [`KEPT_SEGMENTS`].
