@@ -90,8 +90,9 @@ describe("lessons", () => {
     test(`${lesson} is played to its end by its buttons, sees what it teaches, and leaves nothing`, async () => {
       const page = await open("learn");
       await page.locator(`#lessons a[href='#learn=${lesson}']`).click();
-      const place = page.locator(".lesson .step .quiet").first();
-      const steps = Number(/ · 1 of (\d+)$/.exec(await place.textContent())[1]);
+      const first = / · 1 of (\d+)$/;
+      const place = page.locator(".lesson .step .quiet").filter({ hasText: first });
+      const steps = Number(first.exec(await place.textContent())[1]);
       const seen = [];
       for (let number = 1; number <= steps; number += 1) {
         // What the page cannot do, it says.
