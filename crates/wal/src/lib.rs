@@ -238,6 +238,15 @@ impl Wal {
         self.map.current()
     }
 
+    /// Whether the disk has room for the segment after the current one. Waits until that is known, because a fast writer
+    /// can fill a whole segment before. If the last segment is full, not even the records that free space can be
+    /// written.
+    pub async fn has_room(&self) -> bool {
+        let next = self.current_segment().next();
+        self.stats.until_attempted(next).await;
+        !self.stats.lacks_space()
+    }
+
     /// The full segments in which a group has data.
     pub fn sealed_segments(&self, group: GroupId) -> Vec<SealedSegment> {
         self.map.sealed(group)

@@ -3,6 +3,10 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use tokio::sync::watch;
+
+use crate::segment::SegmentId;
+
 /// Counters since the log was opened.
 #[derive(Debug, Default)]
 pub struct Stats {
@@ -12,6 +16,8 @@ pub struct Stats {
     /// Indexed by [`bucket_of`].
     syncs: [AtomicU64; BUCKETS],
     lacks_space: AtomicBool,
+    /// The latest segment that was preallocated, or for which this has failed.
+    attempted: watch::Sender<u64>,
 }
 
 /// The first bucket ends at 16 microseconds, and each further one at twice the previous bound. The last bucket has no
@@ -49,9 +55,18 @@ impl Stats {
         self.written_entries.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Returns whether the value has changed.
-    pub(crate) fn note_lack_of_space(&self, lacks_space: bool) -> bool {
-        self.lacks_space.swap(lacks_space, Ordering::Relaxed) != lacks_space
+    /// Notes an attempt to preallocate a segment. Returns whether [`Stats::lacks_space`] has changed.
+    pub(crate) fn note_attempt(&self, segment: SegmentId, lacks_space: bool) -> bool {
+        let before = self.lacks_space.swap(lacks_space, Ordering::Relaxed);
+        self.attempted.send_modify(|it| *it = segment.0.max(*it));
+        before != lacks_space
+    }
+
+    /// Waits for the first attempt to preallocate this segment.
+    pub(crate) async fn until_attempted(&self, segment: SegmentId) {
+        let mut attempted = self.attempted.subscribe();
+        // The sender lives as long as `self`.
+        let _ = attempted.wait_for(|latest| *latest >= segment.0).await;
     }
 
     /// Whether the disk was too full for the next segment at the last attempt. The rest of the current segment is then

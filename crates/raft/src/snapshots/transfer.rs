@@ -346,7 +346,7 @@ impl IncomingSnapshot<'_> {
                 let SnapshotReceiver { wal, group, .. } = self.receiver;
                 // What is left of the log is for votes, and for a later snapshot that needs fewer bodies. A leader that
                 // does not know yet that this disk is full would fill it to the end, and only an operator could free it.
-                if wal.stats().lacks_space() {
+                if !wal.has_room().await {
                     return Err(ReceiveError::NoSpace);
                 }
                 if !append_retained(wal, *group, kept(entries)).await {

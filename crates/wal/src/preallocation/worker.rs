@@ -40,7 +40,7 @@ impl<W: World> Worker<W> {
                     let path = self.directory.join(wanted.id.unfinished_name());
                     let prepared = self.prepare(&path, &wanted).await;
                     let lacks_space = prepared.as_ref().is_err_and(is_lack_of_space);
-                    let is_news = self.stats.note_lack_of_space(lacks_space);
+                    let is_news = self.stats.note_attempt(wanted.id, lacks_space);
                     if lacks_space && wanted.on_full_disk == OnFullDisk::Wait {
                         if is_news {
                             let segment = wanted.id.0;

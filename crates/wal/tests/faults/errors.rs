@@ -3,12 +3,14 @@
 //! after which the log continues.
 
 use std::io::ErrorKind;
+use std::time::Duration;
 
-use zonemq_wal::Wal;
+use tokio::time::timeout;
+use zonemq_wal::{Record, Wal};
 
 use crate::fake_world::{FakeDisk, FakeWorld};
 use crate::model::{Groups, held, without_empty};
-use crate::sample_log::{Step, options, play, states, steps};
+use crate::sample_log::{GROUP, Step, options, play, states, steps};
 use crate::{run, run_without_waiting};
 
 async fn found(world: &FakeWorld, disk: FakeDisk) -> Groups {
@@ -114,5 +116,29 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
         }
         println!("went on {went_on} times, {copied} of them in a copy");
         assert!(copied > 60, "{copied}");
+    });
+}
+
+#[test]
+fn a_writer_that_asks_for_room_leaves_the_last_segment_to_other_records() {
+    run_without_waiting(async {
+        let world = FakeWorld::new(9);
+        let (wal, _) = Wal::open(&world, options()).await.expect("a new log");
+        assert!(wal.has_room().await);
+        let slowly = Duration::from_secs(1);
+        world.fake_disk().refuse_new_files_after(slowly);
+        let mut index = 0;
+        while wal.has_room().await {
+            index += 1;
+            let entry = Record::Entry {
+                group: GROUP,
+                term: 1,
+                index,
+                payload: vec![1; 1024].into(),
+            };
+            let written = timeout(Duration::from_hours(1), wal.append_durably(vec![entry])).await;
+            written.expect("the last segment is not full").unwrap();
+        }
+        assert_eq!(wal.current_segment().0, 2);
     });
 }

@@ -6,6 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use zonemq_world::real::{RealWorld, SystemClock, Tcp};
 use zonemq_world::{Disk, DiskFile, OpenMode, Urgency, World};
@@ -89,6 +90,8 @@ struct Platter {
     /// Whether a segment was replaced by another file.
     has_replaced_a_segment: bool,
     operations: u64,
+    /// If the disk is full: how long it takes until a new file is refused.
+    refuses_new_files_after: Option<Duration>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -183,6 +186,10 @@ impl FakeDisk {
         self.platter().power_off_after = Some(operations);
     }
 
+    pub(crate) fn refuse_new_files_after(&self, time: Duration) {
+        self.platter().refuses_new_files_after = Some(time);
+    }
+
     pub(crate) fn fail_syncs(&self) {
         self.platter().failing_syncs = true;
     }
@@ -265,6 +272,7 @@ impl FakeDisk {
             failing_operation: None,
             has_replaced_a_segment: false,
             operations: 0,
+            refuses_new_files_after: None,
         };
         FakeDisk {
             platter: Arc::new(Mutex::new(copy)),
@@ -334,6 +342,11 @@ impl Disk for FakeDisk {
     }
 
     async fn open(&self, path: &Path, mode: OpenMode) -> io::Result<FakeFile> {
+        let refused_after = self.platter().refuses_new_files_after;
+        if let Some(time) = refused_after.filter(|_| mode == OpenMode::CreateNew) {
+            tokio::time::sleep(time).await;
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         let mut platter = self.operate()?;
         Self::fails(&mut platter)?;
         let known = platter.names.get(path).copied();
