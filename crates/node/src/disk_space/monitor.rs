@@ -186,9 +186,10 @@ impl DiskMonitor {
                     let free = disk.free_bytes(&folder).await.unwrap_or(u64::MAX);
                     space.record(free, reserve);
                     let is_wanted = space.disk().is_full || space.decision().has_paused_followers;
-                    let applied = groups.iter().map(|group| group.applied_index()).sum();
-                    let now = (applied, Instant::now());
-                    if last_snapshot.is_outdated(is_wanted, messages, now) {
+                    // A request is ignored while an earlier snapshot is being written, so the result is checked.
+                    let mut statuses = groups.iter().map(|group| group.status());
+                    let is_behind = statuses.any(|it| it.snapshot_index < it.applied_index);
+                    if last_snapshot.is_outdated(is_wanted, is_behind, messages, Instant::now()) {
                         for group in &groups {
                             group.take_snapshot().await;
                         }
@@ -235,22 +236,28 @@ impl DiskMonitor {
 #[derive(Debug, Default)]
 struct LastSnapshot {
     messages: u64,
-    /// The number of applied entries, and when it was taken; `None` while there is enough space.
-    taken: Option<(u64, Instant)>,
+    /// `None` while there is enough space.
+    taken: Option<Instant>,
 }
 
 impl LastSnapshot {
     /// Whether to take a snapshot, if disks are full: at once, then each time that some messages are gone, and after
-    /// a while if anything has changed.
-    fn is_outdated(&mut self, is_wanted: bool, messages: u64, now: (u64, Instant)) -> bool {
+    /// a while if the last one lacks entries.
+    fn is_outdated(
+        &mut self,
+        is_wanted: bool,
+        is_behind: bool,
+        messages: u64,
+        now: Instant,
+    ) -> bool {
         let is_outdated = match self.taken {
             _ if !is_wanted => false,
             None => true,
-            Some((applied, at)) => {
+            Some(at) => {
                 let is_gone =
                     self.messages.saturating_sub(messages) > self.messages / SNAPSHOT_FRACTION;
                 let keeps_for = SNAPSHOT_PAUSE + Duration::from_millis(messages / 10);
-                is_gone || (applied != now.0 && now.1 - at >= keeps_for)
+                is_gone || (is_behind && now - at >= keeps_for)
             }
         };
         if is_outdated {
@@ -302,20 +309,20 @@ mod tests {
     fn when_disks_are_full_a_snapshot_is_taken_at_once_and_after_many_changes() {
         let begin = Instant::now();
         let mut last = LastSnapshot::default();
-        let mut is_outdated = |is_wanted, messages, applied, second| {
-            let now = (applied, begin + Duration::from_secs(second));
-            last.is_outdated(is_wanted, messages, now)
+        let mut is_outdated = |is_wanted, is_behind, messages, second| {
+            let now = begin + Duration::from_secs(second);
+            last.is_outdated(is_wanted, is_behind, messages, now)
         };
-        assert!(!is_outdated(false, 1000, 1, 0));
-        assert!(is_outdated(true, 1000, 1, 0));
-        assert!(!is_outdated(true, 880, 2, 1));
-        assert!(is_outdated(true, 870, 3, 2), "an eighth is gone");
-        assert!(!is_outdated(true, 870, 3, 60), "nothing has changed");
-        assert!(is_outdated(true, 870, 4, 60));
-        assert!(!is_outdated(true, 870, 5, 65));
-        assert!(!is_outdated(false, 0, 6, 66));
+        assert!(!is_outdated(false, true, 1000, 0));
+        assert!(is_outdated(true, true, 1000, 0));
+        assert!(!is_outdated(true, true, 880, 1));
+        assert!(is_outdated(true, true, 870, 2), "an eighth is gone");
+        assert!(!is_outdated(true, false, 870, 60), "nothing has changed");
+        assert!(is_outdated(true, true, 870, 60));
+        assert!(!is_outdated(true, true, 870, 65));
+        assert!(!is_outdated(false, true, 0, 66));
         assert!(
-            is_outdated(true, 0, 7, 67),
+            is_outdated(true, true, 0, 67),
             "what is deleted takes room until then"
         );
     }
