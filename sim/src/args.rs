@@ -63,9 +63,8 @@ pub(crate) struct CaseArgs {
     /// Inject a bug into the nodes: `bugs --help` lists them
     #[arg(long, value_parser = bug)]
     pub(crate) plant: Option<Bug>,
-    /// Add so many Raft groups without queues to each node. Their members never change
-    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=64))]
-    pub(crate) idle_groups: Option<u32>,
+    #[command(flatten)]
+    pub(crate) groups: GroupsArgs,
     /// Let one sync call of a node fail: n1:17 is the 17th call of n1
     #[arg(long, value_name = "NODE:NUMBER")]
     pub(crate) failing_sync: Option<FailingSync>,
@@ -123,9 +122,19 @@ pub(crate) struct ExploreArgs {
     /// Run each seed twice, and compare the complete logs
     #[arg(long)]
     pub(crate) twice: bool,
+    #[command(flatten)]
+    pub(crate) groups: GroupsArgs,
     /// Number of parallel runs [default: the number of CPU cores]
     #[arg(long, short)]
     pub(crate) jobs: Option<usize>,
+}
+
+/// The Raft groups of a cluster.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub(crate) struct GroupsArgs {
+    /// Spread queues and topics over so many Raft groups. Their members never change
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=64))]
+    pub(crate) queue_groups: Option<u32>,
 }
 
 /// One trial for each bit.

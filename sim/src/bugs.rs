@@ -48,6 +48,7 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                         let mut command = Command::new(&program);
                         match scenario_for(bug) {
                             FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
+                            CHANNELS => command.args(["run", CHANNELS, "--queue-groups", "3"]),
                             scenario => command.args(["run", scenario]),
                         };
                         command.args(["--plant", bug.as_str()]);
@@ -91,7 +92,8 @@ fn tell(hunted: &[Hunted]) -> ExitCode {
         .count();
     println!("{caught} of {} bugs caught", hunted.len());
     println!(
-        "`cargo sim run SCENARIO --plant BUG --seed N` shows how, where N is the number of seeds"
+        "`cargo sim run SCENARIO --plant BUG --seed N` shows how, where N is the number of seeds. \
+         {CHANNELS} needs `--queue-groups 3` as well"
     );
     if caught == hunted.len() {
         ExitCode::SUCCESS
@@ -102,6 +104,9 @@ fn tell(hunted: &[Hunted]) -> ExitCode {
 
 /// Not a scenario, but the command that flips bits.
 const FLIPS: &str = "flips";
+
+/// The scenario that runs with queue groups.
+const CHANNELS: &str = "between-queues";
 
 /// The scenario that can reveal a bug.
 fn scenario_for(bug: Bug) -> &'static str {
@@ -124,6 +129,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::IdUsedAgain => "three-to-five",
         Bug::PromotedTooEarly | Bug::JointLeftBehind => "node-replaced",
         Bug::FanOutForgetsOne => "topics",
+        Bug::ChannelRepeats | Bug::ChannelSkips | Bug::RefusalForgotten => CHANNELS,
         Bug::RetentionIgnored => "retention",
         Bug::ReceivesElsewhereCount | Bug::BackToTheFront => "swarm",
         Bug::ReceiveHidesNothing

@@ -39,8 +39,8 @@ pub(crate) struct Case {
     pub(crate) timing: Option<u64>,
     /// The name of an injected bug.
     pub(crate) plant: Option<String>,
-    /// Raft groups without queues that each node hosts in addition.
-    pub(crate) idle_groups: Option<u32>,
+    /// The number of Raft groups over which queues and topics are spread; `None` if the cluster has one group.
+    pub(crate) queue_groups: Option<u32>,
     /// Working time of clients, if it differs from the scenario.
     pub(crate) seconds: Option<f64>,
     /// Numbers of the faults to inject; `None` means all.
@@ -63,7 +63,7 @@ impl Case {
                 seed: args.seed.unwrap_or(DEFAULT_SEED),
                 timing: None,
                 plant: args.plant.map(|bug| bug.as_str().to_owned()),
-                idle_groups: args.idle_groups,
+                queue_groups: args.groups.queue_groups,
                 seconds: args.seconds,
                 faults: args.only.clone(),
                 calls: None,
@@ -74,7 +74,7 @@ impl Case {
         let says_more = args.seed.is_some()
             || args.only.is_some()
             || args.plant.is_some()
-            || args.idle_groups.is_some()
+            || args.groups.queue_groups.is_some()
             || args.seconds.is_some()
             || args.failing_sync.is_some();
         if says_more {
@@ -132,8 +132,8 @@ impl Case {
         if let Some(bug) = &self.plant {
             line = format!("{line} --plant {bug}");
         }
-        if let Some(groups) = self.idle_groups {
-            line = format!("{line} --idle-groups {groups}");
+        if let Some(groups) = self.queue_groups {
+            line = format!("{line} --queue-groups {groups}");
         }
         if let Some(faults) = &self.faults {
             let numbers: Vec<String> = faults.iter().map(ToString::to_string).collect();

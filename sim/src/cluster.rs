@@ -9,9 +9,9 @@ use anyhow::anyhow;
 use turmoil::Sim;
 use zonemq_node::NodeConfig;
 use zonemq_queue::cluster::members::NodeRole;
-use zonemq_raft::{Group, GroupStatus};
+use zonemq_raft::{Group, GroupId, GroupStatus};
 use zonemq_recording::Recorder;
-use zonemq_scenario::{Members, Size, Store};
+use zonemq_scenario::{Members, Size};
 use zonemq_workload::{Credentials, Nodes};
 use zonemq_world::World;
 
@@ -20,7 +20,7 @@ use crate::builds::{Builds, Installed};
 use crate::coverage::Coverage;
 use crate::joining::{JoinRequest, Joining};
 use crate::signatures;
-use crate::software::{API_PORT, End, Life, LifeState, Software, node_config};
+use crate::software::{API_PORT, End, Layout, Life, LifeState, Software, node_config};
 use crate::world::disk::PowerLoss;
 use crate::world::{self, Fabric, SimWorld};
 
@@ -75,7 +75,7 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Nodes,
     pub(crate) addresses: AddressBook,
     seed: u64,
-    store: Store,
+    layout: Layout,
 }
 
 /// A host for clients. They share a few hosts, because each host makes each step of the simulation slower.
@@ -93,7 +93,7 @@ impl Cluster {
         mut sim: Sim<'static>,
         seed: u64,
         size: Size,
-        store: Store,
+        layout: Layout,
         client_hosts: u64,
         builds: Builds,
         recorder: fn() -> Recorder,
@@ -133,7 +133,7 @@ impl Cluster {
         let addresses = AddressBook::default();
         let nodes: Vec<SocketAddr> = hosts.iter().map(|host| host.api).collect();
         for host in &hosts {
-            let config = node_config(host, &hosts, store, credentials.as_ref());
+            let config = node_config(host, &hosts, layout, credentials.as_ref());
             install(&mut sim, host, config, &addresses);
         }
         Cluster {
@@ -147,7 +147,7 @@ impl Cluster {
             nodes: nodes.into(),
             addresses,
             seed,
-            store,
+            layout,
         }
     }
 
@@ -170,7 +170,7 @@ impl Cluster {
             build: Installed::newest(),
             life: Life::default(),
         };
-        let config = node_config(&host, &self.hosts, self.store, self.credentials.as_ref());
+        let config = node_config(&host, &self.hosts, self.layout, self.credentials.as_ref());
         install(&mut self.sim, &host, config, &self.addresses);
         self.hosts.push(host);
         self.nodes.add(api);
@@ -276,9 +276,13 @@ impl Cluster {
 
     /// The cluster's own Raft group on a host, while its node is running and ready.
     pub(crate) fn group(&self, index: HostIndex) -> Option<Arc<Group>> {
-        self.host(index)
-            .life
-            .with(|state| state.groups.first().cloned())
+        self.replica(index, GroupId::CLUSTER)
+    }
+
+    /// The same for any group.
+    pub(crate) fn replica(&self, index: HostIndex, group: GroupId) -> Option<Arc<Group>> {
+        let life = &self.host(index).life;
+        life.with(|state| state.groups.get(group.0 as usize).cloned())
     }
 
     /// All replicas of all groups on the nodes that are running and ready.
@@ -295,7 +299,12 @@ impl Cluster {
 
     /// The leader with the highest term, according to the nodes.
     pub(crate) fn leader(&self) -> Option<HostIndex> {
-        let led_term = |index| self.group(index)?.led_term();
+        self.leader_of(GroupId::CLUSTER)
+    }
+
+    /// The same for any group.
+    pub(crate) fn leader_of(&self, group: GroupId) -> Option<HostIndex> {
+        let led_term = |index| self.replica(index, group)?.led_term();
         let led = self
             .indexes()
             .filter_map(|index| Some((led_term(index)?, index)));

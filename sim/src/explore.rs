@@ -39,6 +39,7 @@ pub(crate) fn explore(args: &ExploreArgs) -> anyhow::Result<ExitCode> {
                         program: &program,
                         scenario: &args.scenario,
                         seed,
+                        queue_groups: args.groups.queue_groups,
                     };
                     let (code, text) = if args.twice {
                         run.twice()
@@ -87,6 +88,7 @@ struct Run<'r> {
     program: &'r Path,
     scenario: &'r str,
     seed: u64,
+    queue_groups: Option<u32>,
 }
 
 impl Run<'_> {
@@ -96,9 +98,12 @@ impl Run<'_> {
             program,
             scenario,
             seed,
+            queue_groups,
         } = self;
+        let groups = queue_groups.map(|groups| format!("--queue-groups={groups}"));
         let output = Command::new(program)
             .args(["run", scenario, "--seed", &seed.to_string()])
+            .args(groups)
             .args(more)
             .output();
         let output = match output {

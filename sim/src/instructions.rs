@@ -120,7 +120,7 @@ fn send_for(busy: Duration, without_recording: bool) -> anyhow::Result<usize> {
         sim,
         SEED,
         size,
-        store,
+        store.into(),
         CLIENT_HOSTS,
         Builds::Newest,
         recorder,

@@ -25,12 +25,14 @@ const SMALL: [(Limit, &str, RangeInclusive<usize>); 5] = [
         1..=3,
     ),
 ];
+/// From one item to a few.
+const SMALL_DELIVERY_BYTES: RangeInclusive<usize> = 1..=4_000;
 /// The smallest segment size in the scenarios.
 const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 
 /// Chooses the limits of all nodes in a run. Half of the runs have the usual ones. Returns descriptions of the
 /// changed limits.
-pub(crate) fn draw(seed: u64, store: &mut Store) -> Vec<String> {
+pub(crate) fn draw(seed: u64, store: &mut Store, has_channels: bool) -> Vec<String> {
     let chance = SimChance::new(seed, "limits");
     let mut small = BTreeMap::new();
     let mut words = Vec::new();
@@ -47,6 +49,11 @@ pub(crate) fn draw(seed: u64, store: &mut Store) -> Vec<String> {
     if store.segment_bytes > SMALL_SEGMENT_BYTES && chance.draw(|rng| rng.random_bool(0.5)) {
         store.segment_bytes = SMALL_SEGMENT_BYTES;
         words.push(format!("{SMALL_SEGMENT_BYTES} bytes in a segment"));
+    }
+    if has_channels && chance.draw(|rng| rng.random_bool(0.5)) {
+        let most = chance.draw(|rng| rng.random_range(SMALL_DELIVERY_BYTES));
+        small.insert(Limit::BytesInADelivery, most);
+        words.push(format!("{most} bytes in a delivery"));
     }
     let is_first = zonemq_planted::make_small(small);
     assert!(is_first, "a process runs one simulation");

@@ -99,7 +99,6 @@ fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     if let Some(bug) = case.bug()? {
         zonemq_planted::plant(bug);
     }
-    zonemq_planted::add_idle_groups(case.idle_groups.unwrap_or(0));
     let is_traced = args.trace_hash || args.trace.is_some();
     let trace = is_traced
         .then(|| Trace::begin(args.trace.as_deref()))

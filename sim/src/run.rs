@@ -24,6 +24,7 @@ use crate::full_disks;
 use crate::invariants::Invariants;
 use crate::limits;
 use crate::observer::Observer;
+use crate::software::Layout;
 use crate::syncs;
 use crate::time_jumps::TimeJumps;
 use crate::workload;
@@ -106,9 +107,14 @@ pub(crate) fn run(
     let sim = simulation(seed);
     let load = &scenario.workload;
     let (size, mut store) = (scenario.cluster, scenario.store);
-    let small_limits = limits::draw(case.seed, &mut store);
+    let small_limits = limits::draw(case.seed, &mut store, case.queue_groups.is_some());
     let (clients, builds) = (u64::from(size.zones), Builds::draw(case.seed));
-    let mut cluster = Cluster::start(sim, seed, size, store, clients, builds, recorder);
+    let queue_groups = case.queue_groups.unwrap_or(0);
+    let layout = Layout {
+        store,
+        queue_groups,
+    };
+    let mut cluster = Cluster::start(sim, seed, size, layout, clients, builds, recorder);
     if let Some(failing) = &case.failing_sync {
         failing.arm(&cluster)?;
     }
@@ -130,7 +136,7 @@ pub(crate) fn run(
         injector,
         invariants: Invariants::default(),
         observer: observer.cloned(),
-        time_jumps: TimeJumps::default(),
+        time_jumps: (0..=queue_groups).map(GroupId).map(TimeJumps::of).collect(),
         rules: Rules::FIRST,
         steps: 0,
     };
@@ -182,7 +188,7 @@ struct Run {
     injector: Injector,
     invariants: Invariants,
     observer: Option<Observer>,
-    time_jumps: TimeJumps,
+    time_jumps: Vec<TimeJumps>,
     /// The newest rules version in force.
     rules: Rules,
     steps: u64,
@@ -212,7 +218,9 @@ impl Run {
             self.invariants.check_states(&self.cluster);
             self.record_rules();
         }
-        self.time_jumps.look(&self.cluster, &self.pool.recorder);
+        for jumps in &mut self.time_jumps {
+            jumps.look(&self.cluster, &self.pool.recorder);
+        }
         Ok(is_finished)
     }
 

@@ -144,11 +144,33 @@ fn is_refusal(error: &StartError) -> bool {
     }
 }
 
+/// How all nodes store their data.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Layout {
+    pub(crate) store: Store,
+    /// See [`NodeConfig::queue_groups`].
+    pub(crate) queue_groups: u32,
+}
+
+impl From<Store> for Layout {
+    /// With one group.
+    fn from(store: Store) -> Layout {
+        let queue_groups = 0;
+        Layout {
+            store,
+            queue_groups,
+        }
+    }
+}
+
 /// The configuration of one of the first nodes.
 pub(crate) fn node_config(
     host: &Host,
     hosts: &[Host],
-    store: Store,
+    Layout {
+        store,
+        queue_groups,
+    }: Layout,
     credentials: Option<&Credentials>,
 ) -> NodeConfig {
     let members = hosts.iter().map(|member| Member {
@@ -189,6 +211,7 @@ pub(crate) fn node_config(
         data: PathBuf::from("/data"),
         members: members.collect(),
         bootstrap: host.id == 1,
+        queue_groups,
         request_timeout: REQUEST_TIMEOUT,
         account: "000000000000".to_owned(),
         region: "us-east-1".to_owned(),

@@ -2,9 +2,10 @@
 //!
 //! After most nodes have restarted, possibly nobody knows queue time, and wall clocks are used. Queue time can then
 //! jump forward, and end timeouts. The judge sees this like an operator who advances the time. Other jumps are not
-//! permitted.
+//! permitted. Each group has a time of its own; the judge counts the jumps of all of them for every queue.
 
 use zonemq_history::event::{Operation, Outcome};
+use zonemq_raft::GroupId;
 use zonemq_workload::Recorder;
 
 use crate::cluster::{Cluster, HostIndex};
@@ -13,9 +14,10 @@ use crate::world::EPOCH;
 /// The client in the history that advances the time.
 const WALL_CLOCKS: &str = "wall clocks";
 
-/// Observes the leader's queue time.
-#[derive(Debug, Default)]
+/// Observes the queue time of a group's leader.
+#[derive(Debug)]
 pub(crate) struct TimeJumps {
+    group: GroupId,
     /// The difference to the correct time in milliseconds.
     lead_millis: Option<i64>,
     /// The leader's term. Leaders of earlier terms are ignored: they can be isolated, and not know that there is a
@@ -26,10 +28,19 @@ pub(crate) struct TimeJumps {
 }
 
 impl TimeJumps {
+    pub(crate) fn of(group: GroupId) -> TimeJumps {
+        TimeJumps {
+            group,
+            lead_millis: None,
+            term: 0,
+            may_jump: false,
+        }
+    }
+
     /// Records a jump of queue time, if it is permitted now.
     pub(crate) fn look(&mut self, cluster: &Cluster, recorder: &Recorder) {
         let has_just_started = |index: &HostIndex| {
-            let group = cluster.group(*index);
+            let group = cluster.replica(*index, self.group);
             cluster.host(*index).is_up && !group.is_some_and(|group| group.time().is_known())
         };
         let just_started: Vec<HostIndex> = cluster.indexes().filter(has_just_started).collect();
@@ -40,7 +51,7 @@ impl TimeJumps {
         };
         self.may_jump |= nobody_may_know;
         let Some((term, lead)) =
-            queue_time_error_millis(cluster).filter(|(term, _)| *term >= self.term)
+            queue_time_error_millis(cluster, self.group).filter(|(term, _)| *term >= self.term)
         else {
             return;
         };
@@ -59,8 +70,8 @@ impl TimeJumps {
 }
 
 /// The queue time of the leader with the latest term, and this term; `None` while it does not know the time.
-fn queue_time_error_millis(cluster: &Cluster) -> Option<(u64, i64)> {
-    let group = cluster.group(cluster.leader()?)?;
+fn queue_time_error_millis(cluster: &Cluster, group: GroupId) -> Option<(u64, i64)> {
+    let group = cluster.replica(cluster.leader_of(group)?, group)?;
     let time = group.time().is_known().then(|| group.time().now().0)?;
     let right = (EPOCH + cluster.now()).as_millis();
     let lead = i64::try_from(time).ok()? - i64::try_from(right).ok()?;

@@ -40,9 +40,10 @@ const PLAYED_ELSEWHERE: [&str; 5] = [
 
 /// Scenarios whose faults come again and again, and the second at which the first rounds are over: what they teach
 /// has happened by then. `cargo sim explore` plays all rounds.
-const FIRST_ROUNDS: [(&str, &str); 22] = [
+const FIRST_ROUNDS: [(&str, &str); 23] = [
     ("addresses-changed", "12"),
     ("all-apart", "16"),
+    ("between-queues", "5"),
     ("bridge", "15"),
     ("clocks", "15"),
     ("failing-disks", "15"),
@@ -161,22 +162,22 @@ fn a_leader_far_away_is_replaced_when_it_dies_and_not_before() {
     assert!(elected_at.len() > 1, "{elected_at:?}");
 }
 
-/// When the first of two idle groups got a leader, in a run of twelve seconds that keeps every promise.
-fn elections_of_an_idle_group(scenario: &str) -> Vec<f64> {
-    elections_with(scenario, 12, &["--idle-groups", "2"], " leads group 1 ")
+/// When the first of three queue groups got a leader, in a run of twelve seconds that keeps every promise.
+fn elections_of_a_queue_group(scenario: &str) -> Vec<f64> {
+    elections_with(scenario, 12, &["--queue-groups", "3"], " leads group 1 ")
 }
 
 #[test]
 fn several_groups_on_each_node_keep_every_promise() {
-    for scenario in ["leader-restart", "disk-rolled-back"] {
-        let elections = elections_of_an_idle_group(scenario);
+    for scenario in ["between-queues", "leader-restart", "disk-rolled-back"] {
+        let elections = elections_of_a_queue_group(scenario);
         assert!(elections.len() > 1, "{scenario}: {elections:?}");
     }
 }
 
 #[test]
-fn the_heartbeats_of_a_node_keep_the_leaders_of_its_idle_groups() {
-    let elections = elections_of_an_idle_group("smoke");
+fn the_heartbeats_of_a_node_keep_the_leaders_of_its_queue_groups() {
+    let elections = elections_of_a_queue_group("smoke");
     assert_eq!(elections.len(), 1, "{elections:?}");
 }
 
@@ -219,9 +220,12 @@ fn planted_bugs_are_caught() {
         "stamp-without-bound",
         "rule-without-gate",
         "raised-by-majority",
+        "channel-repeats",
+        "channel-skips",
+        "refusal-forgotten",
     ]);
     assert_eq!(code, Some(0), "{text}");
-    assert!(text.contains("11 of 11 bugs caught"), "{text}");
+    assert!(text.contains("14 of 14 bugs caught"), "{text}");
 }
 
 #[test]

@@ -181,6 +181,10 @@ pub struct NodeConfig {
     pub members: Vec<Member>,
     /// Creates a new cluster if the folder is empty. Set on exactly one node of a new cluster.
     pub bootstrap: bool,
+    /// The number of Raft groups over which queues and topics are spread, the same on all nodes and for ever. With 0,
+    /// the cluster's own group holds all of them. Only the simulator sets another number: lists, the console, webhooks,
+    /// users' access keys, membership changes and recovery do not support queue groups.
+    pub queue_groups: u32,
     /// How long a request may wait for a leader and a majority before it fails with 503.
     pub request_timeout: Duration,
     /// The account of callers whose access key is not an account id.

@@ -7,6 +7,7 @@ use futures_util::future::{join_all, select_all};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_queue::command::Event;
+use zonemq_queue::directory::Directory;
 use zonemq_raft::{
     Ended, Exclusion, Group, GroupConfig, GroupId, Host, LogThrottle, NodeIdentity, PeerServer,
     Peers,
@@ -39,15 +40,17 @@ use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
 use crate::leader::admission::Admission;
+use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::long_polling::Waiters;
 use crate::leader::message_counts::MessageCounters;
+use crate::leader::queue_group::QueueGroup;
 use crate::leader::queue_history::QueueHistory;
 use crate::leader::request_ids::Session;
 use crate::leader::rules_upgrade::RulesUpgrade;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::ContractChecker;
-use crate::leader::{expirations, message_moves, queue_readings};
+use crate::leader::{channels, expirations, message_moves, queue_readings};
 use crate::membership::member_list::MemberList;
 use crate::membership::reconciler;
 use crate::metrics::registry::Metrics;
@@ -97,7 +100,10 @@ impl Node {
         metrics.add_log(wal.stats());
         let limit = ConnectionLimit::new(file_descriptors.clients);
         metrics.add_connections(limit.usage());
-        let (hosted, snapshot_log_bytes) = (groups::hosted(), config.snapshot_log_bytes);
+        let directory = Directory {
+            queue_groups: config.queue_groups,
+        };
+        let (hosted, snapshot_log_bytes) = (groups::hosted(directory), config.snapshot_log_bytes);
         let host = Host::start(
             &world,
             wal.clone(),
@@ -135,9 +141,16 @@ impl Node {
         let contracts = ContractChecker::new(&world);
         let mut background = JoinSet::new();
         let services = replicas.iter().zip(events).map(|(group, events)| {
+            let is_queue_group = group.id() != GroupId::CLUSTER;
+            let others = directory.groups().filter(|other| other.0 != group.id().0);
             let service = LeaderService {
                 group: group.clone(),
                 session: Arc::new(Session::new(world.chance().next_u64())),
+                queue_group: is_queue_group.then(|| QueueGroup {
+                    cluster: cluster.clone(),
+                    directory,
+                }),
+                arrivals: Arrivals::new(others.filter(|_| is_queue_group)),
                 waiters: Waiters::default(),
                 move_task_started: Arc::default(),
                 disk_monitor: disk_monitor.clone(),
@@ -153,7 +166,7 @@ impl Node {
             start_queue_tasks(config.id, &service, events, &mut background);
             service
         });
-        let groups = Groups::new(services.collect());
+        let groups = Groups::new(directory, services.collect());
         let (passed_on, forwarded) = mpsc::channel(WAITING_FORWARDED);
         let (inspect, inspections) = mpsc::channel(WAITING_INSPECTIONS);
         background.spawn(forwarding::serve(groups.clone(), forwarded));
@@ -198,6 +211,7 @@ impl Node {
         });
         background.spawn(fan_out::serve(state.clone(), inspections));
         watch(&state, settled, &mut background);
+        start_channels(&state, &mut background);
         let tls = port(&state, shown, &mut background).map_err(StartError::Tls)?;
         let mut serving = JoinSet::new();
         let endpoints = Arc::new(Endpoints::new(state));
@@ -274,6 +288,17 @@ fn watch<W: World>(
     }
     background.spawn(workers::run(state.clone()));
     background.spawn(cluster_secrets::wrap_for_all_keys(state.clone()));
+}
+
+/// Starts the tasks that carry messages between queue groups.
+fn start_channels<W: World>(state: &Arc<NodeState<W>>, background: &mut JoinSet<()>) {
+    let groups = state.groups.with_queues();
+    for from in groups.filter(|service| service.queue_group.is_some()) {
+        for to in from.arrivals.receivers() {
+            background.spawn(channels::deliver(state.clone(), from.clone(), to));
+        }
+        background.spawn(channels::find_missing_queues(state.clone(), from.clone()));
+    }
 }
 
 /// Starts the background tasks for the queues of one group.

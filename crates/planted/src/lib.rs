@@ -1,14 +1,12 @@
 //! Changes that only the simulator's build can make to a node: injected bugs, which prove that the simulator and its
-//! judge would find them, smaller limits, and idle groups.
+//! judge would find them, and smaller limits.
 //!
 //! Each bug is one wrong line, where a developer could really make that mistake. Without the feature `plant`, which
 //! only the simulator's build has, [`is_planted`] is the constant `false` and the compiler removes all bugs. A process
 //! has at most one.
 
-mod idle_groups;
 mod limits;
 
-pub use idle_groups::*;
 pub use limits::*;
 
 macro_rules! bugs {
@@ -133,6 +131,12 @@ bugs! {
     FanOutForgetsOne = "fan-out-forgets-one",
     /// Only the first message of a batch is stored, although all are acknowledged.
     BatchKeepsTheFirst = "batch-keeps-the-first",
+    /// A group takes the items of a channel again if their delivery is repeated.
+    ChannelRepeats = "channel-repeats",
+    /// An acknowledgement removes all items of a channel, also those that were appended after the delivery.
+    ChannelSkips = "channel-skips",
+    /// The answer to a repeated delivery lacks the items that were refused the first time.
+    RefusalForgotten = "refusal-forgotten",
 }
 
 /// Whether the process has this bug.

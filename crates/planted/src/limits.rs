@@ -14,6 +14,8 @@ pub enum Limit {
     DeadLettersInAReceive,
     /// Seconds between two reports of a disk time.
     SecondsBetweenDiskTimes,
+    /// Bytes that one delivery takes from a channel.
+    BytesInADelivery,
 }
 
 /// The number of rules that only the simulator's build knows.

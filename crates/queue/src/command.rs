@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::channels::{ChannelCommand, Delivery};
 use crate::cluster::access_keys::AccessKeyCommand;
 use crate::cluster::asked_by::AskedBy;
 use crate::cluster::members::MemberCommand;
 use crate::cluster::rules::{Build, Rules};
-use crate::ids::{MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, TopicKey};
+use crate::ids::{GroupNumber, MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, TopicKey};
 use crate::message::{ContentPlace, LoggedMessage, NewMessage};
 use crate::messages::identity::Identity;
 use crate::messages::receipt_handle::ReceiptHandle;
@@ -218,6 +219,10 @@ pub enum Command {
         /// At most 100. The id is compared, since another queue of the same name has other messages.
         messages: Vec<(MessageKey, MessageId)>,
     },
+    /// A command about the [channels](crate::channels) of this group. Only in clusters with queue groups.
+    Channel(Box<ChannelCommand>),
+    /// Takes items of a channel from another group. Only in clusters with queue groups.
+    Deliver(Box<Delivery>),
 }
 
 /// Whether the 60-second waiting times of AWS apply.
@@ -262,6 +267,8 @@ impl Command {
             | Command::AdvanceClock { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
+            | Command::Channel(_)
+            | Command::Deliver(_)
             | Command::Member(_) => None,
         }
     }
@@ -309,6 +316,8 @@ impl Command {
             Command::AccessKey(command) => command.name(),
             Command::Member(command) => command.name(),
             Command::ReturnDeadLetters { .. } => "ReturnDeadLetters",
+            Command::Channel(command) => command.name(),
+            Command::Deliver(_) => "Deliver",
         }
     }
 
@@ -317,6 +326,7 @@ impl Command {
         match self {
             Command::SendMessages { messages, .. } => messages.len(),
             Command::Publish { messages, .. } => messages.len(),
+            Command::Deliver(delivery) => delivery.contents().count(),
             _ => 0,
         }
     }
@@ -352,6 +362,8 @@ impl Command {
             | Command::ReturnDeadLetters { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
+            | Command::Channel(_)
+            | Command::Deliver(_)
             | Command::Member(_) => true,
         }
     }
@@ -388,6 +400,8 @@ impl Command {
             | Command::AdvanceClock { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
+            | Command::Channel(_)
+            | Command::Deliver(_)
             | Command::Member(_) => false,
         }
     }
@@ -416,6 +430,12 @@ pub enum Event {
     QueueDeleted { queue: QueueKey },
     /// The clock was advanced, so any queue may have new visible messages.
     ClockAdvanced,
+    /// An item was appended to the channel to another group.
+    Appended {
+        to: GroupNumber,
+        /// The number after it.
+        end: u64,
+    },
 }
 
 /// A message that was moved as a dead letter, or back from a dead-letter queue.

@@ -49,6 +49,11 @@ impl QueueKey {
         }
     }
 
+    /// An upper estimate of the encoded size.
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        4 + self.account.len() + self.region.len() + self.name.len()
+    }
+
     /// Whether this is an internal queue of an HTTP subscription.
     pub fn is_outbox(&self) -> bool {
         self.account == OUTBOXES
@@ -101,6 +106,17 @@ impl fmt::Debug for SubscriptionId {
 /// id, so old receipt handles are not valid for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QueueId(pub u64);
+
+/// A Raft group, which has a [state](crate::state::State) of its own.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct GroupNumber(pub u32);
+
+impl GroupNumber {
+    /// The group with the data of the cluster itself.
+    pub const CLUSTER: GroupNumber = GroupNumber(0);
+}
 
 /// A message move task. Ids are assigned in the order in which tasks are started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -12,14 +12,17 @@
 //! | [`queues`] | names, attributes, tags and access policies of queues |
 //! | [`messages`] | the messages of a queue: order, delays, visibility timeouts, deduplication, retention, dead letters |
 //! | [`topics`] | topics, subscriptions, publishing |
+//! | [`directory`], [`channels`] | which Raft group holds a queue, and how messages get to queues of other groups |
 //! | [`cluster`] | the cluster itself: nodes, access keys, secrets, rules versions |
 //!
 //! [`ids`], [`message`] and [`time`] hold the types that all of them use, and `collections` the maps and sets that make
 //! snapshots cheap.
 
+pub mod channels;
 pub mod cluster;
 mod collections;
 pub mod command;
+pub mod directory;
 pub mod ids;
 pub mod message;
 pub mod messages;

@@ -18,6 +18,7 @@ pub(crate) mod partition;
 pub mod receipt_handle;
 mod receive;
 mod receive_attempts;
+mod removed;
 mod requests;
 mod retention;
 mod snapshot;
@@ -44,6 +45,7 @@ use crate::time::{Millis, Seconds};
 use dead_letters::DeadLetterHistory;
 use delays::Delay;
 use pages::Pages;
+pub(crate) use removed::Removed;
 pub(crate) use snapshot::MessagesPart;
 pub(crate) use stored_message::StoredMessage;
 use stored_message::Visibility;
@@ -270,10 +272,28 @@ impl Messages {
         self.insert(now, Delay::None, moved.moved(now, identity));
     }
 
-    fn insert(&mut self, now: Millis, delay: Delay, mut message: StoredMessage) -> SequenceNumber {
+    /// The key of the next message.
+    pub(crate) fn next_key(&self) -> MessageKey {
+        MessageKey(self.next)
+    }
+
+    fn insert(&mut self, now: Millis, delay: Delay, message: StoredMessage) -> SequenceNumber {
         let number = self.next;
         self.next += 1;
-        let key = MessageKey(number);
+        self.insert_as(MessageKey(number), now, delay, message);
+        if is_planted(Bug::SequenceNumberReused) {
+            return SequenceNumber(self.by_key.len());
+        }
+        SequenceNumber(number)
+    }
+
+    fn insert_as(
+        &mut self,
+        key: MessageKey,
+        now: Millis,
+        delay: Delay,
+        mut message: StoredMessage,
+    ) {
         message.visibility = match delay {
             Delay::None => Visibility::Delayed { until: now },
             Delay::Until(until) => Visibility::Delayed { until },
@@ -292,10 +312,6 @@ impl Messages {
             Delay::Until(until) => drop(self.delayed.insert((until, key))),
             Delay::OfQueue => drop(self.waiting.insert(key)),
         }
-        if is_planted(Bug::SequenceNumberReused) {
-            return SequenceNumber(self.by_key.len());
-        }
-        SequenceNumber(number)
     }
 
     /// Makes a hidden message visible.
@@ -349,7 +365,7 @@ impl Messages {
 
     /// Removes a message, whatever its state.
     fn remove(&mut self, key: MessageKey) -> Option<StoredMessage> {
-        let mut message = self.by_key.remove(key)?;
+        let message = self.by_key.remove(key)?;
         if self.keeps_its_age(&message) {
             self.older.remove(&(message.sent_at, key));
         } else {
@@ -376,17 +392,8 @@ impl Messages {
                 self.became_receivable += u64::from(unlocked);
             }
         }
-        if let Some(history) = self.dead_letter_histories.remove(&key) {
-            // If the message is moved to another queue, its original send time counts.
-            message.sent_at = history.sent_at;
-        }
+        self.dead_letter_histories.remove(&key);
         Some(message)
-    }
-
-    /// Removes the next visible message, to be moved to another queue.
-    pub(crate) fn take_first(&mut self) -> Option<StoredMessage> {
-        let key = self.next_messages(1, None).pop()?;
-        self.remove(key)
     }
 
     /// A message, if it is visible.
@@ -399,22 +406,18 @@ impl Messages {
         .then_some(message)
     }
 
-    /// Removes a visible message, to be moved to another queue.
-    pub(crate) fn take_visible(&mut self, key: MessageKey) -> Option<StoredMessage> {
-        self.visible_message(key)?;
-        self.remove(key)
-    }
-
     /// The next visible message.
-    pub(crate) fn first(&self) -> Option<&StoredMessage> {
+    pub(crate) fn first(&self) -> Option<(MessageKey, &StoredMessage)> {
         let key = self.next_messages(1, None).pop()?;
-        self.by_key.get(key)
+        Some((key, self.by_key.get(key)?))
     }
 
     /// Removes and returns all messages. Their keys are not used again, so old receipt handles stay invalid.
     pub(crate) fn purge(&mut self, queue: &QueueKey) -> Messages {
         if is_planted(Bug::PurgeMissesInFlight) {
-            while self.take_first().is_some() {}
+            while let Some((key, _)) = self.first() {
+                self.remove(key);
+            }
             return Messages::new(queue);
         }
         let empty = Messages {

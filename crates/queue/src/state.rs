@@ -1,7 +1,7 @@
 //! The replicated state of a Raft group, and how commands are applied to it.
 //!
 //! [`State::apply`] executes the commands of a batch one by one. The commands themselves are implemented by subject:
-//! `queues/lifecycle.rs`, `messages/requests.rs`, `messages/move_messages.rs` and `topics/requests.rs`.
+//! `queues/lifecycle.rs`, `messages/requests.rs`, `messages/move_messages.rs`, `topics/requests.rs` and `channels.rs`.
 
 pub(crate) mod clock;
 pub mod garbage;
@@ -14,6 +14,7 @@ pub(crate) mod upkeep;
 
 use zonemq_planted::{Bug, is_planted};
 
+use crate::channels::{Channels, Sending};
 use crate::cluster::access_keys::AccessKeys;
 use crate::cluster::legacy_policies::LegacyPolicies;
 use crate::cluster::members::Members;
@@ -48,6 +49,7 @@ pub struct State {
     pub(crate) access_keys: AccessKeys,
     pub(crate) members: Members,
     pub(crate) legacy_policies: LegacyPolicies,
+    pub(crate) channels: Channels,
 }
 
 /// What a command needs besides its parameters, and where it reports events.
@@ -141,6 +143,7 @@ impl State {
                 if let Some(reply) = self.sessions.settled(self.clock.wall(), request) {
                     return reply;
                 }
+                let earlier_events = events.len();
                 let context = Context {
                     nonce: batch.nonce,
                     ordinal,
@@ -149,7 +152,11 @@ impl State {
                     garbage: &mut garbage,
                     upkeep: &mut upkeep,
                 };
-                let reply = self.execute(&request.command, context);
+                let mut reply = self.execute(&request.command, context);
+                if self.channels.are_used() {
+                    let events = &events[earlier_events..];
+                    reply = reply.map(|it| Sending::around(it, &request.command, events));
+                }
                 if reply.is_ok() {
                     self.legacy_policies.note(&request.command);
                 }
@@ -265,6 +272,8 @@ impl State {
             Command::ReturnDeadLetters { queue, messages } => {
                 self.return_dead_letters(queue, messages, context)
             }
+            Command::Channel(command) => Ok(self.apply_to_channels(command, context)),
+            Command::Deliver(delivery) => Ok(self.take_delivery(delivery, context)),
         }
     }
 
@@ -275,7 +284,7 @@ impl State {
     }
 
     /// Switches to the next rules. Policies that exist when requests get all condition keys become legacy policies.
-    fn raise_rules(&mut self, to: Rules) -> Outcome<ContentPlace> {
+    pub(crate) fn raise_rules(&mut self, to: Rules) -> Outcome<ContentPlace> {
         let knew_all = self.cluster.rules.know_all_condition_keys();
         self.cluster.raise(to);
         if !knew_all && self.cluster.rules.know_all_condition_keys() {
@@ -321,8 +330,9 @@ fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [
 }
 
 /// Whether a retry must get this reply instead of being executed again. An empty receive changed nothing, and its
-/// retry may find a message.
+/// retry may find a message. Channels recognise repetitions themselves.
 fn is_worth_remembering(command: &Command, reply: &Reply<ContentPlace>) -> bool {
     let found_nothing = matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty());
-    command.changes_state() && !found_nothing
+    let is_idempotent = matches!(command, Command::Channel(_) | Command::Deliver(_));
+    command.changes_state() && !found_nothing && !is_idempotent
 }

@@ -5,6 +5,7 @@ pub mod contract;
 pub mod endpoint;
 mod fifo_topic;
 mod publish;
+pub(crate) mod published;
 mod requests;
 mod resubscribe;
 pub mod subscription;

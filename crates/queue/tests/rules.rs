@@ -5,7 +5,11 @@
 //!
 //! Messages are identified by their body, and deliveries by body and receive count: `apple#2` is the receipt handle of
 //! the second delivery of apple.
+//!
+//! After `in-groups`, each queue is in the group that its name decides, and a script names a group by any queue or topic
+//! in it. Nothing passes through a channel before the script says `deliver` and `acknowledge`.
 
+mod groups;
 mod log;
 
 use std::collections::BTreeMap;
@@ -13,19 +17,21 @@ use std::convert::Infallible;
 use std::fmt::{Display, Write};
 
 use datadriven::{TestCase, walk};
+use zonemq_queue::channels::{Acknowledgement, ChannelCommand, Delivery};
 use zonemq_queue::cluster::rules::Rules;
-use zonemq_queue::command::{Batch, Command, Cooldown, Event, Outcome, Reply, Request};
-use zonemq_queue::ids::{MoveTaskId, QueueKey, RequestId, SessionId};
+use zonemq_queue::command::{Command, Cooldown, Event, Outcome, Reply};
+use zonemq_queue::ids::{GroupNumber, MoveTaskId, QueueKey};
 use zonemq_queue::message::{Content, NewMessage};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::{
     AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit, RedriveAllowPolicy,
     RedrivePolicy,
 };
-use zonemq_queue::state::Readiness;
+use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::{Millis, Seconds};
+use zonemq_queue::topics::command::{Part, Publication};
 
-use log::Logged;
+use groups::{Groups, create_topic, named, subscribe, topic_named};
 
 #[test]
 fn queues_behave_as_the_scripts_say() {
@@ -37,8 +43,12 @@ fn queues_behave_as_the_scripts_say() {
 
 /// Executes the steps of one script.
 struct Script {
-    logged: Logged,
+    groups: Groups,
     now: Millis,
+    /// How far the clocks of groups are ahead.
+    skews: BTreeMap<GroupNumber, Seconds>,
+    deliveries: Vec<Delivery>,
+    answers: Vec<Acknowledgement>,
     requests: u64,
     handles: BTreeMap<String, ReceiptHandle>,
     task: MoveTaskId,
@@ -47,8 +57,11 @@ struct Script {
 impl Script {
     fn new() -> Self {
         Script {
-            logged: Logged::by(Rules::NEWEST),
+            groups: Groups::new(Rules::NEWEST, 0),
             now: Millis(0),
+            skews: BTreeMap::new(),
+            deliveries: Vec::new(),
+            answers: Vec::new(),
             requests: 0,
             handles: BTreeMap::new(),
             task: MoveTaskId(0),
@@ -61,8 +74,28 @@ impl Script {
             // Only as the first step. The cluster stays at these rules.
             "by-rules" => {
                 let rules = number(step, "number").expect("a number");
-                self.logged = Logged::by(Rules(u16::try_from(rules).expect("a u16")));
+                self.groups = Groups::new(Rules(u16::try_from(rules).expect("a u16")), 0);
                 format!("rules {rules}")
+            }
+            // Only as the first step. The input has names, whose groups are shown.
+            "in-groups" => {
+                self.groups = Groups::new(Rules::NEWEST, number(step, "number").expect("a number"));
+                let group = |name| format!("{name} is in group {}", self.group_of(&named(name)).0);
+                step.input.lines().map(group).collect::<Vec<_>>().join("\n")
+            }
+            "clock-ahead" => {
+                let seconds = Seconds(number(step, "seconds").expect("seconds"));
+                self.skews.insert(self.group_of(&queue(step)), seconds);
+                "done".to_owned()
+            }
+            "deliver" => self.deliver(step),
+            "acknowledge" => self.acknowledge(step),
+            "found" => {
+                let found = ChannelCommand::QueueFound(named(&text(step, "name").expect("a name")));
+                self.apply_in(
+                    self.group_of(&queue(step)),
+                    Command::Channel(Box::new(found)),
+                )
             }
             "advance-clock" => {
                 let millis = Seconds(number(step, "seconds").expect("seconds")).as_millis();
@@ -72,13 +105,52 @@ impl Script {
             "repeat" => self.repeat(step),
             _ => {
                 let command = self.command(step);
-                self.apply(command)
+                match text(step, "checked-by") {
+                    Some(name) => {
+                        self.print_reply(self.state_of(&named(&name)).check_mentions(&command))
+                    }
+                    None => self.apply(command),
+                }
             }
         };
-        self.logged.restore_from_snapshot();
+        self.groups.restore_from_snapshots();
         step.expect_empty().expect("all arguments have a meaning");
         told.push('\n');
         told
+    }
+
+    fn group_of(&self, queue: &QueueKey) -> GroupNumber {
+        self.groups.directory.group_of_queue(queue)
+    }
+
+    fn state_of(&self, queue: &QueueKey) -> &State {
+        &self.groups.by_number[&self.group_of(queue)].state
+    }
+
+    /// The next delivery of a channel, or with `again=N` the Nth one of the script.
+    fn deliver(&mut self, step: &mut TestCase) -> String {
+        let delivery = if let Some(again) = number(step, "again") {
+            self.deliveries[again as usize - 1].clone()
+        } else {
+            let [from, to] = ["from", "to"].map(|end| named(&text(step, end).expect("a name")));
+            let Some(next) = self
+                .groups
+                .next_delivery(self.group_of(&from), self.group_of(&to))
+            else {
+                return "the channel is empty".to_owned();
+            };
+            let is_readable = flag(step, "unreadable").is_none();
+            next.map_contents(|content| is_readable.then_some(content))
+        };
+        self.deliveries.push(delivery.clone());
+        self.apply(Command::Deliver(Box::new(delivery)))
+    }
+
+    /// Passes on the answer to the latest delivery, or with `of=N` that to the Nth one.
+    fn acknowledge(&mut self, step: &mut TestCase) -> String {
+        let at = number(step, "of").map_or(self.answers.len(), |of| of as usize) - 1;
+        let answer = ChannelCommand::Acknowledge(self.answers[at].clone());
+        self.apply_in(self.deliveries[at].from, Command::Channel(Box::new(answer)))
     }
 
     fn after(&mut self, step: &mut TestCase) -> String {
@@ -90,7 +162,8 @@ impl Script {
 
     /// When a long poll on this queue would return.
     fn ready(&mut self, step: &mut TestCase) -> String {
-        match self.logged.state.readiness(&queue(step), self.now) {
+        let queue = queue(step);
+        match self.state_of(&queue).readiness(&queue, self.now) {
             Readiness::Now => "now".to_owned(),
             Readiness::At(stamp) => format!("at {} ms", stamp.0),
             Readiness::Empty => "nothing to wait for".to_owned(),
@@ -108,7 +181,11 @@ impl Script {
             messages: step.input.lines().map(|body| message(body, None)).collect(),
         };
         let finished_below = if finished { sequence + 1 } else { 0 };
-        self.apply_request(sequence, finished_below, command)
+        self.apply_request(
+            self.groups.home_of(&command),
+            (sequence, finished_below),
+            command,
+        )
     }
 
     fn command(&mut self, step: &mut TestCase) -> Command {
@@ -138,24 +215,11 @@ impl Script {
                 queue,
                 cooldown: cooldown(step),
             },
-            "send" => {
-                let delay = number(step, "delay").map(Seconds);
-                let message_group = text(step, "group");
-                let deduplication_id = text(step, "dedup");
-                let messages = step.input.lines().map(|body| {
-                    let mut message = message(body, delay);
-                    message.message_group.clone_from(&message_group);
-                    message
-                        .content
-                        .deduplication_id
-                        .clone_from(&deduplication_id);
-                    message
-                });
-                Command::SendMessages {
-                    queue,
-                    messages: messages.collect(),
-                }
-            }
+            "send" => Command::SendMessages {
+                queue,
+                messages: messages(step),
+            },
+            "create-topic" | "subscribe" | "publish" => topic_command(step, &queue),
             "receive" => Command::ReceiveMessages {
                 queue,
                 max_messages: u8::try_from(number(step, "max").unwrap_or(10)).expect("a u8"),
@@ -216,7 +280,10 @@ impl Script {
 
     /// Names messages by their places in the queue, a line for each: the first is 1.
     fn return_dead_letters(&self, queue: QueueKey, places: &str) -> Command {
-        let seen = self.logged.state.peek(&queue, None, 100).expect("a queue");
+        let seen = self
+            .state_of(&queue)
+            .peek(&queue, None, 100)
+            .expect("a queue");
         let places = places.lines().map(str::parse::<usize>);
         let messages = places.map(|place| &seen[place.expect("a place") - 1]);
         let messages = messages.map(|message| (message.key, message.id)).collect();
@@ -234,27 +301,17 @@ impl Script {
     }
 
     fn apply(&mut self, command: Command) -> String {
-        self.requests += 1;
-        self.apply_request(self.requests, 0, command)
+        self.apply_in(self.groups.home_of(&command), command)
     }
 
-    fn apply_request(&mut self, sequence: u64, finished_below: u64, command: Command) -> String {
-        let id = RequestId {
-            session: SessionId(1),
-            sequence,
-        };
-        let batch = Batch {
-            stamp: self.now,
-            nonce: u128::from(sequence),
-            requests: vec![Request {
-                id,
-                finished_below,
-                asked_by: None,
-                command,
-            }],
-        };
-        let (mut replies, events) = self.logged.apply(&batch);
-        let reply = replies.pop().expect("one request, one reply");
+    fn apply_in(&mut self, group: GroupNumber, command: Command) -> String {
+        self.requests += 1;
+        self.apply_request(group, (self.requests, 0), command)
+    }
+
+    fn apply_request(&mut self, group: GroupNumber, id: (u64, u64), command: Command) -> String {
+        let stamp = self.now + self.skews.get(&group).copied().unwrap_or(Seconds(0));
+        let (reply, events) = self.groups.apply(group, stamp, id, command);
         let mut told = self.print_reply(reply);
         for event in &events {
             write!(told, "\n  ({})", print_event(event)).expect("text has room");
@@ -313,14 +370,26 @@ impl Script {
             }
             Ok(Outcome::MoveTaskCancelled { moved }) => format!("cancelled after {moved}"),
             Ok(Outcome::MessagesMoved { count }) => format!("{count} moved"),
+            Ok(Outcome::Sending(sending)) => {
+                let reply = self.print_reply(Ok(sending.outcome));
+                format!(
+                    "{reply}\n  (the reply waits for {} channels)",
+                    sending.ends.len()
+                )
+            }
+            Ok(Outcome::Delivered(answer)) => {
+                let printed = format!("has {} items, refuses {}", answer.end, answer.refused.len());
+                self.answers.push(*answer);
+                printed
+            }
+            Ok(Outcome::Topic(_)) => "done".to_owned(),
             Ok(
-                other @ (Outcome::Topic(_)
-                | Outcome::Notified(_)
+                other @ (Outcome::Notified(_)
                 | Outcome::AccessKey(_)
                 | Outcome::WrappedKeys(_)
                 | Outcome::Secret(_)
                 | Outcome::Member(_)),
-            ) => panic!("scripts only use commands about queues: {other:?}"),
+            ) => panic!("scripts have no step with this result: {other:?}"),
             Ok(Outcome::Received(messages)) => {
                 let mut lines = Vec::new();
                 for message in messages {
@@ -364,6 +433,7 @@ fn print_event(event: &Event) -> String {
             "a message moved from {} to {}",
             moved.from.name, moved.to.name
         ),
+        Event::Appended { to, end } => format!("item {end} for group {}", to.0),
         Event::ClockAdvanced => "the clock was advanced".to_owned(),
     }
 }
@@ -372,12 +442,41 @@ fn queue(step: &mut TestCase) -> QueueKey {
     named(&text(step, "queue").unwrap_or_else(|| "fruit".to_owned()))
 }
 
-fn named(name: &str) -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "us-east-1".to_owned(),
-        name: name.to_owned(),
+fn topic_command(step: &mut TestCase, queue: &QueueKey) -> Command {
+    let topic = text(step, "topic").unwrap_or_else(|| "news".to_owned());
+    match step.directive.as_str() {
+        "create-topic" => create_topic(&topic),
+        "subscribe" => subscribe(&topic, &queue.name, text(step, "dead-letters").as_deref()),
+        _ => {
+            let messages = messages(step).into_iter();
+            Command::Publish {
+                topic: Box::new(topic_named(&topic)),
+                messages: messages
+                    .map(|message| Publication {
+                        message,
+                        part: Part::Message,
+                    })
+                    .collect(),
+            }
+        }
     }
+}
+
+/// One for each line of the input.
+fn messages(step: &mut TestCase) -> Vec<NewMessage> {
+    let delay = number(step, "delay").map(Seconds);
+    let message_group = text(step, "group");
+    let deduplication_id = text(step, "dedup");
+    let messages = step.input.lines().map(|body| {
+        let mut message = message(body, delay);
+        message.message_group.clone_from(&message_group);
+        message
+            .content
+            .deduplication_id
+            .clone_from(&deduplication_id);
+        message
+    });
+    messages.collect()
 }
 
 fn changes(step: &mut TestCase) -> AttributeChanges {

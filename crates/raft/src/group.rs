@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Event, Reply, Request};
+use zonemq_queue::message::{Content, ContentPlace};
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Progress, RecoveredGroup};
 use zonemq_world::{Chance, World};
@@ -307,6 +308,12 @@ impl Group {
         let reply = self.proposer.propose(request).await?;
         let filled = self.contents.fill(reply).await;
         filled.map_err(|_| ProposeError::Unreadable)
+    }
+
+    /// Reads message bodies from the log, or from a peer if they are damaged here. `None` for each body that was deleted,
+    /// or that no node can deliver now.
+    pub async fn contents(&self, places: &[ContentPlace]) -> Vec<Option<Content>> {
+        self.contents.readable(places).await
     }
 
     /// Reads the applied state, which may lag behind the committed entries.

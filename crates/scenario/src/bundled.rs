@@ -9,6 +9,10 @@ pub const BUNDLED: &[(&str, &str)] = &[
     ("topics", include_str!("../scenarios/topics.toml")),
     ("fifo-topics", include_str!("../scenarios/fifo-topics.toml")),
     (
+        "between-queues",
+        include_str!("../scenarios/between-queues.toml"),
+    ),
+    (
         "leader-restart",
         include_str!("../scenarios/leader-restart.toml"),
     ),

@@ -26,6 +26,8 @@ pub enum Workload {
     Topics,
     /// A FIFO topic with FIFO queues as subscribers. Publishers retry with the same deduplication id.
     FifoTopics,
+    /// A topic with a subscriber that does not exist, so that all messages go to the subscription's dead-letter queue.
+    Undeliverable,
     /// Delayed messages.
     Delays,
     /// A queue that is purged regularly.
@@ -115,6 +117,7 @@ impl Workload {
                 };
                 names.map(|name| (name, fifo.clone())).into()
             }
+            Workload::Undeliverable => vec![("undelivered", standard)],
             Workload::Delays => vec![(
                 "later",
                 Settings {
@@ -143,6 +146,7 @@ impl Workload {
             | Workload::Retries
             | Workload::Topics
             | Workload::FifoTopics
+            | Workload::Undeliverable
             | Workload::Delays => false,
         }
     }
@@ -156,15 +160,24 @@ impl Workload {
             | Workload::DeadLetters
             | Workload::Retries
             | Workload::Topics
+            | Workload::Undeliverable
             | Workload::Delays
             | Workload::Purges
             | Workload::Retention => None,
         }
     }
 
-    /// Whether senders publish to a topic, to which all queues are subscribed.
+    /// Whether senders publish to a topic, whose messages get to all queues.
     pub fn has_topic(self) -> bool {
-        matches!(self, Workload::Topics | Workload::FifoTopics)
+        matches!(
+            self,
+            Workload::Topics | Workload::FifoTopics | Workload::Undeliverable
+        )
+    }
+
+    /// The queue that is subscribed in place of each real one, and is never created.
+    pub fn missing_subscriber(self) -> Option<&'static str> {
+        (self == Workload::Undeliverable).then_some("nowhere")
     }
 
     /// The queue or topic to which messages are sent.
@@ -177,6 +190,7 @@ impl Workload {
             Workload::Retries => "first-try",
             Workload::Topics => "news",
             Workload::FifoTopics => "lines.fifo",
+            Workload::Undeliverable => "bulletin",
             Workload::Delays => "later",
             Workload::Purges => "wiped",
             Workload::Retention => "brief",

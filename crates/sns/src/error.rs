@@ -113,6 +113,10 @@ pub(crate) fn refused(error: CommandError, operation: Operation) -> Error {
             Kind::ServiceUnavailable,
             "The cluster's disks are full. Messages can still be received and deleted. Publishing works again once there is space.",
         ),
+        CommandError::ChannelFull => Error::new(
+            Kind::ServiceUnavailable,
+            "Nothing was published, because too many messages are waiting for a subscribed queue whose nodes are unavailable or out of disk space. Try again later.",
+        ),
         CommandError::RequestAbandoned => Error::new(
             Kind::ServiceUnavailable,
             "The request was cancelled before it was executed. Try again.",

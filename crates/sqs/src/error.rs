@@ -366,9 +366,10 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
         ),
         CommandError::AccessDenied(why) => Error::new(ErrorCode::AccessDenied, why),
         CommandError::MasterKey(why) => master_key(why),
-        CommandError::Topic(_) | CommandError::AccessKey(_) | CommandError::Member(_) => {
-            Error::unexpected_reply()
-        }
+        CommandError::Topic(_)
+        | CommandError::ChannelFull
+        | CommandError::AccessKey(_)
+        | CommandError::Member(_) => Error::unexpected_reply(),
     }
 }
 

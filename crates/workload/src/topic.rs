@@ -38,16 +38,32 @@ fn element<'a>(answer: &'a str, name: &str) -> Option<&'a str> {
 }
 
 impl<N: Network, C> RecordedClient<N, C> {
-    /// Creates a topic, if it does not exist, and subscribes these queues.
-    pub async fn subscribe(&mut self, topic: &str, queues: &[&str]) -> CallResult {
+    /// Creates a topic, if it does not exist, and subscribes these queues. With a `missing` queue, subscribes that
+    /// instead, with each of the others as its dead-letter queue.
+    pub async fn subscribe(
+        &mut self,
+        topic: &str,
+        queues: &[&str],
+        missing: Option<&str>,
+    ) -> CallResult {
         let mut create = format!("Action=CreateTopic&Name={}", self.names.name(topic));
         if topic.strip_suffix(".fifo").is_some() {
             create += "&Attributes.entry.1.key=FifoTopic&Attributes.entry.1.value=true";
         }
         let arn = self.names.topic_arn(topic);
         let subscribe = queues.iter().map(|queue| {
-            let endpoint = self.names.arn(queue);
-            format!("Action=Subscribe&TopicArn={arn}&Protocol=sqs&Endpoint={endpoint}")
+            let (endpoint, queue) = (
+                self.names.arn(missing.unwrap_or(queue)),
+                self.names.arn(queue),
+            );
+            let mut call =
+                format!("Action=Subscribe&TopicArn={arn}&Protocol=sqs&Endpoint={endpoint}");
+            if missing.is_some() {
+                let policy = format!("%7B%22deadLetterTargetArn%22:%22{queue}%22%7D");
+                call += "&Attributes.entry.1.key=RedrivePolicy&Attributes.entry.1.value=";
+                call += &policy;
+            }
+            call
         });
         let calls: Vec<String> = [create].into_iter().chain(subscribe).collect();
         for call in calls {

@@ -83,9 +83,10 @@ impl<N: Network, C: Chance> Worker<N, C> {
         }
         if self.workload.has_topic() {
             let (topic, queues) = (self.workload.target(), self.names());
+            let missing = self.workload.missing_subscriber();
             // A cluster may be upgraded too late to support topics. Then there is nothing to drain.
             while self.is_working()
-                && self.client.subscribe(topic, &queues).await != CallResult::Done
+                && self.client.subscribe(topic, &queues, missing).await != CallResult::Done
             {
                 sleep(RETRY_PAUSE).await;
             }
@@ -254,6 +255,7 @@ impl<N: Network, C: Chance> Worker<N, C> {
             | Workload::Retries
             | Workload::Topics
             | Workload::FifoTopics
+            | Workload::Undeliverable
             | Workload::Delays => Duration::from_secs(9),
         };
         loop {
@@ -271,6 +273,7 @@ impl<N: Network, C: Chance> Worker<N, C> {
                 | Workload::Retries
                 | Workload::Topics
                 | Workload::FifoTopics
+                | Workload::Undeliverable
                 | Workload::Delays => {}
             }
         }

@@ -59,7 +59,8 @@ impl Scene {
     pub(super) fn play(node: &str, seed: u64, observer: Observer) -> anyhow::Result<Scene> {
         run::watch_panics();
         let (sim, size) = (run::simulation(seed), Size::default());
-        let mut cluster = Cluster::start(sim, seed, size, STORE, 1, Builds::Newest, recorder);
+        let mut cluster =
+            Cluster::start(sim, seed, size, STORE.into(), 1, Builds::Newest, recorder);
         let damaged = cluster
             .indexes()
             .find(|index| cluster.host(*index).name == node)

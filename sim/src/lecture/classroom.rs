@@ -66,8 +66,15 @@ impl Classroom {
         run::watch_panics();
         let sim = run::simulation(SEED);
         let (size, store) = (Size::default(), Store::default());
-        let mut cluster =
-            Cluster::start(sim, SEED, size, store, 1, Builds::Newest, world::recorder);
+        let mut cluster = Cluster::start(
+            sim,
+            SEED,
+            size,
+            store.into(),
+            1,
+            Builds::Newest,
+            world::recorder,
+        );
         let (orders, waiting) = mpsc::unbounded_channel();
         let host = cluster.clients().first().context("no host for clients")?;
         let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));

@@ -101,7 +101,7 @@ impl Keyring {
 
     /// Whether the cluster has no key for secrets, and this node can create it.
     pub(crate) fn can_create_key(&self) -> bool {
-        self.has_cluster_key() && self.wrapped_keys().is_empty()
+        self.has_cluster_key() && self.unwrapped.get().is_none() && self.wrapped_keys().is_empty()
     }
 
     fn wrapped_keys(&self) -> Vec<Vec<u8>> {

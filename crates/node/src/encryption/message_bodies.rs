@@ -4,7 +4,7 @@
 use std::sync::{Arc, OnceLock};
 
 use zonemq_keys::MasterKey;
-use zonemq_queue::cluster::rules::Cluster;
+use zonemq_queue::cluster::rules::{Cluster, Rules};
 use zonemq_queue::command::{Command, MasterKeyError, Outcome, Reply};
 use zonemq_queue::message::Content;
 use zonemq_queue::messages::encrypted_body::EncryptedBody;
@@ -47,10 +47,14 @@ impl Encryption {
     /// The keyring, if it lacks a key that it should have by now. Before rules 8, a queue would not recognize an
     /// encrypted duplicate of a body that it received in clear.
     pub(crate) fn keyring_without_key(&self, cluster: &Cluster) -> Option<&Keyring> {
-        let is_wanted = self.mode == BodyEncryption::On
-            && cluster.rules.deduplicate_by_body()
-            && self.keyring.can_create_key();
-        is_wanted.then_some(&self.keyring)
+        self.lacks_key(cluster.rules).then_some(&self.keyring)
+    }
+
+    /// Whether bodies should be encrypted under these rules, and this node does not know the cluster's key yet.
+    pub(crate) fn lacks_key(&self, rules: Rules) -> bool {
+        self.mode == BodyEncryption::On
+            && rules.deduplicate_by_body()
+            && self.keyring.can_create_key()
     }
 
     /// Encrypts the bodies in a command, as configured for its queue or topic.

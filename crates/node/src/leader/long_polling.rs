@@ -109,7 +109,7 @@ impl WaitLists {
             // They find out that the queue is gone, and report it.
             Event::QueueDeleted { queue } => self.wake(&queue, u64::MAX),
             Event::ClockAdvanced => self.wake_all(),
-            Event::Published { .. } | Event::Moved(_) => {}
+            Event::Published { .. } | Event::Moved(_) | Event::Appended { .. } => {}
         }
     }
 

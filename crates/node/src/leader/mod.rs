@@ -1,13 +1,16 @@
 //! The work of the leader: executes commands, lets receivers wait, and runs background tasks for queues.
 
 pub(crate) mod admission;
+pub(crate) mod arrivals;
 pub(crate) mod bootstrap_barrier;
+pub(crate) mod channels;
 pub(crate) mod expirations;
 pub(crate) mod long_polling;
 pub(crate) mod message_counts;
 pub(crate) mod message_events;
 pub(crate) mod message_moves;
 pub(crate) mod protocol;
+pub(crate) mod queue_group;
 pub(crate) mod queue_history;
 pub(crate) mod queue_readings;
 pub(crate) mod request_ids;

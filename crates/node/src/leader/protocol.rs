@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use zonemq_queue::cluster::asked_by::AskedBy;
-use zonemq_queue::command::{Outcome, Reply, Request};
+use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::time::Seconds;
 
@@ -16,6 +16,9 @@ pub(crate) enum LeaderRequest {
     Wait(Box<WaitingReceiver>),
     /// Execute a command, and record its caller. Since rules 2.
     ExecuteFor(Box<AskedBy>, Box<Request>),
+    /// Check what a command requires of the queues of this group, without executing it. Only in clusters with queue
+    /// groups.
+    Check(Option<Box<AskedBy>>, Box<Command>),
 }
 
 /// A waiting receiver.

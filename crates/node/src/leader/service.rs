@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until};
+use zonemq_queue::channels::ChannelCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::asked_by::AskedBy;
-use zonemq_queue::command::{Command, CommandError, Event, Outcome, Request};
+use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::{Millis, Seconds};
@@ -16,10 +17,12 @@ use zonemq_queue::topics::command::TopicError;
 use zonemq_raft::{Group, ProposeError};
 
 use super::admission::Admission;
+use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
 use super::message_counts::MessageCounters;
 use super::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
+use super::queue_group::QueueGroup;
 use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::topic_contracts::ContractChecker;
@@ -44,6 +47,9 @@ pub(crate) struct LeaderService {
     /// Numbers the requests of this node to the group, whichever node leads. With one session for all groups, a request
     /// that hangs would keep the replies of the others in memory.
     pub(crate) session: Arc<Session>,
+    /// `None` for the cluster's own group.
+    pub(crate) queue_group: Option<QueueGroup>,
+    pub(crate) arrivals: Arrivals,
     pub(crate) waiters: Waiters,
     /// Wakes the driver of message move tasks.
     pub(crate) move_task_started: Arc<Notify>,
@@ -62,6 +68,9 @@ pub(crate) struct LeaderService {
 impl LeaderService {
     /// Executes a request, and counts the messages in it. Fails as soon as this node does not lead any more.
     pub(crate) async fn serve(&self, request: LeaderRequest) -> Result<LeaderReply, ProposeError> {
+        if let Some(queue_group) = &self.queue_group {
+            Box::pin(queue_group.prepare(self)).await?;
+        }
         let request = match request {
             LeaderRequest::Execute(request) => request,
             LeaderRequest::ExecuteFor(by, mut request) => {
@@ -74,6 +83,7 @@ impl LeaderService {
             }
             // Boxed, so that the future of a send is smaller than that of a waiting receiver.
             LeaderRequest::Wait(wait) => return Box::pin(self.wait(*wait)).await,
+            LeaderRequest::Check(by, command) => return Box::pin(self.check(by, command)).await,
         };
         let counted = self.message_counters.request(&request.command);
         let reply = self.execute(request).await?;
@@ -85,10 +95,15 @@ impl LeaderService {
     }
 
     /// Wakes receivers as batches are applied and as time passes. While this node leads, also counts messages that
-    /// queues get from topics and from each other.
+    /// queues get from topics and from each other, and wakes the tasks of channels.
     pub(crate) async fn wake_receivers(self, me: u64, events: mpsc::Receiver<Vec<Event>>) {
         let leadership = self.group.leadership();
         let count = |events: &[Event]| {
+            for event in events {
+                if let Event::Appended { to, .. } = event {
+                    self.arrivals.note_appended(*to);
+                }
+            }
             if leadership.borrow().leader == Some(me) {
                 let now = self.group.time().now();
                 self.message_counters.count_applied(events, now);
@@ -105,9 +120,40 @@ impl LeaderService {
             .read(|state| self.authorizer.check(state, by, command, now))
     }
 
+    /// Proposes a command of this node itself, whose result says nothing.
+    pub(super) async fn propose_own(&self, command: Command) -> Result<(), ProposeError> {
+        let ticket = self.session.begin();
+        self.group.propose(ticket.request(command)).await.map(drop)
+    }
+
+    pub(super) async fn maintain(&self, command: ChannelCommand) -> Result<(), ProposeError> {
+        self.propose_own(Command::Channel(Box::new(command))).await
+    }
+
+    /// Only a confirmed leader knows all queues and policies of its group.
+    async fn check(
+        &self,
+        by: Option<Box<AskedBy>>,
+        command: Box<Command>,
+    ) -> Result<LeaderReply, ProposeError> {
+        self.confirm_leadership().await?;
+        let allowed = by.map_or(Ok(()), |by| self.allows(&by, &command));
+        let checked = || self.group.read(|state| state.check_mentions(&command));
+        Ok(LeaderReply::Done(allowed.and_then(|()| checked())))
+    }
+
+    /// The reply for the client, once the messages that its command has sent to other groups have arrived.
+    async fn after_arrival(&self, reply: Reply) -> Reply {
+        let Ok(Outcome::Sending(sending)) = reply else {
+            return reply;
+        };
+        Box::pin(self.arrivals.wait_for(&sending.ends)).await;
+        Ok(sending.outcome)
+    }
+
     async fn execute(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
         match &request.command {
-            Command::SendMessages { .. } | Command::Publish { .. }
+            Command::SendMessages { .. } | Command::Publish { .. } | Command::Deliver(_)
                 if self.disk_monitor.refuses_sends() =>
             {
                 Ok(LeaderReply::Done(Err(CommandError::StorageFull)))
@@ -150,6 +196,10 @@ impl LeaderService {
                 self.move_task_started.notify_one();
                 reply.map(LeaderReply::Done)
             }
+            Command::ReturnDeadLetters { .. } => {
+                let reply = self.group.propose(request).await?;
+                Ok(LeaderReply::Done(Box::pin(self.after_arrival(reply)).await))
+            }
             _ => self.group.propose(request).await.map(LeaderReply::Done),
         }
     }
@@ -181,7 +231,10 @@ impl LeaderService {
             }
         }
         self.ensure_filters_known().await?;
-        self.propose_encrypted(request).await
+        Ok(match self.propose_encrypted(request).await? {
+            LeaderReply::Done(reply) => LeaderReply::Done(self.after_arrival(reply).await),
+            other => other,
+        })
     }
 
     /// Filters may refer to the body, which must not be encrypted then. Once its leadership is confirmed, a new
@@ -230,7 +283,7 @@ impl LeaderService {
         }
         let reply = self.group.propose(request).await;
         self.wake_next(queue);
-        match reply? {
+        match self.after_arrival(reply?).await {
             // Another receiver was faster.
             Ok(Outcome::Received(messages)) if messages.is_empty() && poll == Poll::Long => {
                 Ok(LeaderReply::NothingYet)

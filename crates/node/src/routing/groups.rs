@@ -1,53 +1,72 @@
 //! The Raft groups of this node, and which of them holds what.
-//!
-//! The cluster's own group holds all queues and topics. Callers still say what they look for, so that this file alone
-//! decides where it is.
 
 use std::sync::Arc;
 
-use zonemq_planted::idle_groups;
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::{QueueKey, TopicKey};
+use zonemq_queue::directory::Directory;
+use zonemq_queue::ids::{GroupNumber, QueueKey, TopicKey};
 use zonemq_raft::{Group, GroupId};
 
 use crate::leader::service::LeaderService;
 
 /// The groups that each node hosts, the cluster's own first.
-pub(crate) fn hosted() -> Vec<GroupId> {
-    let idle = (1..=idle_groups()).map(GroupId);
-    [GroupId::CLUSTER].into_iter().chain(idle).collect()
+pub(crate) fn hosted(directory: Directory) -> Vec<GroupId> {
+    (0..=directory.queue_groups).map(GroupId).collect()
 }
 
 /// The groups of this node, each with its service. Clones share them.
 #[derive(Clone, Debug)]
-pub(crate) struct Groups(Arc<[LeaderService]>);
+pub(crate) struct Groups {
+    directory: Directory,
+    /// By number.
+    services: Arc<[LeaderService]>,
+}
 
 impl Groups {
     /// Takes a service for each of the [`hosted`] groups, in that order.
-    pub(crate) fn new(services: Vec<LeaderService>) -> Groups {
+    pub(crate) fn new(directory: Directory, services: Vec<LeaderService>) -> Groups {
         let ids = services.iter().map(|service| service.group.id());
-        assert!(ids.eq(hosted()), "each hosted group has a service");
-        Groups(services.into())
+        assert!(ids.eq(hosted(directory)), "each hosted group has a service");
+        let services = services.into();
+        Groups {
+            directory,
+            services,
+        }
     }
 
     /// The group with the members, access keys, secrets and rules version of the cluster.
     pub(crate) fn cluster(&self) -> &Arc<Group> {
-        &self.0[0].group
+        &self.services[0].group
     }
 
-    /// For readers of all queues or topics at once, such as lists and metrics.
+    /// Whether there are queue groups.
+    pub(crate) fn are_several(&self) -> bool {
+        self.services.len() > 1
+    }
+
+    /// For readers of all queues or topics at once, such as lists and metrics. They see nothing of queue groups.
     pub(crate) fn with_all_queues(&self) -> &LeaderService {
-        &self.0[0]
+        &self.services[0]
+    }
+
+    /// The groups that hold queues and topics.
+    pub(crate) fn with_queues(&self) -> impl Iterator<Item = &LeaderService> {
+        self.directory.groups().map(|group| self.numbered(group))
     }
 
     /// The group that holds a queue, or would hold it.
-    pub(crate) fn of_queue(&self, _queue: &QueueKey) -> &LeaderService {
-        self.with_all_queues()
+    pub(crate) fn of_queue(&self, queue: &QueueKey) -> &LeaderService {
+        self.numbered(self.directory.group_of_queue(queue))
     }
 
     /// The group that holds a topic with its subscriptions, or would hold it.
-    pub(crate) fn of_topic(&self, _topic: &TopicKey) -> &LeaderService {
-        self.with_all_queues()
+    pub(crate) fn of_topic(&self, topic: &TopicKey) -> &LeaderService {
+        self.numbered(self.directory.group_of_topic(topic))
+    }
+
+    /// Takes a number of the directory.
+    fn numbered(&self, group: GroupNumber) -> &LeaderService {
+        &self.services[group.0 as usize]
     }
 
     /// The group that executes a command.
@@ -55,22 +74,23 @@ impl Groups {
         let topic = match command {
             Command::Publish { topic, .. } => Some(&**topic),
             Command::Topic(command) => command.topic(),
+            Command::Deliver(delivery) => return self.numbered(delivery.to),
             _ => None,
         };
         match (command.queue(), topic) {
             (Some(queue), _) => self.of_queue(queue),
             (None, Some(topic)) => self.of_topic(topic),
-            (None, None) => &self.0[0],
+            (None, None) => &self.services[0],
         }
     }
 
     /// The group that a peer has named.
     pub(crate) fn get(&self, id: GroupId) -> Option<&LeaderService> {
-        self.0.iter().find(|service| service.group.id() == id)
+        self.services.get(id.0 as usize)
     }
 
     /// All groups, the cluster's own first.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<Group>> {
-        self.0.iter().map(|service| &service.group)
+        self.services.iter().map(|service| &service.group)
     }
 }

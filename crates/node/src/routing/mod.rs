@@ -2,4 +2,5 @@
 
 pub(crate) mod forwarding;
 pub(crate) mod groups;
+mod other_groups;
 pub(crate) mod router;

@@ -51,6 +51,7 @@ pub(crate) struct Router {
 /// A request to the leader, before it gets its form for one attempt.
 enum RoutedRequest<'c> {
     Execute(&'c Command, Option<&'c AskedBy>, Ticket),
+    Check(&'c Command, Option<&'c AskedBy>),
     Wait {
         queue: &'c QueueKey,
         wait_time: Option<Seconds>,
@@ -69,6 +70,10 @@ impl RoutedRequest<'_> {
                     None => LeaderRequest::Execute(request),
                 }
             }
+            RoutedRequest::Check(command, asked_by) => LeaderRequest::Check(
+                asked_by.cloned().map(Box::new),
+                Box::new((*command).clone()),
+            ),
             RoutedRequest::Wait {
                 queue,
                 wait_time,
@@ -84,7 +89,7 @@ impl RoutedRequest<'_> {
     /// Additional time beyond the request timeout.
     fn extra_time(&self) -> Duration {
         match self {
-            RoutedRequest::Execute(..) => Duration::ZERO,
+            RoutedRequest::Execute(..) | RoutedRequest::Check(..) => Duration::ZERO,
             RoutedRequest::Wait {
                 wait_time, since, ..
             } => {
@@ -106,6 +111,12 @@ impl Router {
         let asked_by = asked_by.filter(|by| {
             (by.proven.is_some() || command.changes_queues()) && self.records_callers()
         });
+        if self.groups.are_several()
+            && command.changes_queues()
+            && let Some(error) = Box::pin(self.objection(&command, asked_by.as_deref())).await?
+        {
+            return Ok(Err(error));
+        }
         let since = Instant::now();
         let service = self.groups.of_command(&command);
         // Unauthorized receivers are rejected without waiting.
@@ -134,6 +145,22 @@ impl Router {
                 LeaderReply::NothingYet => waits = true,
                 LeaderReply::Ready => waits = false,
             }
+        }
+    }
+
+    /// Has the leader of a group [check a command](State::check_mentions) and the permissions of its caller.
+    pub(super) async fn check(
+        &self,
+        service: &LeaderService,
+        command: &Command,
+        asked_by: Option<&AskedBy>,
+    ) -> Result<Reply, Unavailable> {
+        let routed = RoutedRequest::Check(command, asked_by);
+        match self.retry_until_reply(service, &routed).await? {
+            LeaderReply::Done(reply) => Ok(reply),
+            other => Err(Unavailable {
+                reason: format!("The leader has answered a check with {other:?}."),
+            }),
         }
     }
 

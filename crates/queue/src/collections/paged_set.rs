@@ -23,6 +23,15 @@ impl<T: Ord + Clone> PagedSet<T> {
         self.0.first().map(|(value, ())| value)
     }
 
+    pub(crate) fn contains(&self, value: &T) -> bool {
+        self.0.get(value).is_some()
+    }
+
+    /// In order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.range_from(Bound::Unbounded)
+    }
+
     /// Whether the value was not in the set.
     pub(crate) fn insert(&mut self, value: T) -> bool {
         self.0.insert(value, ()).is_none()

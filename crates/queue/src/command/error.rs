@@ -123,6 +123,9 @@ pub enum CommandError {
     /// A command about the nodes of the cluster failed.
     #[error(transparent)]
     Member(#[from] MemberError),
+    /// Publish: too many messages wait for the group of a subscribed queue.
+    #[error("too many messages wait for a subscribed queue, whose group does not take them")]
+    ChannelFull,
 }
 
 /// Why a KMS key cannot be used. New variants go at the end.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::channels::{Acknowledgement, Sending};
 use crate::cluster::access_keys::StoredKey;
 use crate::command::error::CommandError;
 use crate::ids::{MoveTaskId, QueueKey};
@@ -75,6 +76,10 @@ pub enum Outcome<C = Content> {
     Secret(Vec<u8>),
     /// [`MemberCommand::Join`](crate::cluster::members::MemberCommand::Join): the id of the new node.
     Member(u64),
+    /// Deliver.
+    Delivered(Box<Acknowledgement>),
+    /// Publish, ReceiveMessages and ReturnDeadLetters, if messages have left for other groups. Clients never see it.
+    Sending(Box<Sending<C>>),
 }
 
 /// A received message, and the topic's data if it is a notification.
@@ -92,7 +97,9 @@ impl Outcome<ContentPlace> {
         match self {
             Outcome::Received(messages) => messages.iter().map(|message| message.content).collect(),
             Outcome::Notified(each) => each.iter().map(|it| it.message.content).collect(),
-            Outcome::Exists
+            Outcome::Sending(sending) => sending.outcome.content_places(),
+            Outcome::Delivered(_)
+            | Outcome::Exists
             | Outcome::Done
             | Outcome::Queues { .. }
             | Outcome::Described(_)
@@ -141,6 +148,11 @@ impl Outcome<ContentPlace> {
                     })
                     .collect(),
             ),
+            Outcome::Sending(sending) => Outcome::Sending(Box::new(Sending {
+                outcome: sending.outcome.with_contents(contents),
+                ends: sending.ends,
+            })),
+            Outcome::Delivered(answer) => Outcome::Delivered(answer),
             Outcome::Topic(outcome) => Outcome::Topic(outcome),
             Outcome::AccessKey(key) => Outcome::AccessKey(key),
             Outcome::WrappedKeys(keys) => Outcome::WrappedKeys(keys),

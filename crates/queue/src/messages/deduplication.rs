@@ -31,24 +31,49 @@ pub(crate) struct DeduplicationKey {
     earlier: Option<AcceptedKey>,
 }
 
-impl DeduplicationKey {
-    /// The keys of a message with this deduplication id.
-    pub(crate) fn new(fifo: FifoAttributes, message: &NewMessage, id: String) -> Self {
-        let key = |id| AcceptedKey {
-            group: match fifo.deduplication_scope {
-                DeduplicationScope::Queue => None,
-                DeduplicationScope::MessageGroup => message.message_group.clone(),
-            },
-            id,
-        };
-        let content = &message.content;
+/// The deduplication id of a message, whatever the scope.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct DeduplicationIds {
+    own: String,
+    /// The id of the same body before rules 8.
+    earlier: Option<String>,
+}
+
+impl DeduplicationIds {
+    /// The ids of a message with this deduplication id.
+    pub(crate) fn new(content: &Content, own: String) -> Self {
         let earlier = match content.deduplication_id {
             Some(_) => None,
             None => content.earlier_body_hash(),
         };
+        DeduplicationIds { own, earlier }
+    }
+
+    /// An upper estimate of the encoded size.
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        8 + self.own.len() + self.earlier.as_ref().map_or(0, String::len)
+    }
+}
+
+impl DeduplicationKey {
+    /// The keys of a message with this deduplication id.
+    pub(crate) fn new(fifo: FifoAttributes, message: &NewMessage, id: String) -> Self {
+        let ids = DeduplicationIds::new(&message.content, id);
+        DeduplicationKey::of(fifo, message.message_group.as_deref(), ids)
+    }
+
+    /// The keys of a message in this group.
+    pub(crate) fn of(fifo: FifoAttributes, group: Option<&str>, ids: DeduplicationIds) -> Self {
+        let key = |id| AcceptedKey {
+            group: match fifo.deduplication_scope {
+                DeduplicationScope::Queue => None,
+                DeduplicationScope::MessageGroup => group.map(str::to_owned),
+            },
+            id,
+        };
         DeduplicationKey {
-            own: key(id),
-            earlier: earlier.map(key),
+            own: key(ids.own),
+            earlier: ids.earlier.map(key),
         }
     }
 }

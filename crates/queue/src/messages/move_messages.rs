@@ -3,16 +3,17 @@
 //! Tasks are part of the state, so they continue after a change of leader. The leader proposes
 //! [`MoveMessages`](crate::command::Command::MoveMessages) repeatedly. How many messages a command moves follows from
 //! the rate of the task and the clock, so a change of leader does not double the rate. Each message is moved
-//! atomically.
+//! atomically. One for another group counts against the rate when it leaves, and as moved when it has arrived.
 
 use std::sync::Arc;
 
 use zonemq_planted::{Bug, is_planted};
 
+use crate::channels::item::{Kind, Transfer};
 use crate::command::{CommandError, Event, Moved, Outcome, Reply};
 use crate::ids::{MessageId, MessageKey, MoveTaskId, QueueKey};
 use crate::message::ContentPlace;
-use crate::messages::StoredMessage;
+use crate::messages::Removed;
 use crate::messages::identity::Identity;
 use crate::messages::move_task::{MoveFailure, MoveTask, MoveTaskStatus};
 use crate::state::{Context, State};
@@ -36,15 +37,11 @@ impl State {
             .messages
             .counts()
             .visible;
-        if let Some(destination) = destination {
-            self.partitions
-                .find(destination)
-                .map_err(|_| CommandError::MoveDestinationDoesNotExist)?;
-            if destination.is_fifo() != source.is_fifo() {
-                return Err(CommandError::MoveDestinationOfOtherType);
-            }
+        if let Some(destination) = destination.filter(|it| self.is_home_of(it)) {
+            self.check_move_destination(source, destination)?;
         }
-        if !self.catalog.is_dead_letter_queue(source) {
+        // With several groups, its sources may be in any of them.
+        if !self.catalog.is_dead_letter_queue(source) && !self.channels.are_used() {
             return Err(CommandError::MoveSourceIsNotDeadLetterQueue);
         }
         let started = self
@@ -53,6 +50,19 @@ impl State {
         started
             .map(Outcome::MoveTaskStarted)
             .ok_or(CommandError::MoveTaskIsRunning)
+    }
+
+    pub(crate) fn check_move_destination(
+        &self,
+        source: &QueueKey,
+        destination: &QueueKey,
+    ) -> Result<(), CommandError> {
+        let found = self.partitions.find(destination);
+        found.map_err(|_| CommandError::MoveDestinationDoesNotExist)?;
+        if destination.is_fifo() != source.is_fifo() {
+            return Err(CommandError::MoveDestinationOfOtherType);
+        }
+        Ok(())
     }
 
     pub(crate) fn list_move_tasks(&self, source: &QueueKey, limit: u8) -> Reply<ContentPlace> {
@@ -79,7 +89,7 @@ impl State {
             CommandError::MoveTaskDoesNotExist
         };
         let task = self.move_tasks.find_running(source, id).ok_or(refusal)?;
-        let moved = task.moved;
+        let moved = task.moved + self.channels.under_way(id);
         self.move_tasks.end(source, id, MoveTaskStatus::Cancelled);
         Ok(Outcome::MoveTaskCancelled { moved })
     }
@@ -99,14 +109,16 @@ impl State {
         if self.touch(source, context)?.holds_expired_messages(now) {
             return Ok(Outcome::MessagesMoved { count: 0 });
         }
-        let mut count = 0;
-        let mut end = None;
+        let (mut count, mut arrived, mut end) = (0, 0, None);
         // No more messages than there were at the start, since some may return as dead letters in the meantime.
-        for ordinal in 0..allowance(&task, now) {
-            match self.move_one(source, &task, ordinal, context) {
-                Ok(Step::Moved) => count += 1,
+        for ordinal in 0..allowance(&task, self.channels.under_way(id), now) {
+            match self.move_first(source, &task, ordinal, context) {
+                Ok(Step::Arrived) => arrived += 1,
+                Ok(Step::Left) => {}
+                Ok(Step::ChannelFull) => break,
                 Ok(Step::NothingLeft) => {
-                    end = Some(MoveTaskStatus::Completed);
+                    let have_arrived = self.channels.under_way(id) == 0;
+                    end = have_arrived.then_some(MoveTaskStatus::Completed);
                     break;
                 }
                 Err(failure) => {
@@ -114,9 +126,10 @@ impl State {
                     break;
                 }
             }
+            count += 1;
         }
         if let Some(task) = self.move_tasks.find_running(source, id) {
-            task.moved += count;
+            task.moved += arrived;
             if task.moved == task.to_move {
                 end = Some(MoveTaskStatus::Completed);
             }
@@ -146,94 +159,115 @@ impl State {
                 .filter(|message| message.id() == *id)
                 .and_then(|message| message.dead_letter_source().cloned());
             let Some(source) = source else { continue };
-            if self.touch(&source, context).is_err() {
-                continue;
-            }
-            let partition = self.partitions.find_mut(queue)?;
-            if let Some(message) = partition.messages.take_visible(*key) {
-                self.put_moved(queue, &source, &message, ordinal, context)?;
-                count += 1;
-            }
+            let step = self.move_one((queue, *key), source, None, ordinal, context);
+            count += u64::from(matches!(step, Ok(Step::Arrived | Step::Left)));
         }
         Ok(Outcome::MessagesMoved { count })
     }
 
-    /// Moves the next message.
-    fn move_one(
+    /// Moves the next message of a task.
+    fn move_first(
         &mut self,
         source: &QueueKey,
         task: &MoveTask,
         ordinal: u64,
         context: &mut Context<'_>,
     ) -> Result<Step, MoveFailure> {
-        let Some(first) = self
-            .partitions
-            .find(source)
-            .ok()
-            .and_then(|partition| partition.messages.first())
-        else {
+        let partition = self.partitions.find(source).ok();
+        let Some((key, first)) = partition.and_then(|partition| partition.messages.first()) else {
             return Ok(Step::NothingLeft);
         };
-        let destination = task
-            .destination
-            .clone()
-            .or_else(|| first.dead_letter_source().map(|key| key.as_ref().clone()))
+        let destination = task.destination.clone().map(Arc::new);
+        let destination = destination
+            .or_else(|| first.dead_letter_source().cloned())
             .ok_or(MoveFailure::CouldNotDetermineMessageSource)?;
-        self.touch(&destination, context)
-            .map_err(|_| MoveFailure::DestinationQueueDoesNotExist)?;
-        let taken = self.partitions.find_mut(source).ok().and_then(|partition| {
-            if is_planted(Bug::MoveCopies) {
-                partition.messages.first().cloned()
-            } else {
-                partition.messages.take_first()
-            }
-        });
-        if is_planted(Bug::MoveLoses) {
-            return Ok(Step::Moved);
-        }
-        let Some(message) = taken else {
-            unreachable!("the message was there");
-        };
         let ordinal = usize::try_from(ordinal).unwrap_or(usize::MAX);
-        self.put_moved(source, &destination, &message, ordinal, context)
-            .map_err(|_| MoveFailure::DestinationQueueDoesNotExist)?;
-        Ok(Step::Moved)
+        self.move_one((source, key), destination, Some(task.id), ordinal, context)
+            .map_err(|_| MoveFailure::DestinationQueueDoesNotExist)
     }
 
-    /// Adds a message that was taken from another queue, as a new message with a new id.
-    fn put_moved(
+    /// Moves a visible message to a queue, or into the channel to its group. Fails if that queue belongs to this group
+    /// and does not exist.
+    fn move_one(
         &mut self,
-        from: &QueueKey,
-        to: &QueueKey,
-        message: &StoredMessage,
+        (from, key): (&QueueKey, MessageKey),
+        to: Arc<QueueKey>,
+        task: Option<MoveTaskId>,
         ordinal: usize,
         context: &mut Context<'_>,
+    ) -> Result<Step, CommandError> {
+        let group = self.channels.other_group_of(&to);
+        match group {
+            Some(group) if self.channels.is_full(group) => return Ok(Step::ChannelFull),
+            Some(_) => {}
+            None => drop(self.touch(&to, context)?),
+        }
+        let partition = self.partitions.find_mut(from)?;
+        let taken = if is_planted(Bug::MoveCopies) {
+            partition.messages.copy(key)
+        } else {
+            partition.messages.take(key)
+        };
+        if is_planted(Bug::MoveLoses) {
+            return Ok(Step::Arrived);
+        }
+        let Some(message) = taken else {
+            return Ok(Step::NothingLeft);
+        };
+        let (from, from_id) = (Arc::new(from.clone()), partition.queue);
+        let Some(group) = group else {
+            let identity = Identity::derived(context.nonce, context.ordinal, ordinal);
+            self.add_moved(&from, &to, message, identity, context)?;
+            return Ok(Step::Arrived);
+        };
+        let transfer = Transfer {
+            from,
+            from_id,
+            to,
+            message,
+        };
+        self.channels
+            .send(group, Kind::Moved(transfer, task), context);
+        Ok(Step::Left)
+    }
+
+    /// Adds a message that was taken from another queue, as a new message with a new id. Fails if the queue does not
+    /// exist.
+    pub(crate) fn add_moved(
+        &mut self,
+        from: &Arc<QueueKey>,
+        to: &Arc<QueueKey>,
+        message: Removed,
+        identity: Identity,
+        context: &mut Context<'_>,
     ) -> Result<(), CommandError> {
-        let now = self.clock.now();
-        let partition = self.partitions.find_mut(to)?;
-        let identity = Identity::derived(context.nonce, context.ordinal, ordinal);
-        partition.messages.send_moved(now, identity, message);
+        let (now, message) = (self.clock.now(), message.into_message());
+        let messages = &mut self.touch(to, context)?.messages;
+        messages.send_moved(now, identity, &message);
         context.events.push(Event::Moved(Moved {
             message: message.id(),
             now: identity.id,
-            from: Arc::new(from.clone()),
-            to: Arc::new(to.clone()),
+            from: Arc::clone(from),
+            to: Arc::clone(to),
         }));
-        let became_receivable = partition.messages.take_became_receivable();
-        context.report_visible(to, became_receivable);
+        context.report_visible(to, messages.take_became_receivable());
         Ok(())
     }
 }
 
-/// What became of a step of a move task.
+/// What became of a message that was to be moved.
 enum Step {
-    Moved,
+    Arrived,
+    /// It is in a channel.
+    Left,
+    ChannelFull,
     NothingLeft,
 }
 
 /// The number of messages that the task may move now.
-fn allowance(task: &MoveTask, now: Millis) -> u64 {
-    let left = (task.to_move - task.moved).min(MESSAGES_IN_A_COMMAND);
+fn allowance(task: &MoveTask, under_way: u64, now: Millis) -> u64 {
+    let gone = task.moved + under_way;
+    let left = (task.to_move - gone).min(MESSAGES_IN_A_COMMAND);
     let Some(rate) = task.max_per_second else {
         return left;
     };
@@ -242,5 +276,5 @@ fn allowance(task: &MoveTask, now: Millis) -> u64 {
     let due = u64::try_from(since_start)
         .unwrap_or(u64::MAX)
         .saturating_add(1);
-    due.saturating_sub(task.moved).min(left)
+    due.saturating_sub(gone).min(left)
 }

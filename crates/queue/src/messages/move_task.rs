@@ -116,6 +116,22 @@ impl MoveTasks {
         (latest.id == id && latest.status == MoveTaskStatus::Running).then_some(latest)
     }
 
+    /// Counts a message that has arrived in another group, even if its task has ended since. A refusal ends the task.
+    pub(crate) fn settle(&mut self, source: &QueueKey, id: MoveTaskId, is_refused: bool) {
+        let mut tasks = self.by_source.get_mut(source).into_iter().flatten();
+        let Some(task) = tasks.find(|task| task.id == id) else {
+            return;
+        };
+        if is_refused {
+            let failure = MoveFailure::DestinationQueueDoesNotExist;
+            return self.end(source, id, MoveTaskStatus::Failed(failure));
+        }
+        task.moved += 1;
+        if task.moved == task.to_move {
+            self.end(source, id, MoveTaskStatus::Completed);
+        }
+    }
+
     /// Whether this task exists and has ended.
     pub(super) fn has_ended(&self, source: &QueueKey, id: MoveTaskId) -> bool {
         let mut tasks = self.of(source);

@@ -2,8 +2,8 @@
 
 use zonemq_planted::{Bug, Limit, is_planted, limit};
 
-use super::stored_message::{StoredMessage, Visibility};
-use super::{Messages, Order, group_of};
+use super::stored_message::Visibility;
+use super::{Messages, Order, Removed, group_of};
 use crate::ids::{MessageKey, QueueId};
 use crate::message::{ContentPlace, ReceivedMessage, SequenceNumber};
 use crate::messages::fair_order::Position;
@@ -20,7 +20,7 @@ pub(crate) struct Receipts {
     /// Whether any message is a notification of a topic.
     pub(crate) tells_of_topics: bool,
     /// Removed from the queue, because they were received too often.
-    pub(crate) dead_letters: Vec<StoredMessage>,
+    pub(crate) dead_letters: Vec<Removed>,
 }
 
 impl Messages {
@@ -56,11 +56,11 @@ impl Messages {
             for key in turn {
                 if self.is_exhausted(key, most_receives) {
                     if is_planted(Bug::DeadLetterCopied) {
-                        receipts.dead_letters.extend(self.by_key.get(key).cloned());
+                        receipts.dead_letters.extend(self.copy(key));
                         self.deliver(queue, key, now, until, &mut receipts);
                         continue;
                     }
-                    receipts.dead_letters.extend(self.remove(key));
+                    receipts.dead_letters.extend(self.take(key));
                 } else if !self.is_at_in_flight_limit() {
                     self.deliver(queue, key, now, until, &mut receipts);
                 }

@@ -1,14 +1,11 @@
 //! SendMessage, ReceiveMessage, DeleteMessage and ChangeMessageVisibility, with their batch variants.
 
-use std::sync::Arc;
-
 use zonemq_planted::{Bug, is_planted};
 
 use crate::cluster::rules::Rules;
-use crate::command::{CommandError, Event, Moved, Outcome, Reply};
+use crate::command::{CommandError, Outcome, Reply};
 use crate::ids::QueueKey;
 use crate::message::{ContentPlace, LoggedMessage, NewMessage, SentMessage};
-use crate::messages::StoredMessage;
 use crate::messages::deduplication::{self, Deduplication, DeduplicationKey};
 use crate::messages::partition::Partition;
 use crate::messages::receipt_handle::ReceiptHandle;
@@ -122,47 +119,10 @@ impl State {
             Outcome::Received(receipts.received)
         };
         if let Some((target, _)) = dead_letter_queue {
-            self.move_dead_letters(key, &target, receipts.dead_letters, context)?;
+            let source = (key, partition.queue);
+            self.move_dead_letters(source, target, receipts.dead_letters, context)?;
         }
         Ok(told)
-    }
-
-    /// The dead-letter queue and the maximum receive count. `None` if the dead-letter queue does not exist.
-    fn dead_letter_queue_of(&self, key: &QueueKey) -> Option<(QueueKey, u32)> {
-        let partition = self.partitions.find(key).ok()?;
-        let policy = partition.attributes.redrive_policy.as_ref()?;
-        let target = &policy.dead_letter_queue;
-        self.partitions.find(target).ok()?;
-        (target != key).then(|| (target.clone(), policy.max_receive_count))
-    }
-
-    fn move_dead_letters(
-        &mut self,
-        source: &QueueKey,
-        target: &QueueKey,
-        dead_letters: Vec<StoredMessage>,
-        context: &mut Context<'_>,
-    ) -> Result<(), CommandError> {
-        if dead_letters.is_empty() || is_planted(Bug::DeadLetterLost) {
-            return Ok(());
-        }
-        let (now, rules) = (self.clock.now(), self.cluster.rules);
-        let partition = self.touch(target, context)?;
-        let (source, to) = (Arc::new(source.clone()), Arc::new(target.clone()));
-        for dead_letter in dead_letters {
-            let (source, id) = (Arc::clone(&source), dead_letter.id());
-            context.events.push(Event::Moved(Moved {
-                message: id,
-                now: id,
-                from: Arc::clone(&source),
-                to: Arc::clone(&to),
-            }));
-            partition
-                .messages
-                .add_dead_letter(now, source, dead_letter, rules);
-        }
-        context.report_visible(target, partition.messages.take_became_receivable());
-        Ok(())
     }
 
     pub(crate) fn delete_messages(

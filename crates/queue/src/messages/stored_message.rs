@@ -123,6 +123,10 @@ impl StoredMessage {
         self.rare().notification = Some(notification);
     }
 
+    pub(super) fn take_notification(&mut self) -> Option<Arc<Notification>> {
+        self.rare.as_mut()?.notification.take()
+    }
+
     fn rare(&mut self) -> &mut Rare {
         self.rare.get_or_insert_default()
     }

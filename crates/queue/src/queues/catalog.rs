@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::channels::Channels;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::command::{CommandError, Cooldown, Outcome, Reply};
@@ -130,6 +131,7 @@ impl Catalog {
         changes: &AttributeChanges,
         tags: &Tags,
         cooldown: Cooldown,
+        channels: &Channels,
     ) -> Result<(), CommandError> {
         if let Some(queue) = self.queues.get(key) {
             return match changes.first_difference(&queue.attributes) {
@@ -150,11 +152,11 @@ impl Catalog {
         }
         let mut attributes = QueueAttributes::defaults_for(key);
         changes.apply_to(&mut attributes);
-        self.check(key, &attributes)?;
+        self.check(key, &attributes, channels)?;
         self.note_dead_letter_queue(key, None, &attributes);
         self.created += 1;
         let entry = CatalogEntry {
-            id: QueueId(self.created),
+            id: QueueId(channels.queue_ids_from().0 + self.created),
             attributes: Arc::new(attributes),
             tags: tags.clone(),
             created_at: now,
@@ -203,12 +205,13 @@ impl Catalog {
         now: Millis,
         key: &QueueKey,
         changes: &AttributeChanges,
+        channels: &Channels,
     ) -> Result<(), CommandError> {
         let old = Arc::clone(&self.find(key)?.attributes);
         let mut attributes = old.as_ref().clone();
         changes.apply_to(&mut attributes);
         if changes.redrive_policy.is_some() || attributes.fifo != old.fifo {
-            self.check(key, &attributes)?;
+            self.check(key, &attributes, channels)?;
         }
         self.note_dead_letter_queue(key, Some(&old), &attributes);
         let entry = self.find_mut(key)?;
@@ -217,18 +220,34 @@ impl Catalog {
         Ok(())
     }
 
-    /// Checks that need all attributes of the queue, or other queues.
-    fn check(&self, key: &QueueKey, attributes: &QueueAttributes) -> Result<(), CommandError> {
+    /// Checks that need all attributes of the queue, or other queues of this group.
+    fn check(
+        &self,
+        key: &QueueKey,
+        attributes: &QueueAttributes,
+        channels: &Channels,
+    ) -> Result<(), CommandError> {
         if let Some(fifo) = attributes.fifo
             && fifo.throughput_limit == FifoThroughputLimit::PerMessageGroupId
             && fifo.deduplication_scope != DeduplicationScope::MessageGroup
         {
             return Err(CommandError::ThroughputLimitNeedsGroupScope);
         }
-        let Some(policy) = &attributes.redrive_policy else {
-            return Ok(());
-        };
-        let target = &policy.dead_letter_queue;
+        let policy = attributes.redrive_policy.as_ref();
+        match policy.map(|policy| &policy.dead_letter_queue) {
+            Some(target) if channels.other_group_of(target).is_none() => {
+                self.check_dead_letter_queue(key, target)
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Whether a queue of this group can take the dead letters of `key`.
+    pub(crate) fn check_dead_letter_queue(
+        &self,
+        key: &QueueKey,
+        target: &QueueKey,
+    ) -> Result<(), CommandError> {
         let Some(dead_letter_queue) = self.queues.get(target) else {
             return Err(CommandError::DeadLetterQueueDoesNotExist);
         };

@@ -20,7 +20,9 @@ impl State {
         cooldown: Cooldown,
     ) -> Reply<ContentPlace> {
         let now = self.clock.now();
-        self.catalog.create(now, key, attributes, tags, cooldown)?;
+        self.catalog
+            .create(now, key, attributes, tags, cooldown, &self.channels)?;
+        self.channels.note_changes(attributes);
         if self.partitions.find(key).is_err() {
             let entry = self.catalog.find(key)?;
             let partition = Partition::new(key, entry.id, Arc::clone(&entry.attributes));
@@ -47,7 +49,9 @@ impl State {
     ) -> Reply<ContentPlace> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         self.touch(key, context)?;
-        self.catalog.set_attributes(clock.now(), key, changes)?;
+        self.catalog
+            .set_attributes(clock.now(), key, changes, &self.channels)?;
+        self.channels.note_changes(changes);
         self.update_partition_attributes(key)?;
         if rules.delay_waiting_messages() && key.is_fifo() && changes.delay.is_some() {
             let partition = self.touch(key, context)?;
@@ -75,7 +79,10 @@ impl State {
         let now = self.clock.now();
         self.touch(key, context)?;
         self.catalog.find_mut(key)?.note_purge(now, cooldown)?;
-        self.partitions.find_mut(key)?.purge(key, context.garbage);
+        let partition = self.partitions.find_mut(key)?;
+        partition.purge(key, context.garbage);
+        self.channels
+            .note_purge(partition.queue, partition.messages.next_key());
         Ok(Outcome::Done)
     }
 
@@ -84,6 +91,7 @@ impl State {
         key: &QueueKey,
         context: &mut Context<'_>,
     ) -> Reply<ContentPlace> {
+        self.channels.forget_queue(self.catalog.find(key)?.id);
         self.catalog.delete(self.clock.now(), key)?;
         self.partitions.remove(key, context.garbage);
         self.move_tasks.forget(key);

@@ -89,12 +89,11 @@ impl State {
         partition.map_or(0, |partition| partition.messages.len())
     }
 
-    /// The number of messages in all queues.
+    /// The number of messages in all queues and channels.
     pub fn messages(&self) -> u64 {
         let partitions = self.partitions.iter();
-        partitions
-            .map(|(_, partition)| partition.messages.len())
-            .sum()
+        let queued = partitions.map(|(_, partition)| partition.messages.len());
+        queued.sum::<u64>() + self.channels.len()
     }
 
     /// The number of replies that are kept for retries.
@@ -105,13 +104,14 @@ impl State {
     /// Where the contents of all messages are stored in the log.
     pub fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
         let partitions = self.partitions.iter();
-        partitions.flat_map(|(_, partition)| partition.messages.content_places())
+        let queued = partitions.flat_map(|(_, partition)| partition.messages.content_places());
+        queued.chain(self.channels.content_places())
     }
 
     /// The same without duplicates: queues that are subscribed to a topic share the contents of its messages.
     pub fn distinct_content_places(&self) -> Box<dyn Iterator<Item = ContentPlace> + Send + '_> {
         let all = self.content_places();
-        if self.topics.is_empty() {
+        if self.topics.is_empty() && !self.channels.are_used() {
             return Box::new(all);
         }
         let mut all: Vec<ContentPlace> = all.collect();

@@ -86,13 +86,18 @@ impl SessionsPart {
     pub(crate) fn size_bytes(&self) -> usize {
         match self {
             SessionsPart::Session { .. } => 32,
-            SessionsPart::Reply(_, reply) => match reply.as_ref() {
-                Ok(Outcome::Received(messages)) => 64 + messages.len() * 512,
-                Ok(Outcome::Notified(each)) => 64 + each.len() * 1024,
-                Ok(Outcome::Sent(results)) => 64 + results.len() * 64,
-                Ok(_) | Err(_) => 512,
-            },
+            SessionsPart::Reply(_, reply) => reply.as_ref().as_ref().map_or(512, encoded_bytes),
         }
+    }
+}
+
+fn encoded_bytes(outcome: &Outcome<ContentPlace>) -> usize {
+    match outcome {
+        Outcome::Received(messages) => 64 + messages.len() * 512,
+        Outcome::Notified(each) => 64 + each.len() * 1024,
+        Outcome::Sent(results) => 64 + results.len() * 64,
+        Outcome::Sending(it) => it.ends.len() * 16 + encoded_bytes(&it.outcome),
+        _ => 512,
     }
 }
 

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::channels::Channels;
+use crate::channels::snapshot::ChannelsPart;
 use crate::cluster::access_keys::{AccessKeys, AccessKeysPart};
 use crate::cluster::legacy_policies::{LegacyPolicies, LegacyPoliciesPart};
 use crate::cluster::members::{Members, MembersPart};
@@ -57,6 +59,8 @@ enum Part {
     Members(MembersPart),
     /// After the members. Since rules 8.
     LegacyPolicies(LegacyPoliciesPart),
+    /// After the legacy policies. Only in clusters with queue groups.
+    Channels(ChannelsPart),
 }
 
 /// Small parts of the state that are stored together.
@@ -81,9 +85,14 @@ impl SnapshotChunk {
             | Part::Topics(_)
             | Part::AccessKeys(_)
             | Part::Members(_)
-            | Part::LegacyPolicies(_) => None,
+            | Part::LegacyPolicies(_)
+            | Part::Channels(_) => None,
         });
-        pages.flat_map(|page| page.content_places())
+        let items = self.parts.iter().filter_map(|part| match part {
+            Part::Channels(part) => part.content_place(),
+            _ => None,
+        });
+        items.chain(pages.flat_map(|page| page.content_places()))
     }
 }
 
@@ -101,6 +110,7 @@ impl Part {
             Part::AccessKeys(part) => part.size_bytes(),
             Part::Members(part) => part.size_bytes(),
             Part::LegacyPolicies(part) => part.size_bytes(),
+            Part::Channels(part) => part.size_bytes(),
         }
     }
 }
@@ -154,6 +164,7 @@ impl State {
             access_keys,
             members,
             legacy_policies,
+            channels,
         } = self;
         let (catalog, entries) = catalog.into_parts();
         let foundation = Foundation {
@@ -176,6 +187,7 @@ impl State {
             .chain(access_keys.into_parts().map(Part::AccessKeys))
             .chain(members.into_parts().map(Part::Members))
             .chain(legacy_policies.into_parts().map(Part::LegacyPolicies))
+            .chain(channels.into_parts().map(Part::Channels))
             .chain(queues)
     }
 }
@@ -193,6 +205,7 @@ pub struct SnapshotAssembly {
     access_keys: AccessKeys,
     members: Members,
     legacy_policies: LegacyPolicies,
+    channels: Channels,
     /// The queue whose messages are being restored.
     partition: Option<(QueueKey, Partition)>,
 }
@@ -268,6 +281,7 @@ impl SnapshotAssembly {
             Part::AccessKeys(part) => self.access_keys.restore(part),
             Part::Members(part) => self.members.restore(part),
             Part::LegacyPolicies(part) => self.legacy_policies.restore(part),
+            Part::Channels(part) => self.channels.restore(part),
             Part::Queue(key, entry) => {
                 self.finish_partition()?;
                 let partition = Partition::new(&key, entry.id, Arc::clone(&entry.attributes));
@@ -317,6 +331,7 @@ impl SnapshotAssembly {
             access_keys: self.access_keys,
             members: self.members,
             legacy_policies: self.legacy_policies,
+            channels: self.channels,
         })
     }
 }

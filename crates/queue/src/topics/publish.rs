@@ -1,4 +1,5 @@
-//! Publishing: a message is delivered to all matching subscriptions in one atomic step. The log holds it once.
+//! Publishing: in one atomic step, a message reaches the queues of all matching subscriptions, or the channels to their
+//! groups. The log holds it once.
 
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -7,35 +8,19 @@ use zonemq_filter::{Message, of_attributes, of_body};
 use zonemq_planted::{Bug, is_planted};
 
 use crate::cluster::rules::Rules;
-use crate::command::{Outcome, Reply};
+use crate::command::{CommandError, Outcome, Reply};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
-use crate::message::{
-    AttributeContent, Content, ContentPlace, LoggedMessage, NewMessage, SentMessage,
-};
-use crate::messages::deduplication::{self, DeduplicationKey};
-use crate::messages::identity::Identity;
-use crate::messages::partition::Partition;
+use crate::message::{AttributeContent, Content, ContentPlace, LoggedMessage, SentMessage};
+use crate::messages::deduplication::{self, DeduplicationIds, DeduplicationKey};
 use crate::queues::attributes::FifoAttributes;
 use crate::state::{Context, State};
-use crate::time::{Millis, Seconds};
 use crate::topics::command::{Part, Publication, TopicError};
-use crate::topics::subscription::{
-    DeliveryFormat, Filter, FilterScope, Heading, Notification, Subscription,
-};
+use crate::topics::published::{FanOut, Published, Recipient};
+use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, Subscription};
 use crate::topics::{Admission, Topic};
 
 /// The limit of a queue. With raw delivery, messages with more attributes are not delivered.
 const MOST_ATTRIBUTES: usize = 10;
-
-/// A published message on its way into one queue.
-struct Copy<'m> {
-    message: &'m NewMessage,
-    logged: LoggedMessage,
-    /// The data of the SNS envelope, if there is one.
-    notification: Option<Arc<Notification>>,
-    /// Set for FIFO topics. FIFO queues use it whatever their own deduplication settings are.
-    deduplication_id: Option<&'m str>,
-}
 
 impl State {
     /// Delivers each message to all matching subscriptions. FIFO topics drop duplicates.
@@ -51,13 +36,13 @@ impl State {
         let fifo = key.is_fifo().then(|| topic.fifo());
         let ids = fifo.map(|fifo| deduplication_ids(fifo, publications));
         let ids = ids.transpose()?.unwrap_or_default();
+        let subscriptions = self.recipients(key);
+        self.check_channels(key, &subscriptions, publications)?;
         if key.is_fifo() {
             self.topics.order_of(key).advance(now, context.upkeep);
         }
-        let subscriptions = self.recipients(key);
         let topic = Arc::new(key.clone());
-        // Lower ordinals are used for the messages themselves if the log does not hold their ids.
-        let mut copies = publications.len();
+        let mut fan_out = FanOut::after(publications.len());
         let mut sent = Vec::with_capacity(publications.len());
         let texts: Vec<_> = publications.iter().zip(context.logged).collect();
         // Each message with its alternative texts.
@@ -81,49 +66,89 @@ impl State {
             }
             let subject = publication.subject().map(Arc::from);
             let heading = Heading::of(accepted.sequence_number, subject);
+            let versions = texts.iter().map(|(text, logged)| {
+                let content = &text.message.content;
+                let ids = |id: &str| DeduplicationIds::new(content, id.to_owned());
+                Published {
+                    topic: Arc::clone(&topic),
+                    id: accepted.id,
+                    heading: heading.clone(),
+                    published_at: now,
+                    content: logged.content,
+                    size_bytes: content.size_bytes(),
+                    message_group: text.message.message_group.clone(),
+                    deduplication: deduplication_id.map(ids),
+                }
+            });
+            let versions: Vec<Published> = versions.collect();
             let view = View::of(&publication.message.content, self.cluster.rules);
             for (id, subscription) in &subscriptions {
                 if !view.is_wanted_by(subscription.filter.as_ref()) {
                     continue;
                 }
-                let notification = || Notification {
-                    topic: Arc::clone(&topic),
+                let queue = &subscription.queue;
+                let to = Recipient {
                     subscription: *id,
-                    id: accepted.id,
-                    heading: heading.clone(),
-                    published_at: now,
+                    queue,
+                    has_envelope: subscription.form == DeliveryFormat::Envelope
+                        || queue.is_outbox(),
+                    is_last_resort: false,
                 };
-                let is_told =
-                    subscription.form == DeliveryFormat::Envelope || subscription.queue.is_outbox();
-                let (text, logged) = self.text_for(key, *id, texts);
-                let copy = Copy {
-                    message: &text.message,
-                    logged: LoggedMessage {
-                        identity: Identity::derived(context.nonce, context.ordinal, copies),
-                        content: logged.content,
-                    },
-                    notification: is_told.then(|| Arc::new(notification())),
-                    deduplication_id,
-                };
-                copies += 1;
-                self.deliver(key, *id, subscription, &copy, context);
+                let (text, ordinal) = (self.text_for(key, *id, texts), fan_out.next_ordinal());
+                let attributes = texts[text].0.message.content.attributes.len();
+                if to.has_envelope || attributes <= MOST_ATTRIBUTES {
+                    self.offer_copy(&versions[text], to, ordinal, &mut fan_out, context);
+                } else {
+                    self.redirect_copy(&versions[text], to, ordinal, &mut fan_out, context);
+                }
             }
+            fan_out.send(&mut self.channels, context);
             sent.push(Ok(accepted));
         }
         Ok(Outcome::Sent(sent))
     }
 
-    /// The text for a subscriber, if the message has several. The default text comes first.
-    fn text_for<'m>(
+    /// Refuses the whole publish if a message may need a channel that is full.
+    fn check_channels(
+        &self,
+        topic: &TopicKey,
+        subscriptions: &[(SubscriptionId, Arc<Subscription>)],
+        publications: &[Publication],
+    ) -> Result<(), CommandError> {
+        if !self.channels.is_any_full() {
+            return Ok(());
+        }
+        let is_full = |queue: &QueueKey| {
+            let group = self.channels.other_group_of(queue);
+            group.is_some_and(|group| self.channels.is_full(group))
+        };
+        let messages = publications.iter().filter(|it| it.is_message());
+        let views = messages.map(|it| View::of(&it.message.content, self.cluster.rules));
+        let views: Vec<View<'_>> = views.collect();
+        for (id, it) in subscriptions {
+            let dead_letter_queue = self.topics.dead_letter_queue(topic, *id);
+            if (is_full(&it.queue) || dead_letter_queue.is_some_and(is_full))
+                && views
+                    .iter()
+                    .any(|view| view.is_wanted_by(it.filter.as_ref()))
+            {
+                return Err(CommandError::ChannelFull);
+            }
+        }
+        Ok(())
+    }
+
+    /// The position of the text for a subscriber, if the message has several. The default text comes first.
+    fn text_for(
         &self,
         topic: &TopicKey,
         id: SubscriptionId,
-        texts: &[(&'m Publication, &'m LoggedMessage)],
-    ) -> (&'m Publication, &'m LoggedMessage) {
+        texts: &[(&Publication, &LoggedMessage)],
+    ) -> usize {
         let scheme = || self.topics.scheme_of(topic, id);
         let own = (texts.len() > 1).then(scheme).flatten().map(Part::TextFor);
-        let own = own.and_then(|own| texts.iter().find(|(text, _)| text.part == own));
-        *own.unwrap_or(&texts[0])
+        let own = own.and_then(|own| texts.iter().position(|(text, _)| text.part == own));
+        own.unwrap_or(0)
     }
 
     /// The subscriptions that would receive a message. `None` if the topic does not exist.
@@ -149,72 +174,6 @@ impl State {
             recipients.pop();
         }
         recipients
-    }
-
-    /// Adds a message to the queue of a subscription or, if that queue is deleted or rejects the message, to the
-    /// subscription's dead-letter queue.
-    fn deliver(
-        &mut self,
-        topic: &TopicKey,
-        id: SubscriptionId,
-        subscription: &Subscription,
-        copy: &Copy<'_>,
-        context: &mut Context<'_>,
-    ) {
-        let attributes = copy.message.content.attributes.len();
-        let fits = copy.notification.is_some() || attributes <= MOST_ATTRIBUTES;
-        if fits && self.put(&subscription.queue, copy, context).is_some() {
-            return;
-        }
-        let dead_letter_queue = self.topics.dead_letter_queue(topic, id).cloned();
-        if let Some(queue) = dead_letter_queue {
-            // The message is lost if this queue does not exist either.
-            let _ = self.put(&queue, copy, context);
-        }
-    }
-
-    /// `None` if the queue does not exist or rejects the message.
-    fn put(&mut self, key: &QueueKey, copy: &Copy<'_>, context: &mut Context<'_>) -> Option<()> {
-        let (clock, rules) = (self.clock, self.cluster.rules);
-        let now = clock.now();
-        let partition = self.touch(key, context).ok()?;
-        let limit = partition.attributes.maximum_message_size as usize;
-        if copy.message.content.size_bytes() > limit {
-            return None;
-        }
-        partition.take_copy(now, copy, rules)?;
-        context.report_published(key, copy.logged.identity.id);
-        let delay = partition.attributes.delay;
-        let became_receivable = partition.messages.take_became_receivable();
-        context.report_visible(key, became_receivable);
-        if delay > Seconds(0) {
-            context.report_visible_at(key, clock.stamp_of(now + delay));
-        }
-        Some(())
-    }
-}
-
-impl Partition {
-    /// Adds the message, unless it is a duplicate in a FIFO queue. `None` if the queue rejects it.
-    fn take_copy(&mut self, now: Millis, copy: &Copy<'_>, rules: Rules) -> Option<()> {
-        let group = copy.message.message_group.as_deref();
-        let (delay, notification) = (self.attributes.delay, copy.notification.clone());
-        let Some(fifo) = self.attributes.fifo else {
-            // Standard queues ignore the message groups of FIFO topics.
-            let group = group.filter(|_| copy.deduplication_id.is_none());
-            let messages = &mut self.messages;
-            messages.notify(now, delay, copy.logged, group, notification, rules);
-            return Some(());
-        };
-        let id = copy.deduplication_id?.to_owned();
-        let key = DeduplicationKey::new(fifo, copy.message, id);
-        if self.deduplication.find(now, &key).is_none() {
-            let messages = &mut self.messages;
-            let number = messages.notify(now, delay, copy.logged, group, notification, rules);
-            let id = copy.logged.identity.id;
-            self.deduplication.remember(now, key, id, number);
-        }
-        Some(())
     }
 }
 

@@ -44,7 +44,7 @@ impl Logged {
     /// Appends a batch to the log, applies it, and adds contents to the replies.
     pub(crate) fn apply(&mut self, batch: &Batch) -> (Vec<Reply>, Vec<Event>) {
         let contents = contents_of(batch);
-        let logged = batch.logged_at(places_in(self.entries.len() as u64));
+        let logged = batch.logged_at(places_in(self.entries.len() as u64, &contents));
         self.entries.push(contents);
         let Applied {
             replies, events, ..
@@ -72,7 +72,7 @@ impl Logged {
         self.state = restored;
     }
 
-    fn read(&self, place: ContentPlace) -> Option<Content> {
+    pub(crate) fn read(&self, place: ContentPlace) -> Option<Content> {
         let entry = self.entries.get(usize::try_from(place.index).ok()?)?;
         entry.get(usize::try_from(place.offset).ok()?).cloned()
     }
@@ -89,16 +89,19 @@ fn contents_of(batch: &Batch) -> Vec<Content> {
             .iter()
             .map(|it| it.message.content.clone())
             .collect(),
+        Command::Deliver(delivery) => delivery.contents().cloned().collect(),
         _ => Vec::new(),
     });
     contents.collect()
 }
 
 /// In this log, an offset is the index of a content.
-fn places_in(index: u64) -> impl Iterator<Item = ContentPlace> {
-    (0..).map(move |offset| ContentPlace {
-        index,
-        offset,
-        length: 1,
-    })
+fn places_in(index: u64, contents: &[Content]) -> impl Iterator<Item = ContentPlace> {
+    (0..)
+        .zip(contents)
+        .map(move |(offset, content)| ContentPlace {
+            index,
+            offset,
+            length: u32::try_from(content.size_bytes()).expect("a message"),
+        })
 }

@@ -164,6 +164,7 @@ fn weight(request: &Request) -> usize {
             let sizes = messages.iter().map(|it| it.message.content.size_bytes());
             sizes.sum()
         }
+        Command::Deliver(delivery) => delivery.size_bytes(),
         _ => 64,
     }
 }

@@ -93,8 +93,9 @@ impl StateMachine {
     /// Stops if a batch raises the rules beyond what this build knows. Applying it by older rules would give another
     /// state than on the other nodes.
     fn check_rules(&self, batch: &Batch) -> io::Result<()> {
-        let raises = batch.requests.iter().map(|request| match request.command {
-            Command::RaiseRules { to } => self.replica.check(to),
+        let raises = batch.requests.iter().map(|request| match &request.command {
+            Command::RaiseRules { to } => self.replica.check(*to),
+            Command::Deliver(delivery) => self.replica.check(delivery.rules),
             _ => Ok(()),
         });
         raises.collect()

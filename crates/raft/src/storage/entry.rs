@@ -17,6 +17,7 @@ mod summary;
 use bytes::Bytes;
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
+use zonemq_queue::channels::Delivery;
 use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::command::{Batch, Command, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, TopicKey};
@@ -131,6 +132,8 @@ enum CommandHead {
         topic: Box<TopicKey>,
         messages: Vec<(Identity, PublicationHead)>,
     },
+    /// Only in clusters with queue groups.
+    Deliver(Box<Delivery<(Identity, MessageHead)>>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -191,6 +194,16 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
                     })
                     .collect(),
             },
+            Command::Deliver(delivery) => {
+                CommandHead::Deliver(Box::new(delivery.map_contents(|content| {
+                    let head = put(NewMessage {
+                        content,
+                        delay: None,
+                        message_group: None,
+                    });
+                    Some((draw(), head))
+                })))
+            }
             other => match request.asked_by {
                 Some(by) => CommandHead::OtherFor(by, other),
                 None => CommandHead::Other(other),
@@ -242,6 +255,7 @@ fn contents_bytes(batch: &Batch) -> usize {
             .iter()
             .map(|it| it.message.content.size_bytes() + OTHER_CONTENT_BYTES)
             .sum(),
+        Command::Deliver(delivery) => delivery.size_bytes(),
         _ => 0,
     });
     contents.sum()
@@ -325,6 +339,15 @@ pub(crate) fn decode_batch(
                 });
                 let messages = messages.collect::<Result<_, _>>()?;
                 Command::Publish { topic, messages }
+            }
+            CommandHead::Deliver(delivery) => {
+                let mut failed = Ok(());
+                let delivery = delivery.map_contents(|(identity, head)| {
+                    let message = read(identity, head).map_err(|error| failed = Err(error));
+                    Some(message.ok()?.content)
+                });
+                failed?;
+                Command::Deliver(Box::new(delivery))
             }
             CommandHead::Other(command) => command,
             CommandHead::OtherFor(by, command) => {

@@ -49,6 +49,19 @@ impl MessageBodies {
         Ok(contents)
     }
 
+    /// `None` for each body that was deleted, or that no node can deliver now.
+    pub(crate) async fn readable(&self, places: &[ContentPlace]) -> Vec<Option<Content>> {
+        let read = self.log.contents(places).await;
+        let mut contents = Vec::with_capacity(places.len());
+        for (place, read) in places.iter().zip(read) {
+            contents.push(match decoded(read) {
+                Ok(content) => Some(content),
+                Err(problem) => self.restore(*place, &problem).await.unwrap_or(None),
+            });
+        }
+        contents
+    }
+
     /// Fetches a body from the peers. Returns `None` if the message was deleted, which can happen when an old reply is
     /// repeated.
     async fn restore(

@@ -240,6 +240,7 @@ fn config(
             })
             .collect(),
         bootstrap: args.is_founder(),
+        queue_groups: 0,
         request_timeout: args.service.request_timeout.0,
         account: args.service.account.clone(),
         region: args.service.region.clone(),

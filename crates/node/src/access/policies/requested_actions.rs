@@ -5,8 +5,7 @@ use zonemq_queue::cluster::legacy_policies::PolicyOf;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey};
 use zonemq_queue::state::State;
-use zonemq_queue::topics::command::{SubscriptionChange, SubscriptionsOf, TopicCommand};
-use zonemq_queue::topics::endpoint::Endpoint;
+use zonemq_queue::topics::command::{SubscriptionsOf, TopicCommand};
 
 /// An action on a resource, which policies allow or deny.
 pub(super) struct RequestedAction<'r> {
@@ -50,33 +49,19 @@ pub(super) fn requested_actions<'r>(
             each.filter_map(|(queue, action)| RequestedAction::of_queue(state, queue, action))
                 .collect()
         }
-        Command::Topic(command) => match &**command {
+        Command::Topic(on_topic) => match &**on_topic {
             TopicCommand::Create { topic, tags, .. } if !tags.is_empty() => vec![RequestedAction {
                 formerly: Some("sns:CreateTopic"),
                 ..RequestedAction::in_account(by, "sns:TagResource", topic.arn())
             }],
-            TopicCommand::Subscribe { topic, queue, .. } => {
-                vec![RequestedAction::to_deliver(state, topic, queue)]
+            // The group of each queue decides on it.
+            on_topic => {
+                let queues = command.mentioned_queues().into_iter();
+                let queues = queues.filter(|queue| state.is_home_of(queue));
+                let to_deliver =
+                    |queue| Some(RequestedAction::to_deliver(state, on_topic.topic()?, queue));
+                queues.filter_map(to_deliver).collect()
             }
-            TopicCommand::SubscribeWith { topic, subscriber }
-            | TopicCommand::SubscribeWebServer {
-                topic, subscriber, ..
-            } => {
-                let queue = match &subscriber.endpoint {
-                    Endpoint::Queue(queue) => Some(queue),
-                    Endpoint::Http(_) => None,
-                };
-                let queues = queue.into_iter().chain(&subscriber.dead_letter_queue);
-                queues
-                    .map(|queue| RequestedAction::to_deliver(state, topic, queue))
-                    .collect()
-            }
-            TopicCommand::SetSubscription {
-                topic,
-                change: SubscriptionChange::DeadLetterQueue(Some(queue)),
-                ..
-            } => vec![RequestedAction::to_deliver(state, topic, queue)],
-            _ => Vec::new(),
         },
         _ => Vec::new(),
     };
@@ -130,6 +115,8 @@ fn main_action<'r>(
         | Command::RegisterNode { .. }
         | Command::RaiseRules { .. }
         | Command::AccessKey(_)
+        | Command::Channel(_)
+        | Command::Deliver(_)
         | Command::Member(_) => return None,
     };
     RequestedAction::of_queue(state, command.queue()?, action)

@@ -181,6 +181,7 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
                 ids.extend(identities.take(left));
                 ("Publish", None, messages.len())
             }
+            CommandHead::Deliver(delivery) => ("Deliver", None, delivery.items.len()),
             CommandHead::Other(command) | CommandHead::OtherFor(_, command) => {
                 if let CommandHead::OtherFor(asked_by, _) = &told.command {
                     by = Some(asked_by);

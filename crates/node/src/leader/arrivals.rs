@@ -1,0 +1,141 @@
+//! How far the channels of a group have got. A reply waits here until the messages of its request have arrived in other
+//! groups, so that a client can publish and then receive, as with a single group.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Notify, watch};
+use tokio::time::timeout;
+use zonemq_queue::ids::GroupNumber;
+
+/// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
+pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(1);
+
+/// The channels from one group, by receiving group. Clones share them.
+#[derive(Clone, Debug)]
+pub(crate) struct Arrivals(Arc<BTreeMap<GroupNumber, Channel>>);
+
+#[derive(Debug, Default)]
+struct Channel {
+    progress: watch::Sender<Progress>,
+    /// Wakes the task that delivers.
+    appended: Notify,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Progress {
+    /// All items before this number have arrived.
+    end: u64,
+    is_stalled: bool,
+}
+
+impl Arrivals {
+    pub(crate) fn new(receivers: impl Iterator<Item = GroupNumber>) -> Arrivals {
+        let channels = receivers.map(|group| (group, Channel::default()));
+        Arrivals(Arc::new(channels.collect()))
+    }
+
+    /// The receiving groups.
+    pub(crate) fn receivers(&self) -> impl Iterator<Item = GroupNumber> {
+        self.0.keys().copied()
+    }
+
+    /// Waits until the items before these numbers have arrived, except in channels that are stalled.
+    pub(super) async fn wait_for(&self, ends: &BTreeMap<GroupNumber, u64>) {
+        let channels = ends
+            .iter()
+            .filter_map(|(to, end)| Some((self.0.get(to)?, *end)));
+        // For a retry: an earlier leader may have delivered the items, and the task has not looked since.
+        channels
+            .clone()
+            .for_each(|(it, _)| it.appended.notify_one());
+        let all = async {
+            for (channel, end) in channels {
+                let is_over = |now: &Progress| now.end >= end || now.is_stalled;
+                // The sender lives as long as `self`.
+                let _ = channel.progress.subscribe().wait_for(is_over).await;
+            }
+        };
+        // The items are durable, and arrive later.
+        let _ = timeout(LONGEST_WAIT, all).await;
+    }
+
+    pub(super) fn note_appended(&self, to: GroupNumber) {
+        if let Some(channel) = self.0.get(&to) {
+            channel.appended.notify_one();
+        }
+    }
+
+    /// Returns at once if something was appended since the last call.
+    pub(super) async fn until_appended(&self, to: GroupNumber) {
+        match self.0.get(&to) {
+            Some(channel) => channel.appended.notified().await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// A channel that gets further is not stalled any more.
+    pub(super) fn note_arrived(&self, to: GroupNumber, end: u64) {
+        self.change(to, |now| {
+            if end > now.end {
+                let is_stalled = false;
+                *now = Progress { end, is_stalled };
+            }
+        });
+    }
+
+    pub(super) fn note_stalled(&self, to: GroupNumber) {
+        self.change(to, |now| now.is_stalled = true);
+    }
+
+    fn change(&self, to: GroupNumber, change: impl FnOnce(&mut Progress)) {
+        if let Some(channel) = self.0.get(&to) {
+            channel.progress.send_modify(change);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    const ONE: GroupNumber = GroupNumber(1);
+    const TWO: GroupNumber = GroupNumber(2);
+
+    async fn wait_time(arrivals: &Arrivals, ends: &[(GroupNumber, u64)]) -> Duration {
+        let start = Instant::now();
+        arrivals.wait_for(&ends.iter().copied().collect()).await;
+        start.elapsed()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reply_waits_until_its_items_have_arrived_in_all_groups() {
+        let arrivals = Arrivals::new([ONE, TWO].into_iter());
+        let step = Duration::from_millis(10);
+        let deliveries = async {
+            for (to, end) in [(TWO, 3), (ONE, 4), (ONE, 5), (ONE, 6)] {
+                sleep(step).await;
+                arrivals.note_arrived(to, end);
+            }
+        };
+        let (waited, ()) = tokio::join!(wait_time(&arrivals, &[(ONE, 5), (TWO, 1)]), deliveries);
+        assert_eq!(waited, 3 * step);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reply_waits_a_second_at_most_and_not_at_all_for_a_stalled_channel() {
+        let arrivals = Arrivals::new([ONE, TWO].into_iter());
+        assert_eq!(
+            wait_time(&arrivals, &[(ONE, 1), (TWO, 1)]).await,
+            LONGEST_WAIT
+        );
+        arrivals.note_stalled(ONE);
+        arrivals.note_arrived(ONE, 0);
+        assert_eq!(wait_time(&arrivals, &[(ONE, 1)]).await, Duration::ZERO);
+        arrivals.note_arrived(ONE, 1);
+        assert_eq!(wait_time(&arrivals, &[(ONE, 2)]).await, LONGEST_WAIT);
+    }
+}

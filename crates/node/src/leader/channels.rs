@@ -1,0 +1,168 @@
+//! While this node leads a group, delivers the items of its [channels](zonemq_queue::channels) to the other groups.
+//!
+//! Each channel has a task of its own, so a group without a majority holds up no other. The state machines recognise
+//! what comes twice, so a task may end at any step, and a former leader does no harm.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use tokio::time::{Instant, sleep, timeout};
+use zonemq_queue::channels::{ChannelCommand, Delivery};
+use zonemq_queue::command::{Command, CommandError, Outcome};
+use zonemq_queue::ids::{GroupNumber, QueueKey};
+use zonemq_queue::message::ContentPlace;
+use zonemq_raft::{Leadership, ProposeError};
+use zonemq_world::World;
+
+use super::arrivals::{Arrivals, LONGEST_WAIT};
+use super::service::LeaderService;
+use crate::node_state::NodeState;
+use crate::routing::router::{Router, Unavailable};
+
+/// The pause after a failed delivery.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// How long a channel waits for a node with a readable copy of a published message, before it goes on without it.
+const UNREADABLE_FOR: Duration = Duration::from_mins(1);
+/// The pause between two searches for dead-letter queues that have refused a letter.
+const SEARCH_PAUSE: Duration = Duration::from_secs(5);
+
+/// Why the first items of a channel are still there.
+#[derive(Debug, thiserror::Error)]
+enum Stalled {
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+    #[error("the other group takes nothing now: {0}")]
+    Refused(#[from] CommandError),
+    #[error(transparent)]
+    Propose(#[from] ProposeError),
+    #[error("the other group has given no acknowledgement")]
+    NoAcknowledgement,
+}
+
+/// Serves the channel from one group to another, until the first one ends.
+pub(crate) async fn deliver<W: World>(
+    node: Arc<NodeState<W>>,
+    from: LeaderService,
+    to: GroupNumber,
+) {
+    let channel = Channel {
+        router: &node.router,
+        from: &from,
+        to,
+        arrivals: &from.arrivals,
+    };
+    while_leading(node.config.id, &from, || channel.run()).await;
+}
+
+/// Lets dead letters leave again once their queue exists again. Runs until the group ends.
+pub(crate) async fn find_missing_queues<W: World>(node: Arc<NodeState<W>>, service: LeaderService) {
+    let search = || async {
+        loop {
+            sleep(SEARCH_PAUSE).await;
+            let missing: Vec<(QueueKey, bool)> = service.group.read(|state| {
+                let missing = state.missing_dead_letter_queues();
+                missing.map(|(key, named)| (key.clone(), named)).collect()
+            });
+            for (queue, is_named) in missing {
+                let question = Command::GetQueueUrl {
+                    queue: queue.clone(),
+                };
+                if !is_named || matches!(node.router.execute(question, None).await, Ok(Ok(_))) {
+                    // If this fails, the queue is still missing at the next search.
+                    let _ = service.maintain(ChannelCommand::QueueFound(queue)).await;
+                }
+            }
+        }
+    };
+    while_leading(node.config.id, &service, search).await;
+}
+
+/// Starts `work` whenever this node begins to lead, and cancels it when it stops.
+async fn while_leading<F: Future<Output = ()>>(
+    me: u64,
+    service: &LeaderService,
+    work: impl Fn() -> F,
+) {
+    let mut leadership = service.group.leadership();
+    let leads = |now: &Leadership| now.leader == Some(me);
+    while leadership.wait_for(leads).await.is_ok() {
+        let has_ended = leadership.wait_for(|now| !leads(now)).map(|it| it.is_err());
+        tokio::select! {
+            () = work() => {}
+            has_ended = has_ended => if has_ended { return },
+        }
+    }
+}
+
+struct Channel<'n> {
+    router: &'n Router,
+    from: &'n LeaderService,
+    to: GroupNumber,
+    arrivals: &'n Arrivals,
+}
+
+impl Channel<'_> {
+    /// One delivery is under way at a time. It takes all that waits, so deliveries grow with the load.
+    async fn run(&self) {
+        let (group, to) = (&self.from.group, self.to);
+        let mut last_progress = Instant::now();
+        loop {
+            let (acknowledged, next) =
+                group.read(|state| (state.acknowledged_by(to), state.next_delivery(to)));
+            self.arrivals.note_arrived(to, acknowledged);
+            let Some(next) = next else {
+                self.arrivals.until_appended(to).await;
+                last_progress = Instant::now();
+                continue;
+            };
+            let mut attempt = std::pin::pin!(self.deliver(next, last_progress));
+            let result = match timeout(LONGEST_WAIT, &mut attempt).await {
+                Ok(result) => result,
+                Err(_) => {
+                    self.arrivals.note_stalled(to);
+                    attempt.await
+                }
+            };
+            match result {
+                Ok(()) => last_progress = Instant::now(),
+                Err(why) => {
+                    tracing::debug!(from = group.id().0, to = to.0, %why, "a channel is stalled");
+                    self.arrivals.note_stalled(to);
+                    sleep(RETRY_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    async fn deliver(
+        &self,
+        delivery: Delivery<ContentPlace>,
+        last_progress: Instant,
+    ) -> Result<(), Stalled> {
+        let places: Vec<ContentPlace> = delivery.contents().copied().collect();
+        let mut contents = self.from.group.contents(&places).await.into_iter();
+        let delivery = delivery.map_contents(|_| contents.next().flatten());
+        if delivery.lacks_published_content() {
+            if last_progress.elapsed() < UNREADABLE_FOR {
+                return Err(ProposeError::Unreadable.into());
+            }
+            tracing::error!(
+                to = self.to.0,
+                "no node has a readable copy of a published message: it does not reach its queues in another group"
+            );
+        }
+        let command = Command::Deliver(Box::new(delivery));
+        let Outcome::Delivered(answer) = self.router.execute(command, None).await?? else {
+            return Err(Stalled::NoAcknowledgement);
+        };
+        // What was refused gets to its place only by the acknowledgement.
+        if answer.refused.is_empty() {
+            self.arrivals.note_arrived(self.to, answer.end);
+        }
+        Ok(self
+            .from
+            .maintain(ChannelCommand::Acknowledge(*answer))
+            .await?)
+    }
+}

@@ -1,0 +1,47 @@
+//! Before the leader of a queue group serves a request, the group gets the directory and the rules of the cluster.
+
+use std::sync::Arc;
+
+use zonemq_queue::channels::ChannelCommand;
+use zonemq_queue::command::Command;
+use zonemq_queue::directory::Directory;
+use zonemq_queue::ids::GroupNumber;
+use zonemq_queue::state::State;
+use zonemq_raft::{Group, ProposeError};
+
+use super::service::LeaderService;
+
+/// What a group other than the cluster's own follows.
+#[derive(Clone, Debug)]
+pub(crate) struct QueueGroup {
+    /// This node's replica of the cluster's own group.
+    pub(crate) cluster: Arc<Group>,
+    pub(crate) directory: Directory,
+}
+
+impl QueueGroup {
+    /// Fails if this node does not lead, or if its copy of the cluster's group is behind. Without the secrets in there,
+    /// it would store bodies unencrypted, and could not decrypt the others.
+    pub(super) async fn prepare(&self, service: &LeaderService) -> Result<(), ProposeError> {
+        let rules_of = |state: &State| state.cluster().rules;
+        if service.group.read(State::directory) != self.directory {
+            service.bootstrap_barrier.wait(&service.group).await;
+            let command = ChannelCommand::SetDirectory {
+                group: GroupNumber(service.group.id().0),
+                directory: self.directory,
+            };
+            service.maintain(command).await?;
+        }
+        loop {
+            let (own, wanted) = (service.group.read(rules_of), self.cluster.read(rules_of));
+            if own > wanted || service.encryption.lacks_key(wanted) {
+                return Err(ProposeError::NotLeader { leader: None });
+            }
+            if own == wanted {
+                return Ok(());
+            }
+            let raise = Command::RaiseRules { to: own.next() };
+            service.propose_own(raise).await?;
+        }
+    }
+}

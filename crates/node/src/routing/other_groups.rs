@@ -1,0 +1,84 @@
+//! Before a command that [mentions queues](Command::mentioned_queues) of other groups is executed, the leaders of those
+//! groups check what it requires of them, and whether the caller may use them.
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::command::{Command, CommandError, Outcome};
+use zonemq_queue::ids::QueueKey;
+
+use super::router::{Router, Unavailable};
+use crate::leader::service::LeaderService;
+
+impl Router {
+    /// The error that the command gets because of other groups, if any.
+    pub(super) async fn objection(
+        &self,
+        command: &Command,
+        by: Option<&AskedBy>,
+    ) -> Result<Option<CommandError>, Unavailable> {
+        let home = self.groups.of_command(command);
+        let mentioned = command.mentioned_queues().into_iter();
+        let mut others: Vec<&LeaderService> =
+            mentioned.map(|it| self.groups.of_queue(it)).collect();
+        others.retain(|other| other.group.id() != home.group.id());
+        let is_move = matches!(command, Command::StartMessageMoveTask { .. });
+        if others.is_empty() && !is_move {
+            return Ok(None);
+        }
+        // The command's own group comes first: a caller who is denied there learns nothing of other queues.
+        let mut has_sources = false;
+        for service in [home].into_iter().chain(others) {
+            match self.check(service, command, by).await? {
+                Ok(outcome) => has_sources |= names_a_source(&outcome),
+                Err(error) => return self.unless_irrelevant(error, command).await,
+            }
+        }
+        if is_move && !has_sources && !self.has_sources_anywhere(command).await? {
+            return Ok(Some(CommandError::MoveSourceIsNotDeadLetterQueue));
+        }
+        Ok(None)
+    }
+
+    /// Nobody looks at the dead-letter queue of a queue that is created although it exists, or changed although it does
+    /// not.
+    async fn unless_irrelevant(
+        &self,
+        error: CommandError,
+        command: &Command,
+    ) -> Result<Option<CommandError>, Unavailable> {
+        let is_relevant = match command {
+            _ if matches!(error, CommandError::AccessDenied(_)) => true,
+            Command::CreateQueue { queue, .. } => !self.exists(queue).await?,
+            Command::SetQueueAttributes { queue, .. } => self.exists(queue).await?,
+            _ => true,
+        };
+        Ok(is_relevant.then_some(error))
+    }
+
+    async fn exists(&self, queue: &QueueKey) -> Result<bool, Unavailable> {
+        let queue = queue.clone();
+        let found = Box::pin(self.execute(Command::GetQueueUrl { queue }, None)).await?;
+        Ok(found.is_ok())
+    }
+
+    /// Whether the source of a move task is the dead-letter queue of any queue. Only a no needs all groups.
+    async fn has_sources_anywhere(&self, command: &Command) -> Result<bool, Unavailable> {
+        let groups = self.groups.with_queues();
+        let mut answers: FuturesUnordered<_> =
+            groups.map(|it| self.check(it, command, None)).collect();
+        let mut found = Ok(false);
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Ok(Ok(outcome)) if names_a_source(&outcome) => return Ok(true),
+                Ok(_) => {}
+                Err(unavailable) => found = Err(unavailable),
+            }
+        }
+        found
+    }
+}
+
+fn names_a_source(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::DeadLetterSourceQueues { queues, .. } if !queues.is_empty())
+}

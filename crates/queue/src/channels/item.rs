@@ -1,0 +1,82 @@
+//! What waits in a channel.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{MoveTaskId, QueueId, QueueKey};
+use crate::message::ContentPlace;
+use crate::messages::Removed;
+use crate::topics::published::{Published, Recipient};
+
+/// A message on its way to another group. Its content stays in the log of the sending group until it has arrived.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Item(pub(crate) Kind);
+
+/// New variants go at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Kind {
+    DeadLetter(Transfer),
+    /// By a move task, or by an operator.
+    Moved(Transfer, Option<MoveTaskId>),
+    /// One item for many queues, so that the receiving group writes the content once.
+    Published(Published, Vec<Recipient>),
+}
+
+/// A message that has left its queue for another one.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Transfer {
+    pub(crate) from: Arc<QueueKey>,
+    /// A message never returns to a later queue of the same name.
+    pub(crate) from_id: QueueId,
+    pub(crate) to: Arc<QueueKey>,
+    pub(crate) message: Removed,
+}
+
+impl Item {
+    /// Where the content is stored in the log of the sending group.
+    pub(crate) fn content(&self) -> ContentPlace {
+        match &self.0 {
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => transfer.message.content(),
+            Kind::Published(published, _) => published.content,
+        }
+    }
+
+    pub(super) fn is_published(&self) -> bool {
+        matches!(self.0, Kind::Published(..))
+    }
+
+    pub(super) fn move_task(&self) -> Option<MoveTaskId> {
+        match self.0 {
+            Kind::Moved(_, task) => task,
+            Kind::DeadLetter(_) | Kind::Published(..) => None,
+        }
+    }
+
+    /// The number of queues that it is for.
+    pub(super) fn recipients(&self) -> usize {
+        match &self.0 {
+            Kind::DeadLetter(_) | Kind::Moved(..) => 1,
+            Kind::Published(_, recipients) => recipients.len(),
+        }
+    }
+
+    /// An upper estimate of the encoded size, without the content.
+    pub(super) fn encoded_bytes(&self) -> usize {
+        match &self.0 {
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => {
+                let names = transfer.from.encoded_bytes() + transfer.to.encoded_bytes();
+                32 + names + transfer.message.encoded_bytes()
+            }
+            Kind::Published(published, recipients) => {
+                let recipients = recipients.iter().map(|it| 24 + it.queue.encoded_bytes());
+                published.encoded_bytes() + recipients.sum::<usize>()
+            }
+        }
+    }
+
+    /// The same with the content.
+    pub(super) fn size_bytes(&self) -> usize {
+        self.encoded_bytes() + self.content().length as usize
+    }
+}

@@ -1,0 +1,76 @@
+//! Commands that mention a second queue: redrive policies, subscriptions and move tasks.
+//!
+//! A group checks only its own queues when it applies a command. The router has the other groups check theirs before,
+//! without a log entry. A queue may therefore be gone by the time the command is applied, as it may be a moment later.
+
+use crate::command::{Command, CommandError, Outcome, Reply};
+use crate::ids::QueueKey;
+use crate::queues::attributes::Change;
+use crate::state::State;
+use crate::topics::command::{SubscriptionChange, TopicCommand};
+use crate::topics::endpoint::Endpoint;
+
+impl Command {
+    /// The queues to which the command will let messages go.
+    pub fn mentioned_queues(&self) -> Vec<&QueueKey> {
+        match self {
+            Command::CreateQueue {
+                attributes: changes,
+                ..
+            }
+            | Command::SetQueueAttributes { changes, .. } => match &changes.redrive_policy {
+                Some(Change::Set(policy)) => vec![&policy.dead_letter_queue],
+                _ => Vec::new(),
+            },
+            Command::StartMessageMoveTask { destination, .. } => destination.iter().collect(),
+            Command::Topic(command) => match &**command {
+                TopicCommand::Subscribe { queue, .. }
+                | TopicCommand::SetSubscription {
+                    change: SubscriptionChange::DeadLetterQueue(Some(queue)),
+                    ..
+                } => vec![queue],
+                TopicCommand::SubscribeWith { subscriber, .. }
+                | TopicCommand::SubscribeWebServer { subscriber, .. } => {
+                    let queue = match &subscriber.endpoint {
+                        Endpoint::Queue(queue) => Some(queue),
+                        Endpoint::Http(_) => None,
+                    };
+                    let queues = queue.into_iter().chain(&subscriber.dead_letter_queue);
+                    queues.collect()
+                }
+                _ => Vec::new(),
+            },
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl State {
+    /// Checks what a command requires of the queues of this group, wherever it will be applied. For a move task, the
+    /// reply names a queue of this group whose dead letters go to its source, if there is one.
+    pub fn check_mentions(&self, command: &Command) -> Reply {
+        let mut mentioned = command.mentioned_queues();
+        mentioned.retain(|queue| self.is_home_of(queue));
+        match command {
+            Command::CreateQueue { queue, .. } | Command::SetQueueAttributes { queue, .. } => {
+                for target in mentioned {
+                    self.catalog.check_dead_letter_queue(queue, target)?;
+                }
+                Ok(Outcome::Done)
+            }
+            Command::StartMessageMoveTask { source, .. } => {
+                if self.is_home_of(source) && self.catalog.find(source).is_err() {
+                    return Err(CommandError::MoveSourceDoesNotExist);
+                }
+                for destination in mentioned {
+                    self.check_move_destination(source, destination)?;
+                }
+                Ok(Outcome::DeadLetterSourceQueues {
+                    queues: self.catalog.sources_of_dead_letters(source, 1),
+                    more: false,
+                })
+            }
+            _ => Ok(Outcome::Done),
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! The receiving end of channels: each item is offered to its queues once, however often it is delivered.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use zonemq_planted::{Bug, is_planted};
+
+use super::item::{Item, Kind};
+use super::{Acknowledgement, Delivery, Refusal};
+use crate::command::Outcome;
+use crate::message::{ContentPlace, LoggedMessage};
+use crate::state::{Context, State};
+use crate::topics::published::{FanOut, Published};
+
+/// The channel from one group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Incoming {
+    /// All items before this number were taken or refused.
+    next: u64,
+    /// Of the items that the sender may still have, which are those of one delivery. If an answer is lost, the next one
+    /// must name them again.
+    refused: BTreeSet<Refusal>,
+}
+
+impl Incoming {
+    /// An upper estimate of the encoded size.
+    pub(super) fn encoded_bytes(&self) -> usize {
+        32 + 12 * self.refused.len()
+    }
+}
+
+impl State {
+    pub(crate) fn take_delivery(
+        &mut self,
+        delivery: &Delivery,
+        context: &mut Context<'_>,
+    ) -> Outcome<ContentPlace> {
+        while self.cluster.rules < delivery.rules {
+            self.raise_rules(self.cluster.rules.next());
+        }
+        let known = self.channels.incoming.remove(&delivery.from);
+        let mut channel = known.unwrap_or_default();
+        let is_forgotten = is_planted(Bug::RefusalForgotten);
+        (channel.refused).retain(|refusal| refusal.item >= delivery.first && !is_forgotten);
+        let mut fan_out = FanOut::after(context.logged.len());
+        let mut logged = context.logged.iter();
+        let mut end = delivery.first;
+        for (item, content) in &delivery.items {
+            let logged = content.as_ref().and_then(|_| logged.next());
+            if end >= channel.next || is_planted(Bug::ChannelRepeats) {
+                let refused = match logged {
+                    Some(logged) => self.take_item(item, *logged, &mut fan_out, context),
+                    None => (0..item.recipients()).collect(),
+                };
+                let refusal = |recipient| Refusal {
+                    item: end,
+                    recipient,
+                };
+                channel.refused.extend(refused.into_iter().map(refusal));
+            }
+            end = end.saturating_add(1);
+        }
+        channel.next = channel.next.max(end);
+        let refused = channel.refused.iter().take_while(|it| it.item < end);
+        let refused = refused.copied().collect();
+        self.channels.incoming.insert(delivery.from, channel);
+        Outcome::Delivered(Box::new(Acknowledgement {
+            by: delivery.to,
+            end,
+            refused,
+        }))
+    }
+
+    /// Returns the positions of the recipients that refuse it.
+    fn take_item(
+        &mut self,
+        item: &Item,
+        logged: LoggedMessage,
+        fan_out: &mut FanOut,
+        context: &mut Context<'_>,
+    ) -> Vec<usize> {
+        let added = match &item.0 {
+            Kind::DeadLetter(transfer) => {
+                let letter = [transfer.message.clone().stored_at(logged.content)];
+                self.add_dead_letters(&transfer.from, &transfer.to, letter, context)
+            }
+            Kind::Moved(transfer, _) => {
+                let message = transfer.message.clone().stored_at(logged.content);
+                let (from, to) = (&transfer.from, &transfer.to);
+                self.add_moved(from, to, message, logged.identity, context)
+            }
+            Kind::Published(published, recipients) => {
+                let published = Published {
+                    content: logged.content,
+                    ..published.clone()
+                };
+                let positions = 0..recipients.len();
+                let refused = positions.filter(|at| {
+                    let (to, ordinal) = (recipients[*at].borrowed(), fan_out.next_ordinal());
+                    self.add_copy(&published, to, ordinal, context).is_none()
+                });
+                return refused.collect();
+            }
+        };
+        added.map_or_else(|_| vec![0], |()| Vec::new())
+    }
+}

@@ -1,0 +1,87 @@
+//! Channels in snapshots.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::receiving::Incoming;
+use super::sending::Outgoing;
+use super::{Channels, Item};
+use crate::directory::Directory;
+use crate::ids::{GroupNumber, MessageKey, QueueId, QueueKey};
+use crate::message::ContentPlace;
+
+/// A part of a snapshot, smaller than a chunk. New variants go at the end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum ChannelsPart {
+    Directory(GroupNumber, Directory),
+    /// With the number of its first item.
+    Outgoing(GroupNumber, u64),
+    /// The next item of a channel.
+    Item(GroupNumber, Arc<Item>),
+    Incoming(GroupNumber, Incoming),
+    Missing(QueueKey),
+    PurgedBelow(QueueId, MessageKey),
+}
+
+impl ChannelsPart {
+    /// An upper estimate of the encoded size.
+    pub(crate) fn size_bytes(&self) -> usize {
+        match self {
+            ChannelsPart::Directory(..)
+            | ChannelsPart::Outgoing(..)
+            | ChannelsPart::PurgedBelow(..) => 32,
+            ChannelsPart::Item(_, item) => item.encoded_bytes(),
+            ChannelsPart::Incoming(_, channel) => channel.encoded_bytes(),
+            ChannelsPart::Missing(queue) => 8 + queue.encoded_bytes(),
+        }
+    }
+
+    pub(crate) fn content_place(&self) -> Option<ContentPlace> {
+        match self {
+            ChannelsPart::Item(_, item) => Some(item.content()),
+            _ => None,
+        }
+    }
+}
+
+impl Channels {
+    /// There are no parts in a cluster with one group.
+    pub(crate) fn into_parts(self) -> impl Iterator<Item = ChannelsPart> + Send {
+        let directory = ChannelsPart::Directory(self.group, self.directory);
+        let directory = self.are_used().then_some(directory);
+        let outgoing = self.outgoing.into_iter().flat_map(|(to, channel)| {
+            let head = ChannelsPart::Outgoing(to, channel.first());
+            let items = channel.items.into_iter();
+            std::iter::once(head).chain(items.map(move |(_, item)| ChannelsPart::Item(to, item)))
+        });
+        let incoming = self.incoming.into_iter();
+        let purged = self.purged_below.into_iter();
+        directory
+            .into_iter()
+            .chain(outgoing)
+            .chain(incoming.map(|(from, channel)| ChannelsPart::Incoming(from, channel)))
+            .chain(self.missing.into_iter().map(ChannelsPart::Missing))
+            .chain(purged.map(|(queue, first)| ChannelsPart::PurgedBelow(queue, first)))
+    }
+
+    /// Restores the next part. `None` if it is inconsistent with those before.
+    pub(crate) fn restore(&mut self, part: ChannelsPart) -> Option<()> {
+        match part {
+            ChannelsPart::Directory(group, directory) => {
+                (self.group, self.directory) = (group, directory);
+            }
+            ChannelsPart::Outgoing(to, first) => {
+                self.outgoing.insert(to, Outgoing::beginning_at(first));
+            }
+            ChannelsPart::Item(to, item) => {
+                self.outgoing.get(&to)?.next.checked_add(1)?;
+                self.append(to, item);
+            }
+            ChannelsPart::Incoming(from, channel) => drop(self.incoming.insert(from, channel)),
+            ChannelsPart::Missing(queue) => drop(self.missing.insert(queue)),
+            ChannelsPart::PurgedBelow(queue, first) => drop(self.purged_below.insert(queue, first)),
+        }
+        Some(())
+    }
+}

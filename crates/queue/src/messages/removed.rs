@@ -1,0 +1,91 @@
+//! Messages that leave their queue for another one, and come back if that one refuses them.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::dead_letters::DeadLetterHistory;
+use super::delays::Delay;
+use super::{Messages, StoredMessage};
+use crate::ids::MessageKey;
+use crate::message::ContentPlace;
+use crate::time::Millis;
+use crate::topics::subscription::Notification;
+
+/// A message with all that its queue knew of it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Removed {
+    key: MessageKey,
+    message: StoredMessage,
+    retention_start: Millis,
+    history: Option<DeadLetterHistory>,
+    /// Not part of the encoding of the message.
+    notification: Option<Arc<Notification>>,
+}
+
+impl Removed {
+    pub(crate) fn key(&self) -> MessageKey {
+        self.key
+    }
+
+    pub(crate) fn content(&self) -> ContentPlace {
+        self.message.content
+    }
+
+    /// The same message, whose content has been copied to the log of another group.
+    pub(crate) fn stored_at(mut self, content: ContentPlace) -> Removed {
+        self.message.content = content;
+        self
+    }
+
+    /// The message for the next queue.
+    pub(super) fn into_message(self) -> StoredMessage {
+        let mut message = self.message;
+        if let Some(notification) = self.notification {
+            message.set_notification(notification);
+        }
+        message
+    }
+
+    /// An upper estimate of the encoded size.
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        let notification = self.notification.as_deref();
+        40 + self.message.encoded_bytes() + notification.map_or(0, Notification::size_bytes)
+    }
+}
+
+impl Messages {
+    /// Removes a message, to be moved to another queue.
+    pub(crate) fn take(&mut self, key: MessageKey) -> Option<Removed> {
+        let removed = self.copy(key)?;
+        self.remove(key);
+        Some(removed)
+    }
+
+    pub(super) fn copy(&self, key: MessageKey) -> Option<Removed> {
+        let mut message = self.by_key.get(key)?.clone();
+        let history = self.dead_letter_histories.get(&key).copied();
+        let retention_start = message.sent_at;
+        // In the next queue, the original send time counts.
+        message.sent_at = history.map_or(retention_start, |history| history.sent_at);
+        Some(Removed {
+            key,
+            notification: message.take_notification(),
+            message,
+            retention_start,
+            history,
+        })
+    }
+
+    /// Makes a message visible again under its old key, and so before the later messages of its group.
+    pub(crate) fn put_back(&mut self, now: Millis, removed: Removed) {
+        let (key, history, retention_start) =
+            (removed.key, removed.history, removed.retention_start);
+        let mut message = removed.into_message();
+        message.sent_at = retention_start;
+        self.insert_as(key, now, Delay::None, message);
+        if let Some(history) = history {
+            self.dead_letter_histories.insert(key, history);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! The states of the groups of a cluster. Nothing passes between them unless a test delivers it.
+
+use std::collections::BTreeMap;
+
+use zonemq_queue::channels::{ChannelCommand, Delivery};
+use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::command::{Batch, Command, Event, Reply, Request};
+use zonemq_queue::directory::Directory;
+use zonemq_queue::ids::{GroupNumber, QueueKey, RequestId, SessionId, TopicKey};
+use zonemq_queue::time::Millis;
+use zonemq_queue::topics::command::TopicCommand;
+use zonemq_queue::topics::endpoint::NewSubscriber;
+use zonemq_queue::topics::subscription::{DeliveryFormat, SubscriptionOptions};
+
+use crate::log::Logged;
+
+pub(crate) struct Groups {
+    pub(crate) directory: Directory,
+    pub(crate) by_number: BTreeMap<GroupNumber, Logged>,
+}
+
+impl Groups {
+    /// A new cluster. Without queue groups, it has one group.
+    pub(crate) fn new(rules: Rules, queue_groups: u32) -> Groups {
+        let directory = Directory { queue_groups };
+        let by_number = directory.groups().map(|group| (group, Logged::by(rules)));
+        let mut groups = Groups {
+            directory,
+            by_number: by_number.collect(),
+        };
+        for group in directory.groups() {
+            let command = ChannelCommand::SetDirectory { group, directory };
+            let command = Command::Channel(Box::new(command));
+            groups.apply(group, Millis(0), (0, 0), command).0.unwrap();
+        }
+        groups
+    }
+
+    /// The group that executes a command of a client, or a delivery.
+    pub(crate) fn home_of(&self, command: &Command) -> GroupNumber {
+        match (command, command.queue()) {
+            (Command::Deliver(delivery), _) => delivery.to,
+            (Command::Publish { topic, .. }, _) => self.directory.group_of_topic(topic),
+            (Command::Topic(command), _) => self.directory.group_of_topic(command.topic().unwrap()),
+            (_, Some(queue)) => self.directory.group_of_queue(queue),
+            (_, None) => GroupNumber::CLUSTER,
+        }
+    }
+
+    /// Applies a batch with one request.
+    pub(crate) fn apply(
+        &mut self,
+        group: GroupNumber,
+        stamp: Millis,
+        (sequence, finished_below): (u64, u64),
+        command: Command,
+    ) -> (Reply, Vec<Event>) {
+        let session = SessionId(1);
+        let batch = Batch {
+            stamp,
+            nonce: u128::from(sequence),
+            requests: vec![Request {
+                id: RequestId { session, sequence },
+                finished_below,
+                asked_by: None,
+                command,
+            }],
+        };
+        let (mut replies, events) = self.by_number.get_mut(&group).unwrap().apply(&batch);
+        (replies.pop().expect("one request, one reply"), events)
+    }
+
+    /// What the leader of a group would send to another one now.
+    pub(crate) fn next_delivery(&self, from: GroupNumber, to: GroupNumber) -> Option<Delivery> {
+        let sender = &self.by_number[&from];
+        let delivery = sender.state.next_delivery(to)?;
+        Some(delivery.map_contents(|place| sender.read(place)))
+    }
+
+    pub(crate) fn restore_from_snapshots(&mut self) {
+        let groups = self.by_number.values_mut();
+        groups.for_each(Logged::restore_from_snapshot);
+    }
+}
+
+pub(crate) fn named(name: &str) -> QueueKey {
+    QueueKey {
+        account: "000000000000".to_owned(),
+        region: "us-east-1".to_owned(),
+        name: name.to_owned(),
+    }
+}
+
+pub(crate) fn topic_named(name: &str) -> TopicKey {
+    let QueueKey {
+        account,
+        region,
+        name,
+    } = named(name);
+    TopicKey {
+        account,
+        region,
+        name,
+    }
+}
+
+pub(crate) fn create_topic(name: &str) -> Command {
+    Command::Topic(Box::new(TopicCommand::Create {
+        topic: topic_named(name),
+        attributes: BTreeMap::new(),
+        tags: BTreeMap::new(),
+    }))
+}
+
+/// With raw delivery.
+pub(crate) fn subscribe(topic: &str, queue: &str, dead_letter_queue: Option<&str>) -> Command {
+    let wanted = SubscriptionOptions {
+        form: Some(DeliveryFormat::Raw),
+        ..SubscriptionOptions::default()
+    };
+    Command::Topic(Box::new(TopicCommand::SubscribeWith {
+        topic: topic_named(topic),
+        subscriber: Box::new(NewSubscriber {
+            dead_letter_queue: dead_letter_queue.map(named),
+            ..NewSubscriber::of_queue(named(queue), wanted)
+        }),
+    }))
+}
