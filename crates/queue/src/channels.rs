@@ -55,9 +55,9 @@ pub(crate) struct Channels {
     moving: BTreeMap<MoveTaskId, u64>,
 }
 
-/// A command that nodes propose to keep channels going. New variants go at the end.
+/// A command that nodes propose to keep a queue group and its channels going. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ChannelCommand {
+pub enum GroupCommand {
     /// Tells a group which names it holds, before its first queue. Ignored after the first time.
     SetDirectory {
         /// The group itself.
@@ -69,14 +69,18 @@ pub enum ChannelCommand {
     Acknowledge(Acknowledgement),
     /// A dead-letter queue that had refused a letter exists again, or is not needed any more.
     QueueFound(QueueKey),
+    /// Advances the clock as far as that of the cluster's own group was advanced in all, in milliseconds. A repetition
+    /// adds nothing.
+    FollowClock(u64),
 }
 
-impl ChannelCommand {
+impl GroupCommand {
     pub(crate) fn name(&self) -> &'static str {
         match self {
-            ChannelCommand::SetDirectory { .. } => "SetDirectory",
-            ChannelCommand::Acknowledge(_) => "Acknowledge",
-            ChannelCommand::QueueFound(_) => "QueueFound",
+            GroupCommand::SetDirectory { .. } => "SetDirectory",
+            GroupCommand::Acknowledge(_) => "Acknowledge",
+            GroupCommand::QueueFound(_) => "QueueFound",
+            GroupCommand::FollowClock(_) => "FollowClock",
         }
     }
 }
@@ -171,7 +175,7 @@ impl Sending<ContentPlace> {
             _ => None,
         });
         let ends: BTreeMap<GroupNumber, u64> = ends.collect();
-        let is_internal = matches!(command, Command::MoveMessages { .. } | Command::Channel(_));
+        let is_internal = matches!(command, Command::MoveMessages { .. } | Command::Group(_));
         if ends.is_empty() || is_internal {
             return outcome;
         }
@@ -199,19 +203,23 @@ impl Channels {
 }
 
 impl State {
-    pub(crate) fn apply_to_channels(
+    pub(crate) fn apply_to_group(
         &mut self,
-        command: &ChannelCommand,
+        command: &GroupCommand,
         context: &mut Context<'_>,
     ) -> Outcome<ContentPlace> {
         match command {
-            ChannelCommand::SetDirectory { .. } if self.channels.are_used() => {}
-            ChannelCommand::SetDirectory { group, directory } => {
+            GroupCommand::SetDirectory { .. } if self.channels.are_used() => {}
+            GroupCommand::SetDirectory { group, directory } => {
                 self.channels.group = *group;
                 self.channels.directory = *directory;
             }
-            ChannelCommand::Acknowledge(answer) => self.acknowledge(answer, context),
-            ChannelCommand::QueueFound(queue) => self.channels.note_found(queue),
+            GroupCommand::Acknowledge(answer) => self.acknowledge(answer, context),
+            GroupCommand::QueueFound(queue) => self.channels.note_found(queue),
+            GroupCommand::FollowClock(millis) => {
+                self.clock.follow(*millis);
+                context.events.push(Event::ClockAdvanced);
+            }
         }
         Outcome::Done
     }

@@ -5,12 +5,13 @@
 
 pub(crate) mod error;
 pub(crate) mod outcome;
+mod pages;
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::channels::{ChannelCommand, Delivery};
+use crate::channels::{Delivery, GroupCommand};
 use crate::cluster::access_keys::AccessKeyCommand;
 use crate::cluster::asked_by::AskedBy;
 use crate::cluster::members::MemberCommand;
@@ -219,8 +220,8 @@ pub enum Command {
         /// At most 100. The id is compared, since another queue of the same name has other messages.
         messages: Vec<(MessageKey, MessageId)>,
     },
-    /// A command about the [channels](crate::channels) of this group. Only in clusters with queue groups.
-    Channel(Box<ChannelCommand>),
+    /// A command of the nodes about this group and its channels. Only in clusters with queue groups.
+    Group(Box<GroupCommand>),
     /// Takes items of a channel from another group. Only in clusters with queue groups.
     Deliver(Box<Delivery>),
 }
@@ -267,7 +268,7 @@ impl Command {
             | Command::AdvanceClock { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
-            | Command::Channel(_)
+            | Command::Group(_)
             | Command::Deliver(_)
             | Command::Member(_) => None,
         }
@@ -316,7 +317,7 @@ impl Command {
             Command::AccessKey(command) => command.name(),
             Command::Member(command) => command.name(),
             Command::ReturnDeadLetters { .. } => "ReturnDeadLetters",
-            Command::Channel(command) => command.name(),
+            Command::Group(command) => command.name(),
             Command::Deliver(_) => "Deliver",
         }
     }
@@ -362,7 +363,7 @@ impl Command {
             | Command::ReturnDeadLetters { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
-            | Command::Channel(_)
+            | Command::Group(_)
             | Command::Deliver(_)
             | Command::Member(_) => true,
         }
@@ -400,7 +401,7 @@ impl Command {
             | Command::AdvanceClock { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
-            | Command::Channel(_)
+            | Command::Group(_)
             | Command::Deliver(_)
             | Command::Member(_) => false,
         }

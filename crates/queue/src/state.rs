@@ -249,9 +249,14 @@ impl State {
                 queue,
                 after,
                 limit,
-            } => self
-                .catalog
-                .dead_letter_sources(queue, after.as_ref(), *limit),
+            } => {
+                if self.is_home_of(queue) {
+                    self.catalog.find(queue)?;
+                }
+                Ok(self
+                    .catalog
+                    .dead_letter_sources(queue, after.as_ref(), *limit))
+            }
             Command::StartMessageMoveTask {
                 source,
                 destination,
@@ -272,7 +277,7 @@ impl State {
             Command::ReturnDeadLetters { queue, messages } => {
                 self.return_dead_letters(queue, messages, context)
             }
-            Command::Channel(command) => Ok(self.apply_to_channels(command, context)),
+            Command::Group(command) => Ok(self.apply_to_group(command, context)),
             Command::Deliver(delivery) => Ok(self.take_delivery(delivery, context)),
         }
     }
@@ -333,6 +338,6 @@ fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [
 /// retry may find a message. Channels recognise repetitions themselves.
 fn is_worth_remembering(command: &Command, reply: &Reply<ContentPlace>) -> bool {
     let found_nothing = matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty());
-    let is_idempotent = matches!(command, Command::Channel(_) | Command::Deliver(_));
+    let is_idempotent = matches!(command, Command::Group(_) | Command::Deliver(_));
     command.changes_state() && !found_nothing && !is_idempotent
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::sample::Index;
-use zonemq_queue::channels::{Acknowledgement, ChannelCommand, Delivery};
+use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Command, CommandError, Cooldown, Outcome, Reply};
 use zonemq_queue::ids::{GroupNumber, MoveTaskId};
@@ -237,7 +237,7 @@ impl Cluster {
     }
 
     fn acknowledge(&mut self, (sender, answer): (GroupNumber, Acknowledgement)) {
-        let command = Command::Channel(Box::new(ChannelCommand::Acknowledge(answer)));
+        let command = Command::Group(Box::new(GroupCommand::Acknowledge(answer)));
         self.execute_in(sender, command).unwrap();
     }
 

@@ -17,7 +17,7 @@ use std::convert::Infallible;
 use std::fmt::{Display, Write};
 
 use datadriven::{TestCase, walk};
-use zonemq_queue::channels::{Acknowledgement, ChannelCommand, Delivery};
+use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Command, Cooldown, Event, Outcome, Reply};
 use zonemq_queue::ids::{GroupNumber, MoveTaskId, QueueKey};
@@ -91,11 +91,8 @@ impl Script {
             "deliver" => self.deliver(step),
             "acknowledge" => self.acknowledge(step),
             "found" => {
-                let found = ChannelCommand::QueueFound(named(&text(step, "name").expect("a name")));
-                self.apply_in(
-                    self.group_of(&queue(step)),
-                    Command::Channel(Box::new(found)),
-                )
+                let found = GroupCommand::QueueFound(named(&text(step, "name").expect("a name")));
+                self.apply_in(self.group_of(&queue(step)), Command::Group(Box::new(found)))
             }
             "advance-clock" => {
                 let millis = Seconds(number(step, "seconds").expect("seconds")).as_millis();
@@ -149,8 +146,8 @@ impl Script {
     /// Passes on the answer to the latest delivery, or with `of=N` that to the Nth one.
     fn acknowledge(&mut self, step: &mut TestCase) -> String {
         let at = number(step, "of").map_or(self.answers.len(), |of| of as usize) - 1;
-        let answer = ChannelCommand::Acknowledge(self.answers[at].clone());
-        self.apply_in(self.deliveries[at].from, Command::Channel(Box::new(answer)))
+        let answer = GroupCommand::Acknowledge(self.answers[at].clone());
+        self.apply_in(self.deliveries[at].from, Command::Group(Box::new(answer)))
     }
 
     fn after(&mut self, step: &mut TestCase) -> String {

@@ -326,6 +326,14 @@ impl Group {
         applied::applied_index(&self.applied).unwrap_or(0)
     }
 
+    /// Waits until this entry is applied. Never returns if Raft ends before.
+    pub async fn until_applied(&self, index: u64) {
+        let wait = self.raft.wait(None);
+        if wait.applied_index_at_least(Some(index), "").await.is_err() {
+            std::future::pending().await
+        }
+    }
+
     /// The index of the last applied entry, and the hash of the state after it. Nodes that have applied the same
     /// entries have the same hash.
     pub fn fingerprint(&self) -> (u64, u64) {

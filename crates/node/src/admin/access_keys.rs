@@ -122,9 +122,9 @@ async fn explain<W: World>(
     };
     let leader = node.groups.of_queue(&queue);
     let now = leader.group.time().now();
-    let explanation = leader.group.read(|state| {
+    let explanation = leader.read_with_keys(|states| {
         let authorizer = &leader.authorizer;
-        authorizer.explain(state, &by, &question.action, &queue, now)
+        authorizer.explain(states, &by, &question.action, &queue, now)
     });
     match explanation {
         Some(explanation) => format!("{explanation}\n").into_response(),
@@ -239,7 +239,15 @@ async fn change<W: World>(node: &NodeState<W>, body: &Bytes) -> Response {
     };
     let command = Command::AccessKey(Box::new(command));
     match node.router.execute(command, None).await {
-        Ok(Ok(_)) => StatusCode::NO_CONTENT.into_response(),
+        Ok(Ok(_)) => match node.router.spread_cluster_changes().await {
+            Ok(()) => StatusCode::NO_CONTENT.into_response(),
+            Err(why) => {
+                let why = format!(
+                    "the change is stored, but not all groups have confirmed that they know it: {why}"
+                );
+                error_response(StatusCode::SERVICE_UNAVAILABLE, &why)
+            }
+        },
         Ok(Err(error)) => error_response(StatusCode::CONFLICT, &error.to_string()),
         Err(unavailable) => {
             error_response(StatusCode::SERVICE_UNAVAILABLE, &unavailable.to_string())

@@ -38,11 +38,14 @@ async fn advance<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Json(Advance { millis }): Json<Advance>,
 ) -> Response {
-    match node
-        .router
-        .execute(Command::AdvanceClock { millis }, None)
-        .await
-    {
+    let advanced = async {
+        let reply = node
+            .router
+            .execute(Command::AdvanceClock { millis }, None)
+            .await?;
+        node.router.spread_cluster_changes().await.map(|()| reply)
+    };
+    match advanced.await {
         Ok(Ok(Outcome::ClockAdvanced(now))) => {
             Json(serde_json::json!({ "now_millis": now.0 })).into_response()
         }

@@ -13,7 +13,7 @@ use zonemq_world::World;
 use super::fan_out;
 use super::inspection::Inspection;
 use super::message_life::LifeEvent;
-use super::message_trace::message_id;
+use super::message_trace::{find, message_id};
 use super::shown_message::{PeekedMessage, content_of};
 use crate::node_state::NodeState;
 
@@ -108,11 +108,11 @@ fn merged_life(nodes: &[NodeTrace]) -> (Vec<LifeEvent>, Option<u64>) {
 }
 
 async fn with_content<W: World>(node: &NodeState<W>, id: MessageId) -> Option<PeekedMessage> {
-    let state = node.groups.with_all_queues().group.read(Clone::clone);
-    let now = state.queue_time(node.groups.with_all_queues().group.time().now());
-    let found = node.world.compute(move || state.find_message(id)).await;
-    let (_, message) = found.flatten()?;
-    let content = content_of(node, &message).await;
+    let (service, _, message) = find(node, id).await?;
+    let group = &service.group;
+    let now = group.time().now();
+    let now = group.read(|state| state.queue_time(now));
+    let content = content_of(node, group, &message).await;
     Some(PeekedMessage::with(now, &message, content))
 }
 

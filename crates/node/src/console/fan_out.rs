@@ -58,8 +58,7 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             without_queues,
         } => {
             // All nodes have the same queues. The leader tells them, or everybody if there is none.
-            let has_queues = !without_queues
-                && node.groups.with_all_queues().group.status().hears_leader != Some(true);
+            let has_queues = !without_queues && node.cluster().status().hears_leader != Some(true);
             let entries = (*entries).min(MAX_RECENT_ENTRIES);
             let overview = overview_of(node, entries, has_queues).await;
             serde_json::to_string(&overview).ok()
@@ -90,7 +89,7 @@ pub(super) async fn answer_of_leader<W: World>(
     uri: &Uri,
     query: &Inspection,
 ) -> Result<Response, (StatusCode, String)> {
-    let leader = node.groups.with_all_queues().group.status().leader;
+    let leader = node.cluster().status().leader;
     let members = node.member_list.current();
     let mut others = members.iter();
     let leader = others.find(|it| Some(it.id) == leader && it.id != node.config.id);

@@ -9,11 +9,14 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use zonemq_queue::ids::{MessageId, QueueKey};
-use zonemq_raft::{EntryKind, MAX_RECENT_ENTRIES};
+use zonemq_queue::state::inspect::InspectedMessage;
+use zonemq_queue::time::Millis;
+use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
 use super::message_life::{LifeEvent, life_of};
 use super::shown_message::{ShownMessage, content_of};
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// The state of a message on one node. Stable: tools read it.
@@ -66,26 +69,47 @@ pub(super) async fn here<W: World>(
     Ok(Json(trace_of(&node, message_id(&id)?).await))
 }
 
-/// The state of the message on this node.
+/// The queue that holds a message, with its group.
+pub(super) async fn find<W: World>(
+    node: &NodeState<W>,
+    id: MessageId,
+) -> Option<(&LeaderService, QueueKey, InspectedMessage)> {
+    let mut states = node.groups.states().into_iter().enumerate();
+    let search = move || states.find_map(|(at, state)| Some((at, state.find_message(id)?)));
+    let (at, (queue, message)) = node.world.compute(search).await??;
+    Some((node.groups.with_queues().nth(at)?, queue, message))
+}
+
+/// The group and entry that sent a message which no queue holds under this id, and the queues that hold copies of it.
+async fn origin<W: World>(
+    node: &NodeState<W>,
+    id: MessageId,
+) -> Option<(&LeaderService, u64, Vec<String>)> {
+    for service in node.groups.with_queues() {
+        if let Some((index, copies)) = published(node, &service.group, id).await {
+            return Some((service, index, copies));
+        }
+        if let Some(index) = entry_that_sent(&service.group, id).await {
+            return Some((service, index, Vec::new()));
+        }
+    }
+    None
+}
+
+/// The state of the message on this node. Indexes are those of its group.
 pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Trace {
-    let group = &node.groups.with_all_queues().group;
-    // On a clone, so that requests are not blocked: clones share their pages.
-    let state = group.read(Clone::clone);
-    let stamp = node.groups.with_all_queues().group.time().now();
-    let now = state.queue_time(stamp);
-    let found = node.world.compute(move || state.find_message(id)).await;
-    let found = found.flatten();
-    let published = match &found {
-        Some(_) => None,
-        None => published(node, id).await,
+    let found = find(node, id).await;
+    let (service, index, copies) = match &found {
+        Some((service, _, message)) => (*service, Some(message.content.index), Vec::new()),
+        None => match origin(node, id).await {
+            Some((service, index, copies)) => (service, Some(index), copies),
+            None => (node.groups.of_cluster(), None, Vec::new()),
+        },
     };
-    let index = match (&found, &published) {
-        (Some((_, message)), _) => Some(message.content.index),
-        (None, Some((index, _))) => Some(*index),
-        (None, None) => entry_that_sent(node, id).await,
-    };
-    let history = node.groups.with_all_queues().message_counters.events.of(id);
-    let timeout = |queue: &QueueKey| group.read(|state| state.visibility_timeout(queue));
+    let group = &service.group;
+    let stamp = group.time().now();
+    let now = group.read(|state| state.queue_time(stamp));
+    let (life, life_since) = life_in_all_groups(node, id);
     let durable_index = group.durable_index();
     let status = group.status();
     Trace {
@@ -102,12 +126,33 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
             committed: index <= status.committed_index,
             applied: index <= status.applied_index,
         }),
-        copies: published.map_or_else(Vec::new, |(_, copies)| copies),
-        queue: found.as_ref().map(|(queue, _)| queue.name.clone()),
-        message: found.map(|(_, message)| ShownMessage::at(now, &message)),
-        life: life_of(id, &history, stamp, timeout),
-        life_since_millis: history.since.map(|since| since.0),
+        copies,
+        queue: found.as_ref().map(|(_, queue, _)| queue.name.clone()),
+        message: found.map(|(_, _, message)| ShownMessage::at(now, &message)),
+        life,
+        life_since_millis: life_since.map(|since| since.0),
     }
+}
+
+/// What happened to a message while this node led its groups, and since when that is known.
+fn life_in_all_groups<W: World>(
+    node: &NodeState<W>,
+    id: MessageId,
+) -> (Vec<LifeEvent>, Option<Millis>) {
+    let (mut life, mut since) = (Vec::new(), None);
+    for LeaderService {
+        group,
+        message_counters,
+        ..
+    } in node.groups.with_queues()
+    {
+        let history = message_counters.events.of(id);
+        let timeout = |queue: &QueueKey| group.read(|state| state.visibility_timeout(queue));
+        life.extend(life_of(id, &history, group.time().now(), timeout));
+        since = since.max(history.since);
+    }
+    life.sort_by_key(|event| event.at_millis);
+    (life, since)
 }
 
 /// `GET /admin/messages/{id}/body`: the whole body, as a file.
@@ -117,12 +162,12 @@ pub(super) async fn body<W: World>(
 ) -> Result<Response, (StatusCode, String)> {
     let id = message_id(&id)?;
     let missing = |why| (StatusCode::NOT_FOUND, format!("{why}\n"));
-    let state = node.groups.with_all_queues().group.read(Clone::clone);
-    let found = node.world.compute(move || state.find_message(id)).await;
-    let (_, message) = found
-        .flatten()
-        .ok_or_else(|| missing(format!("no queue holds the message {id}")))?;
-    let content = content_of(&node, &message).await.map_err(missing)?;
+    let found = find(&node, id).await;
+    let (service, _, message) =
+        found.ok_or_else(|| missing(format!("no queue holds the message {id}")))?;
+    let content = content_of(&node, &service.group, &message)
+        .await
+        .map_err(missing)?;
     let saved = format!("attachment; filename=\"{id}.txt\"");
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream"),
@@ -133,15 +178,15 @@ pub(super) async fn body<W: World>(
 }
 
 /// The log entry of a message that was published to a topic, and the queues that hold it.
-async fn published<W: World>(node: &NodeState<W>, id: MessageId) -> Option<(u64, Vec<String>)> {
-    let past = node.groups.with_all_queues().group.search_sent_messages(
-        MAX_RECENT_ENTRIES,
-        1,
-        |sent, _| sent == id,
-    );
+async fn published<W: World>(
+    node: &NodeState<W>,
+    group: &Group,
+    id: MessageId,
+) -> Option<(u64, Vec<String>)> {
+    let past = group.search_sent_messages(MAX_RECENT_ENTRIES, 1, |sent, _| sent == id);
     let past = past.await;
     let sent = past.ok()?.found.pop()?;
-    let state = node.groups.with_all_queues().group.read(Clone::clone);
+    let state = group.read(Clone::clone);
     let holders = move || state.holders(&BTreeSet::from([sent.place]));
     let mut holders = node.world.compute(holders).await?;
     let queues = holders.remove(&sent.place).unwrap_or_default();
@@ -150,15 +195,9 @@ async fn published<W: World>(node: &NodeState<W>, id: MessageId) -> Option<(u64,
 }
 
 /// Searches the last entries, which list the first of their messages.
-async fn entry_that_sent<W: World>(node: &NodeState<W>, id: MessageId) -> Option<u64> {
+async fn entry_that_sent(group: &Group, id: MessageId) -> Option<u64> {
     let id = id.to_string();
-    let entries = node
-        .groups
-        .with_all_queues()
-        .group
-        .last_entries(MAX_RECENT_ENTRIES)
-        .await
-        .ok()?;
+    let entries = group.last_entries(MAX_RECENT_ENTRIES).await.ok()?;
     let sent_it = |kind: &EntryKind| match kind {
         EntryKind::Batch { message_ids, .. } => message_ids.contains(&id),
         EntryKind::Blank | EntryKind::Membership { .. } | EntryKind::Unreadable { .. } => false,

@@ -16,6 +16,7 @@ use crate::admin::status::Status;
 use crate::fault_injection::active_faults::FaultBoard;
 use crate::fault_injection::fault::Fault;
 use crate::leader::message_counts::Counts;
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// More queues than a person looks through.
@@ -116,27 +117,47 @@ pub(super) async fn overview_of<W: World>(
     }
 }
 
+/// The first queues of all groups, and whether there are more.
 fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
-    let service = node.groups.with_all_queues();
+    let mut all: Vec<Listed> = node.groups.with_queues().flat_map(first_queues).collect();
+    all.sort_by(|one, other| one.key.cmp(&other.key));
+    let more = all.len() > MAX_QUEUES;
+    all.truncate(MAX_QUEUES);
+    let mut sources: BTreeMap<QueueKey, Vec<String>> = BTreeMap::new();
+    for it in &mut all {
+        if let Some(target) = it.dead_letter_queue.take() {
+            sources.entry(target).or_default().push(it.key.name.clone());
+        }
+    }
+    let queues = all.into_iter().map(|it| QueueOverview {
+        dead_letter_sources: sources.remove(&it.key).unwrap_or_default(),
+        ..it.overview
+    });
+    (queues.collect(), more)
+}
+
+/// A queue whose dead-letter sources are not known yet.
+struct Listed {
+    key: QueueKey,
+    dead_letter_queue: Option<QueueKey>,
+    overview: QueueOverview,
+}
+
+/// The first queues of one group: one more than is shown, if there are so many.
+fn first_queues(service: &LeaderService) -> Vec<Listed> {
     let stamp = service.group.time().now();
     let waiting = service.waiters.by_queue();
-    let mut sources: BTreeMap<QueueKey, Vec<String>> = BTreeMap::new();
     let message_counters = &service.message_counters;
-    let (mut keys, mut queues) = (Vec::new(), Vec::new());
-    let more = service.group.read(|state| {
+    let mut queues = Vec::new();
+    service.group.read(|state| {
         let now = state.queue_time(stamp);
-        let mut all = state.queues().filter(|(key, _)| !key.is_outbox());
-        for (key, description) in all.by_ref().take(MAX_QUEUES) {
+        let all = state.queues().filter(|(key, _)| !key.is_outbox());
+        for (key, description) in all.take(MAX_QUEUES + 1) {
             let policy = description.attributes.redrive_policy;
             let target = policy.map(|policy| policy.dead_letter_queue);
-            if let Some(target) = &target {
-                let sources = sources.entry(target.clone()).or_default();
-                sources.push(key.name.clone());
-            }
             let oldest = state.oldest_sent_at(key);
             let age = oldest.map(|sent_at| now.millis_since(sent_at) / 1000);
-            keys.push(key.clone());
-            queues.push(QueueOverview {
+            let overview = QueueOverview {
                 name: key.name.clone(),
                 account: key.account.clone(),
                 region: key.region.clone(),
@@ -148,17 +169,18 @@ fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
                 waiting_receivers: waiting.get(key).copied().unwrap_or(0),
                 counts: message_counters.counts(key),
                 noisy_groups: description.noisy_groups,
-                dead_letter_queue: target.map(|target| target.name),
+                dead_letter_queue: target.as_ref().map(|target| target.name.clone()),
                 dead_letter_sources: Vec::new(),
+            };
+            queues.push(Listed {
+                key: key.clone(),
+                dead_letter_queue: target,
+                overview,
             });
         }
-        all.next().is_some()
     });
-    if !more {
-        message_counters.retain_queues(&keys);
+    if queues.len() <= MAX_QUEUES {
+        message_counters.retain_queues(queues.iter().map(|it| &it.key));
     }
-    for (key, queue) in keys.iter().zip(&mut queues) {
-        queue.dead_letter_sources = sources.remove(key).unwrap_or_default();
-    }
-    (queues, more)
+    queues
 }

@@ -99,7 +99,7 @@ pub(super) async fn peek<W: World>(
         for message in seen {
             (searched, last) = (searched + 1, Some(message.key));
             let mut content = if told_bytes < BODIES_BYTES || search.is_some() {
-                content_of(&node, &message).await
+                content_of(&node, group, &message).await
             } else {
                 Err("not included: the response has reached its size limit".to_owned())
             };

@@ -35,15 +35,18 @@ pub(super) fn queue_named<W: World>(
     let is_or_any = |wanted: &Option<String>, value: &String| {
         wanted.as_ref().is_none_or(|wanted| wanted == value)
     };
-    let mut found: Vec<QueueKey> = node.groups.with_all_queues().group.read(|state| {
-        let is_meant = |key: &&QueueKey| {
-            key.name == name
-                && !key.is_outbox()
-                && is_or_any(&account, &key.account)
-                && is_or_any(&region, &key.region)
-        };
-        state.queue_keys().filter(is_meant).cloned().collect()
-    });
+    let is_meant = |key: &&QueueKey| {
+        key.name == name
+            && !key.is_outbox()
+            && is_or_any(&account, &key.account)
+            && is_or_any(&region, &key.region)
+    };
+    let mut found: Vec<QueueKey> = Vec::new();
+    for service in node.groups.with_queues() {
+        service
+            .group
+            .read(|state| found.extend(state.queue_keys().filter(is_meant).cloned()));
+    }
     match found.len() {
         0 => refused(format!("there is no queue {name} on this node\n")),
         1 => Ok(found.swap_remove(0)),

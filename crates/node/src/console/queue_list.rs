@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::Instant;
+use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use super::queue_query::{QueueQuery, Rank, Ranked, Show};
 use super::queue_report::{QueueReport, backlog_of};
-use crate::leader::queue_readings::{QueueReading, read_queue, read_queues};
+use crate::leader::queue_readings::{QueueReading, read_all_queues, read_queue};
 use crate::node_state::NodeState;
 
 /// All queues are read at most this often, however many consoles there are.
@@ -74,7 +75,7 @@ fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
     {
         return Arc::clone(all);
     }
-    let readings = read_queues(node.groups.with_all_queues()).into_iter();
+    let readings = read_all_queues(node.groups.with_queues()).into_iter();
     let of_clients = readings.filter(|reading| !reading.key.is_outbox());
     let mut all: Vec<Ranked> = of_clients.map(|it| ranked(node, it)).collect();
     // Stable: within a rank by account, region and name.
@@ -90,11 +91,12 @@ pub(super) fn page_of<W: World>(node: &NodeState<W>, query: &QueueQuery) -> Queu
     let count = |show| all.iter().filter(|queue| queue.is_shown(show)).count();
     let is_wanted = |queue: &&Ranked| queue.is_shown(query.show) && queue.matches(&query.search);
     let matching = || all.iter().filter(is_wanted);
-    let history = &node.groups.with_all_queues().queue_history;
-    let window = history.window(
-        node.groups.with_all_queues().group.time().now(),
-        CURVE_INTERVALS,
-    );
+    // The histories of all groups begin when the node starts.
+    let any = node.groups.of_cluster();
+    let window = any
+        .queue_history
+        .window(any.group.time().now(), CURVE_INTERVALS);
+    let history_of = |queue: &QueueKey| &node.groups.of_queue(queue).queue_history;
     let queues = matching().skip(query.offset).take(query.limit);
     QueuePage {
         node: node.config.id,
@@ -110,7 +112,9 @@ pub(super) fn page_of<W: World>(node: &NodeState<W>, query: &QueueQuery) -> Queu
             })
             .map(|reading| ListedQueue {
                 report: QueueReport::of(node, &reading),
-                curve: history.curves(&reading.key, window).visible,
+                curve: history_of(&reading.key)
+                    .curves(&reading.key, window)
+                    .visible,
             })
             .collect(),
     }

@@ -3,12 +3,13 @@
 use serde::Serialize;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
-use zonemq_queue::state::inspect::{DeadLetterLinks, MessageState};
+use zonemq_queue::state::inspect::MessageState;
 use zonemq_world::World;
 
 use super::backlog::{Backlog, Reason, duration};
 use crate::leader::queue_history::Rates;
 use crate::leader::queue_readings::{QueueReading, read_queue};
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// Dead letters of more queues than this are not attributed.
@@ -61,12 +62,10 @@ pub(super) fn backlog_of<W: World>(node: &NodeState<W>, reading: &QueueReading) 
     let last_receive = leader.message_counters.last_receive(key);
     let since = last_receive.max(leader.queue_history.leads_since());
     backlog.idle_millis = since.map(|since| now.millis_since(since));
-    let (is_dead_letter_queue, readiness) = leader.group.read(|state| {
-        let is_locked = key.is_fifo() && holds.visible > 0;
-        let readiness = is_locked.then(|| state.readiness(key, now));
-        (state.is_dead_letter_queue(key), readiness)
-    });
-    backlog.is_dead_letter_queue = is_dead_letter_queue;
+    let is_locked = key.is_fifo() && holds.visible > 0;
+    let readiness = is_locked.then(|| leader.readiness(key));
+    let has_sources = |it: &LeaderService| it.group.read(|state| state.is_dead_letter_queue(key));
+    backlog.is_dead_letter_queue = node.groups.with_queues().any(has_sources);
     if let Some(Readiness::At(free)) = readiness {
         backlog.locked_millis = Some(free.millis_since(now));
     }
@@ -77,12 +76,16 @@ impl QueueReport {
     pub(super) fn of<W: World>(node: &NodeState<W>, reading: &QueueReading) -> QueueReport {
         let (key, holds) = (&reading.key, reading.holds);
         let backlog = backlog_of(node, reading);
-        let links = node
-            .groups
-            .of_queue(key)
-            .group
-            .read(|state| state.dead_letter_links(key, MAX_SOURCES));
-        let DeadLetterLinks { target, sources } = links.unwrap_or_default();
+        let (mut target, mut sources) = (None, Vec::new());
+        for service in node.groups.with_queues() {
+            let links = service
+                .group
+                .read(|state| state.dead_letter_links(key, MAX_SOURCES));
+            target = target.or(links.target);
+            sources.extend(links.sources);
+        }
+        sources.sort();
+        sources.truncate(MAX_SOURCES);
         QueueReport {
             name: key.name.clone(),
             account: key.account.clone(),

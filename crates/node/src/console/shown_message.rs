@@ -9,6 +9,7 @@ use serde::Serialize;
 use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes};
 use zonemq_queue::state::inspect::{InspectedMessage, MessageState};
 use zonemq_queue::time::Millis;
+use zonemq_raft::Group;
 use zonemq_world::World;
 
 use crate::node_state::NodeState;
@@ -130,14 +131,10 @@ impl ShownBody {
 /// The decrypted content of a message, or why it cannot be read.
 pub(super) async fn content_of<W: World>(
     node: &NodeState<W>,
+    group: &Group,
     message: &InspectedMessage,
 ) -> Result<Content, String> {
-    let mut content = node
-        .groups
-        .with_all_queues()
-        .group
-        .content_at(message.content)
-        .await?;
+    let mut content = group.content_at(message.content).await?;
     let decrypted = node.encryption.decrypt(&mut content);
     decrypted.map_err(|why| format!("it is encrypted: {why}"))?;
     Ok(content)

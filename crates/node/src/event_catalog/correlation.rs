@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::message::Content;
-use zonemq_raft::{Destination, FoundMessage, LogSearch};
+use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
 use zonemq_world::World;
 
 use crate::node_state::NodeState;
@@ -75,33 +75,49 @@ pub(super) async fn story<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Path(correlation_id): Path<String>,
 ) -> Result<Json<Story>, (StatusCode, String)> {
-    let group = &node.groups.with_all_queues().group;
-    let encryption = &node.encryption;
+    let mut story = Story {
+        correlation_id,
+        events: Vec::new(),
+        since_millis: None,
+    };
+    for service in node.groups.with_queues() {
+        let added = add_events(&node, &service.group, &mut story).await;
+        added.map_err(|why| {
+            let sentence = format!("the log cannot be read: {why}\n");
+            (StatusCode::INTERNAL_SERVER_ERROR, sentence)
+        })?;
+    }
+    story.events.sort_by_key(|event| event.at_millis);
+    story
+        .events
+        .drain(..story.events.len().saturating_sub(MAX_EVENTS));
+    Ok(Json(story))
+}
+
+/// Adds the events in the log of one group.
+async fn add_events<W: World>(
+    node: &NodeState<W>,
+    group: &Group,
+    story: &mut Story,
+) -> Result<(), String> {
     let is_wanted = |_, content: &mut Content| {
-        encryption.decrypt(content).is_ok() && belongs_to(&correlation_id, content)
+        node.encryption.decrypt(content).is_ok() && belongs_to(&story.correlation_id, content)
     };
     let past = group
         .search_sent_messages(ENTRIES, MAX_EVENTS, is_wanted)
         .await;
-    let cannot = |why: &dyn ToString| {
-        let sentence = format!("the log cannot be read: {}\n", why.to_string());
-        (StatusCode::INTERNAL_SERVER_ERROR, sentence)
-    };
-    let LogSearch { found, since } = past.map_err(|error| cannot(&error))?;
+    let LogSearch { found, since } = past.map_err(|error| error.to_string())?;
     let places = found.iter().map(|sent| sent.place).collect();
     // On a clone, so that requests are not blocked: clones share their pages.
     let state = group.read(Clone::clone);
     let holders = node.world.compute(move || state.holders(&places)).await;
-    let mut holders = holders.ok_or_else(|| cannot(&"the search for queues failed"))?;
-    let events = found.into_iter().map(|sent| {
+    let mut holders = holders.ok_or("the search for queues failed")?;
+    story.events.extend(found.into_iter().map(|sent| {
         let held_by = holders.remove(&sent.place).unwrap_or_default();
         event(sent, held_by.into_iter().map(|queue| queue.name).collect())
-    });
-    Ok(Json(Story {
-        events: events.collect(),
-        since_millis: since.map(|at| at.0),
-        correlation_id,
-    }))
+    }));
+    story.since_millis = story.since_millis.max(since.map(|at| at.0));
+    Ok(())
 }
 
 fn event(sent: FoundMessage, held_by: Vec<String>) -> Event {

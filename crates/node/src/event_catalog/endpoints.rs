@@ -28,12 +28,15 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
 
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
 async fn events<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Value> {
-    // On a clone, so that requests are not blocked: clones share their pages.
-    let state = node.groups.with_all_queues().group.read(Clone::clone);
-    let topics: Vec<TopicDetails> = state.topics().details().collect();
-    let queues = state.queues().filter(|(key, _)| !key.is_outbox());
+    let states = node.groups.states();
+    let mut topics: Vec<TopicDetails> =
+        states.iter().flat_map(|it| it.topics().details()).collect();
+    topics.sort_by(|one, other| one.key.cmp(&other.key));
+    let queues = states.iter().flat_map(|it| it.queues());
+    let queues = queues.filter(|(key, _)| !key.is_outbox());
     let queues = queues.map(|(key, description)| (QueueKey::clone(key), description));
-    let queues: Vec<_> = queues.collect();
+    let mut queues: Vec<_> = queues.collect();
+    queues.sort_by(|(one, _), (other, _)| one.cmp(other));
     let config = &node.config;
     let api = config.own().map(|member| member.api.to_string());
     Json(document(&System {

@@ -94,12 +94,15 @@ impl SubscriberInfo {
 
 /// Topics as applied on this node.
 pub(crate) fn topics_of<W: World>(node: &NodeState<W>) -> Topics {
-    // On a clone, so that requests are not blocked: clones share their pages.
-    let state = node.groups.with_all_queues().group.read(Clone::clone);
-    let mut all = state.topics().details();
-    let seen: Vec<TopicDetails> = all.by_ref().take(MAX_TOPICS).collect();
-    let more_topics = all.next().is_some();
-    let topics = seen.into_iter().map(|topic| {
+    let states = node.groups.states();
+    let mut seen: Vec<(TopicDetails, _)> = Vec::new();
+    for state in &states {
+        let first = state.topics().details().take(MAX_TOPICS + 1);
+        seen.extend(first.map(|topic| (topic, state)));
+    }
+    seen.sort_by(|(one, _), (other, _)| one.key.cmp(&other.key));
+    let more_topics = seen.len() > MAX_TOPICS;
+    let topics = seen.into_iter().take(MAX_TOPICS).map(|(topic, state)| {
         let contract = topic.attributes.get("Contract");
         let subscribers = topic.subscribers.into_iter().map(|subscriber| {
             let queue = &subscriber.subscription.queue;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::time::{Instant, sleep, timeout};
-use zonemq_queue::channels::{ChannelCommand, Delivery};
+use zonemq_queue::channels::{Delivery, GroupCommand};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::{GroupNumber, QueueKey};
 use zonemq_queue::message::ContentPlace;
@@ -70,7 +70,7 @@ pub(crate) async fn find_missing_queues<W: World>(node: Arc<NodeState<W>>, servi
                 };
                 if !is_named || matches!(node.router.execute(question, None).await, Ok(Ok(_))) {
                     // If this fails, the queue is still missing at the next search.
-                    let _ = service.maintain(ChannelCommand::QueueFound(queue)).await;
+                    let _ = service.maintain(GroupCommand::QueueFound(queue)).await;
                 }
             }
         }
@@ -162,7 +162,7 @@ impl Channel<'_> {
         }
         Ok(self
             .from
-            .maintain(ChannelCommand::Acknowledge(*answer))
+            .maintain(GroupCommand::Acknowledge(*answer))
             .await?)
     }
 }

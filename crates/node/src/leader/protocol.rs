@@ -19,6 +19,9 @@ pub(crate) enum LeaderRequest {
     /// Check what a command requires of the queues of this group, without executing it. Only in clusters with queue
     /// groups.
     Check(Option<Box<AskedBy>>, Box<Command>),
+    /// Wait until the leader's node has applied this entry of the cluster's own group, and its group goes by that.
+    /// Leaders of earlier releases do not know it: with one group, it is sent for `/admin/reset` only.
+    CatchUp(u64),
 }
 
 /// A waiting receiver.
@@ -41,6 +44,8 @@ pub(crate) enum LeaderReply {
     NothingYet,
     /// There may be a message for a receiver that waited.
     Ready,
+    /// The last entry that the leader has applied, after it has caught up.
+    Applied(u64),
 }
 
 impl LeaderReply {

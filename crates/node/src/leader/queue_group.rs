@@ -1,8 +1,9 @@
-//! Before the leader of a queue group serves a request, the group gets the directory and the rules of the cluster.
+//! Before the leader of a queue group serves a request, the group gets the directory, and follows the rules and the
+//! clock of the cluster's own group.
 
 use std::sync::Arc;
 
-use zonemq_queue::channels::ChannelCommand;
+use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::command::Command;
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::GroupNumber;
@@ -26,11 +27,17 @@ impl QueueGroup {
         let rules_of = |state: &State| state.cluster().rules;
         if service.group.read(State::directory) != self.directory {
             service.bootstrap_barrier.wait(&service.group).await;
-            let command = ChannelCommand::SetDirectory {
+            let command = GroupCommand::SetDirectory {
                 group: GroupNumber(service.group.id().0),
                 directory: self.directory,
             };
             service.maintain(command).await?;
+        }
+        let advanced = self.cluster.read(State::advanced_millis);
+        if service.group.read(State::advanced_millis) < advanced {
+            service
+                .maintain(GroupCommand::FollowClock(advanced))
+                .await?;
         }
         loop {
             let (own, wanted) = (service.group.read(rules_of), self.cluster.read(rules_of));

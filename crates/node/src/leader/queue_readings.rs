@@ -38,8 +38,17 @@ pub(crate) fn read_queue(leader: &LeaderService, queue: &QueueKey) -> Option<Que
     })
 }
 
-/// All queues, in the order of their keys. Drops the counts of deleted ones.
-pub(crate) fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
+/// The queues of all groups, in the order of their keys.
+pub(crate) fn read_all_queues<'g>(
+    groups: impl Iterator<Item = &'g LeaderService>,
+) -> Vec<QueueReading> {
+    let mut all: Vec<QueueReading> = groups.flat_map(read_queues).collect();
+    all.sort_by(|one, other| one.key.cmp(&other.key));
+    all
+}
+
+/// The queues of one group, in the order of their keys. Drops the counts of deleted ones.
+fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
     let stamp = leader.group.time().now();
     let counters = &leader.message_counters;
     let mut all: Vec<QueueReading> = Vec::new();

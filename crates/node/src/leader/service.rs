@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until};
-use zonemq_queue::channels::ChannelCommand;
+use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
@@ -26,7 +26,7 @@ use super::queue_group::QueueGroup;
 use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::topic_contracts::ContractChecker;
-use crate::access::policies::authorizer::Authorizer;
+use crate::access::policies::authorizer::{Authorizer, States};
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::message_bodies::Encryption;
 
@@ -69,6 +69,9 @@ impl LeaderService {
     /// Executes a request, and counts the messages in it. Fails as soon as this node does not lead any more.
     pub(crate) async fn serve(&self, request: LeaderRequest) -> Result<LeaderReply, ProposeError> {
         if let Some(queue_group) = &self.queue_group {
+            if let LeaderRequest::CatchUp(index) = request {
+                Box::pin(queue_group.cluster.until_applied(index)).await;
+            }
             Box::pin(queue_group.prepare(self)).await?;
         }
         let request = match request {
@@ -84,6 +87,10 @@ impl LeaderService {
             // Boxed, so that the future of a send is smaller than that of a waiting receiver.
             LeaderRequest::Wait(wait) => return Box::pin(self.wait(*wait)).await,
             LeaderRequest::Check(by, command) => return Box::pin(self.check(by, command)).await,
+            LeaderRequest::CatchUp(_) => {
+                self.confirm_leadership().await?;
+                return Ok(LeaderReply::Applied(self.group.applied_index()));
+            }
         };
         let counted = self.message_counters.request(&request.command);
         let reply = self.execute(request).await?;
@@ -116,8 +123,15 @@ impl LeaderService {
     /// Rejects commands that policies do not allow, as far as this node knows them.
     pub(crate) fn allows(&self, by: &AskedBy, command: &Command) -> Result<(), CommandError> {
         let now = self.group.time().now();
-        self.group
-            .read(|state| self.authorizer.check(state, by, command, now))
+        self.read_with_keys(|states| self.authorizer.check(states, by, command, now))
+    }
+
+    /// Reads the state of this group, and that with the access keys.
+    pub(crate) fn read_with_keys<T>(&self, read: impl FnOnce(States<'_>) -> T) -> T {
+        self.group.read(|resources| match &self.queue_group {
+            None => read(resources.into()),
+            Some(it) => it.cluster.read(|keys| read(States { resources, keys })),
+        })
     }
 
     /// Proposes a command of this node itself, whose result says nothing.
@@ -126,8 +140,8 @@ impl LeaderService {
         self.group.propose(ticket.request(command)).await.map(drop)
     }
 
-    pub(super) async fn maintain(&self, command: ChannelCommand) -> Result<(), ProposeError> {
-        self.propose_own(Command::Channel(Box::new(command))).await
+    pub(super) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
+        self.propose_own(Command::Group(Box::new(command))).await
     }
 
     /// Only a confirmed leader knows all queues and policies of its group.

@@ -20,8 +20,8 @@ use zonemq_queue::state::inspect::QueueStatistics;
 use super::gauge::gauge_value;
 use super::named_queues::NamedQueues;
 use crate::leader::message_counts::Counts;
-use crate::leader::queue_readings::read_queues;
-use crate::leader::service::LeaderService;
+use crate::leader::queue_readings::read_all_queues;
+use crate::routing::groups::Groups;
 
 /// The series of single queues. All other metrics need at most 150 kB, so the text stays below 1 MB.
 const MAX_SERIES_BYTES: usize = 850_000;
@@ -121,14 +121,21 @@ impl QueueMetrics {
     }
 
     /// Reads the current values of all queues. The named ones have their own series before others.
-    pub(super) fn read(&self, leader: &LeaderService, named: &NamedQueues) {
-        let all = read_queues(leader).into_iter().map(|reading| Queue {
-            oldest_seconds: reading.oldest_age_millis.unwrap_or(0) / 1000,
-            key: reading.key,
-            holds: reading.holds,
-            moved: reading.moved,
-        });
-        let moved = leader.message_counters.total();
+    pub(super) fn read(&self, groups: &Groups, named: &NamedQueues) {
+        let all = read_all_queues(groups.with_queues())
+            .into_iter()
+            .map(|reading| Queue {
+                oldest_seconds: reading.oldest_age_millis.unwrap_or(0) / 1000,
+                key: reading.key,
+                holds: reading.holds,
+                moved: reading.moved,
+            });
+        let mut moved = Counts::default();
+        for counts in groups.with_queues().map(|it| it.message_counters.total()) {
+            moved.sent += counts.sent;
+            moved.received += counts.received;
+            moved.deleted += counts.deleted;
+        }
         let read = Read::of(all.collect(), named, MAX_SERIES_BYTES, moved);
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = read;
     }

@@ -236,13 +236,12 @@ impl Metrics {
         usage: Option<&Usage>,
     ) -> String {
         groups.all().for_each(|group| self.read_group(group));
-        let leader = groups.with_all_queues();
-        self.queues.read(leader, named);
-        self.waiting_receivers
-            .set(gauge_value(leader.waiters.count() as u64));
-        self.disk_free
-            .set(gauge_value(leader.disk_monitor.free_bytes()));
-        let reserve = gauge_value(leader.disk_monitor.reserve_bytes());
+        self.queues.read(groups, named);
+        let waiting: usize = groups.with_queues().map(|it| it.waiters.count()).sum();
+        self.waiting_receivers.set(gauge_value(waiting as u64));
+        let disk = &groups.of_cluster().disk_monitor;
+        self.disk_free.set(gauge_value(disk.free_bytes()));
+        let reserve = gauge_value(disk.reserve_bytes());
         self.disk_reserve.set(reserve);
         self.active_faults.set(gauge_value(active_faults as u64));
         let ahead_millis = groups.cluster().time().wall_clock_ahead_millis();

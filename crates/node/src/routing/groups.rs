@@ -5,6 +5,8 @@ use std::sync::Arc;
 use zonemq_queue::command::Command;
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::{GroupNumber, QueueKey, TopicKey};
+use zonemq_queue::state::State;
+use zonemq_queue::topics::command::{SubscriptionsOf, TopicCommand};
 use zonemq_raft::{Group, GroupId};
 
 use crate::leader::service::LeaderService;
@@ -39,14 +41,20 @@ impl Groups {
         &self.services[0].group
     }
 
+    /// The service of that group.
+    pub(crate) fn of_cluster(&self) -> &LeaderService {
+        &self.services[0]
+    }
+
     /// Whether there are queue groups.
     pub(crate) fn are_several(&self) -> bool {
         self.services.len() > 1
     }
 
-    /// For readers of all queues or topics at once, such as lists and metrics. They see nothing of queue groups.
-    pub(crate) fn with_all_queues(&self) -> &LeaderService {
-        &self.services[0]
+    /// Clones of the states with queues and topics, for readers that must not block requests. Clones share their pages.
+    pub(crate) fn states(&self) -> Vec<State> {
+        let groups = self.with_queues();
+        groups.map(|it| it.group.read(Clone::clone)).collect()
     }
 
     /// The groups that hold queues and topics.
@@ -73,14 +81,20 @@ impl Groups {
     pub(crate) fn of_command(&self, command: &Command) -> &LeaderService {
         let topic = match command {
             Command::Publish { topic, .. } => Some(&**topic),
-            Command::Topic(command) => command.topic(),
+            Command::Topic(command) => match &**command {
+                TopicCommand::ListSubscriptions {
+                    of: SubscriptionsOf::Topic(topic),
+                    ..
+                } => Some(topic),
+                other => other.topic(),
+            },
             Command::Deliver(delivery) => return self.numbered(delivery.to),
             _ => None,
         };
         match (command.queue(), topic) {
             (Some(queue), _) => self.of_queue(queue),
             (None, Some(topic)) => self.of_topic(topic),
-            (None, None) => &self.services[0],
+            (None, None) => self.of_cluster(),
         }
     }
 

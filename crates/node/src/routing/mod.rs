@@ -1,6 +1,7 @@
 //! Routes requests to the leader of their group, on this node or on another one.
 
+mod all_groups;
 pub(crate) mod forwarding;
 pub(crate) mod groups;
-mod other_groups;
+mod mentions;
 pub(crate) mod router;

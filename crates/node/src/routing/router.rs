@@ -33,6 +33,19 @@ pub(crate) struct Unavailable {
     reason: String,
 }
 
+impl Unavailable {
+    pub(super) fn because(reason: &str) -> Unavailable {
+        let reason = reason.to_owned();
+        Unavailable { reason }
+    }
+
+    fn unexpected(reply: &LeaderReply) -> Unavailable {
+        Unavailable::because(&format!(
+            "The leader has given an unexpected reply: {reply:?}."
+        ))
+    }
+}
+
 /// Routes the requests of this node.
 #[derive(Debug)]
 pub(crate) struct Router {
@@ -52,6 +65,7 @@ pub(crate) struct Router {
 enum RoutedRequest<'c> {
     Execute(&'c Command, Option<&'c AskedBy>, Ticket),
     Check(&'c Command, Option<&'c AskedBy>),
+    CatchUp(u64),
     Wait {
         queue: &'c QueueKey,
         wait_time: Option<Seconds>,
@@ -70,6 +84,7 @@ impl RoutedRequest<'_> {
                     None => LeaderRequest::Execute(request),
                 }
             }
+            RoutedRequest::CatchUp(index) => LeaderRequest::CatchUp(*index),
             RoutedRequest::Check(command, asked_by) => LeaderRequest::Check(
                 asked_by.cloned().map(Box::new),
                 Box::new((*command).clone()),
@@ -89,7 +104,9 @@ impl RoutedRequest<'_> {
     /// Additional time beyond the request timeout.
     fn extra_time(&self) -> Duration {
         match self {
-            RoutedRequest::Execute(..) | RoutedRequest::Check(..) => Duration::ZERO,
+            RoutedRequest::Execute(..) | RoutedRequest::Check(..) | RoutedRequest::CatchUp(_) => {
+                Duration::ZERO
+            }
             RoutedRequest::Wait {
                 wait_time, since, ..
             } => {
@@ -111,18 +128,31 @@ impl Router {
         let asked_by = asked_by.filter(|by| {
             (by.proven.is_some() || command.changes_queues()) && self.records_callers()
         });
-        if self.groups.are_several()
-            && command.changes_queues()
-            && let Some(error) = Box::pin(self.objection(&command, asked_by.as_deref())).await?
-        {
-            return Ok(Err(error));
+        let asked_by = asked_by.as_deref();
+        if self.groups.are_several() {
+            if let Some(limit) = command.limit_across_groups() {
+                return Box::pin(self.list(&command, limit, asked_by)).await;
+            }
+            if command.changes_queues()
+                && let Some(error) = Box::pin(self.objection(&command, asked_by)).await?
+            {
+                return Ok(Err(error));
+            }
         }
-        let since = Instant::now();
         let service = self.groups.of_command(&command);
+        self.execute_in(service, command, asked_by).await
+    }
+
+    /// Executes a command in this group, whatever it names.
+    pub(crate) async fn execute_in(
+        &self,
+        service: &LeaderService,
+        command: Command,
+        asked_by: Option<&AskedBy>,
+    ) -> Result<Reply, Unavailable> {
+        let since = Instant::now();
         // Unauthorized receivers are rejected without waiting.
-        let is_allowed = asked_by
-            .as_ref()
-            .is_none_or(|by| service.allows(by, &command).is_ok());
+        let is_allowed = asked_by.is_none_or(|by| service.allows(by, &command).is_ok());
         let mut waits = is_allowed && should_wait_first(service, &command);
         if waits {
             service.admission.admitted().await;
@@ -136,14 +166,13 @@ impl Router {
                     wait_time: *wait_time,
                     since,
                 },
-                command => {
-                    RoutedRequest::Execute(command, asked_by.as_deref(), service.session.begin())
-                }
+                command => RoutedRequest::Execute(command, asked_by, service.session.begin()),
             };
             match self.retry_until_reply(service, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
                 LeaderReply::NothingYet => waits = true,
                 LeaderReply::Ready => waits = false,
+                other @ LeaderReply::Applied(_) => return Err(Unavailable::unexpected(&other)),
             }
         }
     }
@@ -158,9 +187,23 @@ impl Router {
         let routed = RoutedRequest::Check(command, asked_by);
         match self.retry_until_reply(service, &routed).await? {
             LeaderReply::Done(reply) => Ok(reply),
-            other => Err(Unavailable {
-                reason: format!("The leader has answered a check with {other:?}."),
-            }),
+            other => Err(Unavailable::unexpected(&other)),
+        }
+    }
+
+    /// Has the leader of a group [catch up](LeaderRequest::CatchUp) with an entry of the cluster's own group. Returns
+    /// the last entry that it has applied in its group.
+    pub(super) async fn catch_up(
+        &self,
+        service: &LeaderService,
+        index: u64,
+    ) -> Result<u64, Unavailable> {
+        match self
+            .retry_until_reply(service, &RoutedRequest::CatchUp(index))
+            .await?
+        {
+            LeaderReply::Applied(index) => Ok(index),
+            other => Err(Unavailable::unexpected(&other)),
         }
     }
 

@@ -240,7 +240,11 @@ impl<W: World> Worker<W> {
     }
 
     async fn ask(&self, command: Command) -> Result<Option<Outcome>, Unavailable> {
-        let reply = self.node.router.execute(command, None).await?;
+        let reply = self
+            .node
+            .router
+            .execute_in(self.service(), command, None)
+            .await?;
         Ok(reply.ok())
     }
 
@@ -291,7 +295,7 @@ impl<W: World> Worker<W> {
             let wait = LeaderRequest::Wait(Box::new(receiver));
             match self.service().serve(wait).await {
                 Ok(LeaderReply::Ready) => return,
-                Ok(LeaderReply::Done(_) | LeaderReply::NothingYet) => {}
+                Ok(_) => {}
                 // This worker ends soon.
                 Err(_) => sleep(PAUSE).await,
             }

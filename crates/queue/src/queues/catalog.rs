@@ -314,15 +314,14 @@ impl Catalog {
         key: &QueueKey,
         after: Option<&QueueKey>,
         limit: u16,
-    ) -> Reply<ContentPlace> {
-        self.find(key)?;
+    ) -> Outcome<ContentPlace> {
         let after = after.map_or(Bound::Unbounded, |after| Bound::Excluded(after.clone()));
         let mut sources = self.sources_of(key, after).cloned();
         let queues = sources.by_ref().take(limit.into()).collect();
-        Ok(Outcome::DeadLetterSourceQueues {
+        Outcome::DeadLetterSourceQueues {
             queues,
             more: sources.next().is_some(),
-        })
+        }
     }
 
     pub(crate) fn list(

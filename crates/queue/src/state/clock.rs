@@ -25,6 +25,15 @@ impl QueueClock {
         self.advanced_millis = self.advanced_millis.saturating_add(millis);
     }
 
+    /// Advances the clock until it has been advanced by this much in all.
+    pub(crate) fn follow(&mut self, advanced_millis: u64) {
+        self.advanced_millis = self.advanced_millis.max(advanced_millis);
+    }
+
+    pub(crate) fn advanced_millis(&self) -> u64 {
+        self.advanced_millis
+    }
+
     /// The time on the leaders' clocks.
     pub(crate) fn wall(&self) -> Millis {
         self.wall

@@ -168,14 +168,14 @@ impl State {
             .collect()
     }
 
-    /// How a queue is connected with dead-letter queues. `None` if it does not exist.
-    pub fn dead_letter_links(&self, queue: &QueueKey, limit: usize) -> Option<DeadLetterLinks> {
-        let partition = self.partitions.find(queue).ok()?;
-        let policy = partition.attributes.redrive_policy.as_ref();
-        Some(DeadLetterLinks {
+    /// How a queue is connected with dead-letter queues, as far as this group knows.
+    pub fn dead_letter_links(&self, queue: &QueueKey, limit: usize) -> DeadLetterLinks {
+        let partition = self.partitions.find(queue).ok();
+        let policy = partition.and_then(|it| it.attributes.redrive_policy.as_ref());
+        DeadLetterLinks {
             target: policy.map(|policy| policy.dead_letter_queue.clone()),
             sources: self.catalog.sources_of_dead_letters(queue, limit),
-        })
+        }
     }
 
     /// Whether a queue is the dead-letter queue of another one.

@@ -78,6 +78,11 @@ impl State {
         behind.map(|(key, _)| key)
     }
 
+    /// By how many milliseconds the clock was advanced in all.
+    pub fn advanced_millis(&self) -> u64 {
+        self.clock.advanced_millis()
+    }
+
     /// Whether no queue was ever created. Such a cluster need not support a downgrade.
     pub fn is_new(&self) -> bool {
         self.catalog.is_new()

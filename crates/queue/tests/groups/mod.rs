@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use zonemq_queue::channels::{ChannelCommand, Delivery};
+use zonemq_queue::channels::{Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Batch, Command, Event, Reply, Request};
 use zonemq_queue::directory::Directory;
@@ -29,8 +29,8 @@ impl Groups {
             by_number: by_number.collect(),
         };
         for group in directory.groups() {
-            let command = ChannelCommand::SetDirectory { group, directory };
-            let command = Command::Channel(Box::new(command));
+            let command = GroupCommand::SetDirectory { group, directory };
+            let command = Command::Group(Box::new(command));
             groups.apply(group, Millis(0), (0, 0), command).0.unwrap();
         }
         groups

@@ -85,11 +85,30 @@ struct PolicyResults {
     identity: Option<PolicyDecision>,
 }
 
+/// Where policies are read.
+#[derive(Clone, Copy)]
+pub(crate) struct States<'s> {
+    /// The group of the queue or topic.
+    pub(crate) resources: &'s State,
+    /// The cluster's own group.
+    pub(crate) keys: &'s State,
+}
+
+impl<'s> From<&'s State> for States<'s> {
+    /// For a group that has both.
+    fn from(state: &'s State) -> States<'s> {
+        States {
+            resources: state,
+            keys: state,
+        }
+    }
+}
+
 impl Authorizer {
     /// Rejects a command if the caller may not perform one of its actions.
-    pub(crate) fn check(
+    pub(crate) fn check<'s>(
         &self,
-        state: &State,
+        states: impl Into<States<'s>>,
         by: &AskedBy,
         command: &Command,
         now: Millis,
@@ -97,16 +116,20 @@ impl Authorizer {
         let Some(who) = &by.proven else {
             return Ok(());
         };
+        let States {
+            resources: state,
+            keys,
+        } = states.into();
         let own = match who {
             Proven::User(_) => {
                 // The node that received the request may not know yet that the key was disabled.
                 let id = by.principal.as_deref().unwrap_or_default();
-                let key = state.access_keys().get(id);
+                let key = keys.access_keys().get(id);
                 if key.is_none_or(|key| key.status == KeyStatus::Inactive) {
                     let why = "The security token included in the request is invalid.";
                     return Err(CommandError::AccessDenied(why.into()));
                 }
-                attached_policy(state, id)
+                attached_policy(keys, id)
             }
             Proven::Root | Proven::Anonymous => None,
         };
@@ -232,14 +255,18 @@ impl Authorizer {
     }
 
     /// Explains the decision on an action for each access key of a user; `None` if the queue does not exist.
-    pub(crate) fn explain(
+    pub(crate) fn explain<'s>(
         &self,
-        state: &State,
+        states: impl Into<States<'s>>,
         by: &AskedBy,
         action: &str,
         queue: &QueueKey,
         now: Millis,
     ) -> Option<String> {
+        let States {
+            resources: state,
+            keys: cluster,
+        } = states.into();
         let who = by.proven.as_ref().unwrap_or(&Proven::Anonymous);
         let mut requested = RequestedAction::of_queue(state, queue, "")?;
         action.clone_into(&mut requested.action);
@@ -250,14 +277,14 @@ impl Authorizer {
             command: None,
             now,
         };
-        let keys = state.access_keys().iter();
+        let keys = cluster.access_keys().iter();
         let keys = keys
             .filter(|(_, key)| key.account == by.account && *who == Proven::User(key.user.clone()));
         let decisions: Vec<(&str, String)> = keys
             .map(|(id, _)| {
                 (
                     id,
-                    self.explain_to(&requested, &context, attached_policy(state, id)),
+                    self.explain_to(&requested, &context, attached_policy(cluster, id)),
                 )
             })
             .collect();

@@ -115,7 +115,7 @@ fn main_action<'r>(
         | Command::RegisterNode { .. }
         | Command::RaiseRules { .. }
         | Command::AccessKey(_)
-        | Command::Channel(_)
+        | Command::Group(_)
         | Command::Deliver(_)
         | Command::Member(_) => return None,
     };

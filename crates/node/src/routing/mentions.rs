@@ -57,9 +57,9 @@ impl Router {
     }
 
     async fn exists(&self, queue: &QueueKey) -> Result<bool, Unavailable> {
-        let queue = queue.clone();
-        let found = Box::pin(self.execute(Command::GetQueueUrl { queue }, None)).await?;
-        Ok(found.is_ok())
+        let (service, queue) = (self.groups.of_queue(queue), queue.clone());
+        let found = self.execute_in(service, Command::GetQueueUrl { queue }, None);
+        Ok(found.await?.is_ok())
     }
 
     /// Whether the source of a move task is the dead-letter queue of any queue. Only a no needs all groups.

@@ -1,0 +1,53 @@
+//! Requests that concern all groups: lists, and changes of the cluster's own group that the others must know.
+
+use futures_util::future::{join_all, try_join_all};
+use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::command::{Command, Reply};
+
+use super::router::{Router, Unavailable};
+use crate::leader::service::LeaderService;
+
+impl Router {
+    /// Merges the pages of all groups. If one does not answer, there is no list: a tool would take a shorter one for
+    /// the truth, and create the missing queues again.
+    pub(super) async fn list(
+        &self,
+        command: &Command,
+        limit: u16,
+        asked_by: Option<&AskedBy>,
+    ) -> Result<Reply, Unavailable> {
+        let ask = |service| self.execute_in(service, command.clone(), asked_by);
+        let pages = try_join_all(self.groups.with_queues().map(ask)).await?;
+        let merged = pages.into_iter().reduce(|all, page| {
+            let mut all = all?;
+            all.merge_page(page?, limit);
+            Ok(all)
+        });
+        // The directory has at least one group with queues.
+        Ok(merged.expect("a page"))
+    }
+
+    /// Waits until the leaders of all queue groups go by what the cluster's own group has committed so far: its access
+    /// keys, and how far its clock was advanced. Those that cannot be reached catch up before their next request, as
+    /// far as their node knows.
+    pub(crate) async fn spread_cluster_changes(&self) -> Result<(), Unavailable> {
+        if !self.groups.are_several() {
+            return Ok(());
+        }
+        let index = self.catch_up(self.groups.of_cluster(), 0).await?;
+        let each = self.groups.with_queues().map(|it| self.catch_up(it, index));
+        join_all(each)
+            .await
+            .into_iter()
+            .try_for_each(|it| it.map(drop))
+    }
+
+    /// Waits until this node's replica of a group has applied all that was committed before.
+    pub(crate) async fn until_current(&self, service: &LeaderService) -> Result<(), Unavailable> {
+        let index = self.catch_up(service, 0).await?;
+        let applied =
+            tokio::time::timeout(self.request_timeout, service.group.until_applied(index));
+        let is_behind = || Unavailable::because("This node is behind the leader: try again.");
+        applied.await.map_err(|_| is_behind())
+    }
+}

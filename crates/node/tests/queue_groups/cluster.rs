@@ -1,0 +1,227 @@
+//! Three nodes in this process, with queue groups whose leaders are on all of them.
+
+use std::net::{SocketAddr, TcpListener};
+use std::path::Path;
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde_json::Value;
+use tempfile::TempDir;
+use zonemq_keys::ClusterKey;
+use zonemq_node::{
+    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey,
+    Member, Node, NodeConfig, PlainHttp, Progress, Recorder, Rules, StartError, TopicSignatures,
+};
+use zonemq_queue::directory::Directory;
+use zonemq_queue::ids::QueueKey;
+use zonemq_signature::{Signature, UnixSeconds};
+use zonemq_world::real::RealWorld;
+use zonemq_world::{Clock, World};
+
+const DIRECTORY: Directory = Directory { queue_groups: 12 };
+const ACCOUNT: &str = "000000000000";
+const REGION: &str = "us-east-1";
+
+pub(crate) struct Cluster {
+    nodes: Vec<Node>,
+    api: SocketAddr,
+    client: reqwest::Client,
+    _folder: TempDir,
+}
+
+impl Cluster {
+    /// The queues or topics of each pair are in different groups.
+    pub(crate) async fn start(apart: &[(&str, &str)]) -> Cluster {
+        for (one, other) in apart {
+            assert_ne!(group_of(one), group_of(other), "{one}, {other}");
+        }
+        let cluster = loop {
+            match Cluster::on_free_ports().await {
+                // Another test has taken a port in the meantime.
+                Err(StartError::Listen { .. }) => {}
+                started => break started.expect("new nodes"),
+            }
+        };
+        cluster.spread_leaders().await;
+        cluster
+    }
+
+    async fn on_free_ports() -> Result<Cluster, StartError> {
+        let folder = tempfile::tempdir().unwrap();
+        let listeners = [(); 6].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let addresses = listeners.map(|listener| listener.local_addr().unwrap());
+        let mut nodes = Vec::new();
+        for id in 1..=3 {
+            let config = config(id, addresses.as_chunks().0, folder.path());
+            nodes.push(Node::start(RealWorld::new(), config).await?);
+        }
+        Ok(Cluster {
+            nodes,
+            api: addresses[0],
+            client: reqwest::Client::new(),
+            _folder: folder,
+        })
+    }
+
+    async fn spread_leaders(&self) {
+        for (number, wanted) in (0..=DIRECTORY.queue_groups as usize).zip((1..=3).cycle()) {
+            let replica = |node: u64| {
+                let node = &self.nodes[usize::try_from(node).unwrap() - 1];
+                node.groups().nth(number).unwrap()
+            };
+            let mut leadership = replica(wanted).leadership();
+            loop {
+                let leader = leadership.wait_for(|now| now.leader.is_some()).await;
+                match leader.map(|now| now.leader).unwrap() {
+                    Some(leader) if leader != wanted => {
+                        replica(leader).hand_over_to(|node| node == wanted).await;
+                        tokio::task::yield_now().await;
+                    }
+                    _ => break,
+                }
+            }
+        }
+    }
+
+    /// Stops all replicas of the group that holds this name.
+    pub(crate) async fn stop_group_of(&self, name: &str) {
+        for node in &self.nodes {
+            node.groups().nth(group_of(name)).unwrap().stop().await;
+        }
+    }
+
+    pub(crate) async fn stop(self) {
+        futures_util::future::join_all(self.nodes.into_iter().map(Node::shutdown)).await;
+    }
+
+    pub(crate) fn url(&self, queue: &str) -> String {
+        format!("http://{}/{ACCOUNT}/{queue}", self.api)
+    }
+
+    /// The response to an SQS request, or its error code and message.
+    pub(crate) async fn sqs(&self, action: &str, input: Value) -> Result<Value, String> {
+        let request = http::Request::post(format!("http://{}/", self.api))
+            .header("content-type", "application/x-amz-json-1.0")
+            .header("x-amz-target", format!("AmazonSQS.{action}"));
+        let text = self.signed(request, "sqs", input.to_string()).await?;
+        Ok(serde_json::from_str(&text).unwrap_or_default())
+    }
+
+    /// The XML of the response to an SNS request, or that of its error.
+    pub(crate) async fn sns(&self, action: &str, input: &[(&str, &str)]) -> Result<String, String> {
+        let request = http::Request::post(format!("http://{}/", self.api))
+            .header("content-type", "application/x-www-form-urlencoded");
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        form.append_pair("Action", action).extend_pairs(input);
+        self.signed(request, "sns", form.finish()).await
+    }
+
+    /// A request of the operator: `POST` if there is a body.
+    pub(crate) async fn admin(&self, path: &str, body: Option<Value>) -> String {
+        let method = if body.is_some() { "POST" } else { "GET" };
+        let request = http::Request::builder()
+            .method(method)
+            .uri(format!("http://{}{path}", self.api))
+            .header("content-type", "application/json");
+        let body = body.map(|body| body.to_string()).unwrap_or_default();
+        self.signed(request, "zonemq", body).await.unwrap()
+    }
+
+    async fn signed(
+        &self,
+        request: http::request::Builder,
+        service: &str,
+        body: String,
+    ) -> Result<String, String> {
+        let request = request.header("host", self.api.to_string());
+        let mut request = request.body(Bytes::from(body)).unwrap();
+        let signature = Signature {
+            key: &cluster_key().root_key(),
+            region: REGION,
+            service,
+        };
+        let now = UnixSeconds(RealWorld::new().clock().now_millis() / 1000);
+        signature.add_to(&mut request, now);
+        let response = self
+            .client
+            .execute(request.try_into().unwrap())
+            .await
+            .unwrap();
+        let is_success = response.status().is_success();
+        let text = response.text().await.unwrap();
+        if is_success { Ok(text) } else { Err(text) }
+    }
+}
+
+pub(crate) fn queue_arn(name: &str) -> String {
+    format!("arn:aws:sqs:{REGION}:{ACCOUNT}:{name}")
+}
+
+pub(crate) fn topic_arn(name: &str) -> String {
+    format!("arn:aws:sns:{REGION}:{ACCOUNT}:{name}")
+}
+
+fn group_of(name: &str) -> usize {
+    let queue = QueueKey::of_arn(&queue_arn(name)).unwrap();
+    DIRECTORY.group_of_queue(&queue).0 as usize
+}
+
+fn cluster_key() -> ClusterKey {
+    ClusterKey::new([7; 32])
+}
+
+/// `addresses` has those for clients and for peers of each node.
+fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
+    let members = (1..).zip(addresses).map(|(id, [api, peer])| Member {
+        id,
+        zone: format!("zone-{id}"),
+        api: (*api).into(),
+        peer: (*peer).into(),
+    });
+    let [api, peers] = addresses[usize::try_from(id).unwrap() - 1];
+    NodeConfig {
+        queue_groups: DIRECTORY.queue_groups,
+        cluster: "test".to_owned(),
+        id,
+        zone: format!("zone-{id}"),
+        pid: 1,
+        api,
+        peers,
+        members: members.collect(),
+        bootstrap: id == 1,
+        data: folder.join(format!("n{id}")),
+        segment_bytes: 1 << 20,
+        snapshot_log_bytes: 4 << 20,
+        open_files: 256,
+        scrub_pause: Duration::from_hours(1),
+        compare_every: 100,
+        build: Build {
+            release: "test".to_owned(),
+            knows: Rules::NEWEST,
+        },
+        raise_rules_after: None,
+        request_timeout: Duration::from_secs(10),
+        account: ACCOUNT.to_owned(),
+        region: REGION.to_owned(),
+        authentication: Authentication::On,
+        cluster_keys: vec![cluster_key()],
+        body_encryption: BodyEncryption::On,
+        clock_command: ClockCommand::FromHere,
+        link_keys: vec![LinkKey::None],
+        tls: ClientTls::Off,
+        plain_http: PlainHttp::Taken,
+        topic_signatures: TopicSignatures::Off,
+        cooldown: Cooldown::Off,
+        recorder: Recorder::default(),
+        progress: Progress::default(),
+        webhooks_ca: Authorities::default(),
+        kms_keys: None,
+        public_url: None,
+        sns_certificate_host: None,
+        faults: None,
+        host_names: Vec::new(),
+        webhooks_to: Vec::new(),
+        metrics_from: Vec::new(),
+        admin_from: Vec::new(),
+    }
+}

@@ -1,0 +1,216 @@
+//! Clients see one service, although queues and topics are spread over groups. Faults are in the simulator.
+
+mod cluster;
+
+use serde_json::{Value, json};
+
+use cluster::{Cluster, queue_arn, topic_arn};
+
+impl Cluster {
+    async fn create(&self, queue: &str, attributes: Value) -> Result<Value, String> {
+        let input = json!({"QueueName": queue, "Attributes": attributes});
+        self.sqs("CreateQueue", input).await
+    }
+
+    async fn send(&self, queue: &str, body: &str) {
+        let input = json!({"QueueUrl": self.url(queue), "MessageBody": body});
+        self.sqs("SendMessage", input).await.unwrap();
+    }
+
+    /// The bodies that a receive returns. They are visible again at once.
+    async fn receive(&self, queue: &str, wait_seconds: u32) -> Vec<Value> {
+        let input = json!({
+            "QueueUrl": self.url(queue),
+            "MaxNumberOfMessages": 10,
+            "VisibilityTimeout": 0,
+            "WaitTimeSeconds": wait_seconds,
+        });
+        let response = self.sqs("ReceiveMessage", input).await.unwrap();
+        let messages = response["Messages"].as_array().into_iter().flatten();
+        messages.map(|message| message["Body"].clone()).collect()
+    }
+
+    async fn subscribe(&self, topic: &str, queue: &str) -> Result<String, String> {
+        self.sns("CreateTopic", &[("Name", topic)]).await?;
+        let input = [
+            ("TopicArn", &*topic_arn(topic)),
+            ("Protocol", "sqs"),
+            ("Endpoint", &queue_arn(queue)),
+            ("Attributes.entry.1.key", "RawMessageDelivery"),
+            ("Attributes.entry.1.value", "true"),
+        ];
+        self.sns("Subscribe", &input).await
+    }
+
+    async fn publish(&self, topic: &str, body: &str) {
+        let input = [("TopicArn", &*topic_arn(topic)), ("Message", body)];
+        self.sns("Publish", &input).await.unwrap();
+    }
+
+    async fn start_move(&self, source: &str, destination: &str) -> Result<Value, String> {
+        let input =
+            json!({"SourceArn": queue_arn(source), "DestinationArn": queue_arn(destination)});
+        self.sqs("StartMessageMoveTask", input).await
+    }
+}
+
+fn dead_letters_to(queue: &str) -> Value {
+    let policy = json!({"deadLetterTargetArn": queue_arn(queue), "maxReceiveCount": 1});
+    json!({"RedrivePolicy": policy.to_string()})
+}
+
+#[track_caller]
+fn assert_refused<T: std::fmt::Debug>(result: Result<T, String>, words: &str) {
+    let error = result.unwrap_err();
+    assert!(error.contains(words), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn published_dead_and_moved_messages_reach_the_queues_of_other_groups() {
+    let cluster = Cluster::start(&[("news", "fruit"), ("fruit", "dead"), ("dead", "basket")]).await;
+    for queue in ["dead", "basket"] {
+        cluster.create(queue, json!({})).await.unwrap();
+    }
+    cluster
+        .create("fruit", dead_letters_to("dead"))
+        .await
+        .unwrap();
+    cluster.subscribe("news", "fruit").await.unwrap();
+    cluster.publish("news", "apple").await;
+    assert_eq!(cluster.receive("fruit", 20).await, ["apple"]);
+    assert_eq!(cluster.receive("fruit", 0).await, [""; 0]);
+    assert_eq!(cluster.receive("dead", 20).await, ["apple"]);
+    cluster.start_move("dead", "basket").await.unwrap();
+    assert_eq!(cluster.receive("basket", 20).await, ["apple"]);
+
+    // The letter returns from a deleted queue, and leaves again when the queue is back.
+    let input = json!({"QueueUrl": cluster.url("dead")});
+    cluster.sqs("DeleteQueue", input).await.unwrap();
+    cluster.send("fruit", "pear").await;
+    for _ in 0..3 {
+        assert_eq!(cluster.receive("fruit", 20).await, ["pear"]);
+    }
+    cluster.create("dead", json!({})).await.unwrap();
+    while cluster.receive("dead", 1).await != ["pear"] {
+        cluster.receive("fruit", 0).await;
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_group_of_a_mentioned_queue_checks_it_and_its_policy() {
+    let cluster =
+        Cluster::start(&[("news", "locked"), ("fruit", "dead"), ("dead", "locked")]).await;
+    let missing = "Dead letter target does not exist";
+    assert_refused(
+        cluster.create("fruit", dead_letters_to("dead")).await,
+        missing,
+    );
+    let input = json!({"QueueUrl": cluster.url("fruit"), "Attributes": dead_letters_to("dead")});
+    assert_refused(
+        cluster.sqs("SetQueueAttributes", input).await,
+        "QueueDoesNotExist",
+    );
+
+    cluster.create("dead", json!({})).await.unwrap();
+    assert_refused(
+        cluster.start_move("dead", "locked").await,
+        "ResourceNotFound",
+    );
+    cluster.create("basket", json!({})).await.unwrap();
+    assert_refused(
+        cluster.start_move("dead", "basket").await,
+        "Dead Letter Queue",
+    );
+
+    cluster
+        .create("fruit", dead_letters_to("dead"))
+        .await
+        .unwrap();
+    let statement =
+        json!({"Effect": "Deny", "Principal": "*", "Action": "sqs:SendMessage", "Resource": "*"});
+    let policy = json!({"Version": "2012-10-17", "Statement": [statement]});
+    cluster
+        .create("locked", json!({"Policy": policy.to_string()}))
+        .await
+        .unwrap();
+    assert_refused(cluster.start_move("dead", "locked").await, "explicit deny");
+    assert_refused(cluster.subscribe("news", "locked").await, "explicit deny");
+
+    // A queue that exists can be created again, whatever has become of its dead-letter queue.
+    let input = json!({"QueueUrl": cluster.url("dead")});
+    cluster.sqs("DeleteQueue", input).await.unwrap();
+    cluster
+        .create("fruit", dead_letters_to("dead"))
+        .await
+        .unwrap();
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_metrics_the_clock_and_a_reset_cover_all_groups() {
+    let cluster = Cluster::start(&[("q-00", "q-01"), ("q-00", "dead")]).await;
+    cluster.create("dead", json!({})).await.unwrap();
+    let names: Vec<String> = (0..20).map(|number| format!("q-{number:02}")).collect();
+    for name in &names {
+        cluster.create(name, dead_letters_to("dead")).await.unwrap();
+        cluster.subscribe(name, name).await.unwrap();
+    }
+    let urls: Vec<String> = names.iter().map(|name| cluster.url(name)).collect();
+    for (action, mut input, field) in [
+        ("ListQueues", json!({"QueueNamePrefix": "q"}), "QueueUrls"),
+        (
+            "ListDeadLetterSourceQueues",
+            json!({"QueueUrl": cluster.url("dead")}),
+            "queueUrls",
+        ),
+    ] {
+        input["MaxResults"] = 7.into();
+        for (at, expected) in urls.chunks(7).enumerate() {
+            let page = cluster.sqs(action, input.clone()).await.unwrap();
+            assert_eq!(page[field], json!(expected));
+            assert_eq!(page["NextToken"].is_null(), at == 2);
+            input["NextToken"] = page["NextToken"].clone();
+        }
+    }
+    for action in ["ListTopics", "ListSubscriptions"] {
+        let page = cluster.sns(action, &[]).await.unwrap();
+        let places = names.iter().map(|name| page.find(&topic_arn(name)));
+        assert!(places.collect::<Option<Vec<_>>>().unwrap().is_sorted());
+    }
+
+    for name in &names {
+        let input =
+            json!({"QueueUrl": cluster.url(name), "MessageBody": "late", "DelaySeconds": 900});
+        cluster.sqs("SendMessage", input).await.unwrap();
+    }
+    let advance = json!({"millis": 900_000});
+    cluster.admin("/admin/clock/advance", Some(advance)).await;
+    for name in &names {
+        assert_eq!(cluster.receive(name, 0).await, ["late"]);
+    }
+
+    let metrics = cluster.admin("/metrics", None).await;
+    assert!(names.iter().all(|name| metrics.contains(name)));
+    let deleted = cluster.admin("/admin/reset", Some(json!({}))).await;
+    assert_eq!(deleted, json!({"queues": 21, "topics": 20}).to_string());
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_without_a_leader_holds_up_no_other_and_makes_lists_fail() {
+    let cluster =
+        Cluster::start(&[("news", "fruit"), ("news", "basket"), ("fruit", "basket")]).await;
+    for queue in ["fruit", "basket"] {
+        cluster.create(queue, json!({})).await.unwrap();
+        cluster.subscribe("news", queue).await.unwrap();
+    }
+    cluster.stop_group_of("fruit").await;
+    let others = async {
+        cluster.publish("news", "apple").await;
+        assert_eq!(cluster.receive("basket", 20).await, ["apple"]);
+    };
+    let (listed, ()) = tokio::join!(cluster.sqs("ListQueues", json!({})), others);
+    assert_refused(listed, "ServiceUnavailable");
+    cluster.stop().await;
+}
