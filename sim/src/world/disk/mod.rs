@@ -163,8 +163,9 @@ impl DiskState {
         if self.faults.is_full {
             return 0;
         }
-        let size = self.size.unwrap_or(u64::MAX);
-        size.saturating_sub(self.used())
+        // Counting takes long if there are many files.
+        self.size
+            .map_or(u64::MAX, |size| size.saturating_sub(self.used()))
     }
 
     /// Forgets the files that have no name any more.
