@@ -15,27 +15,31 @@
 
 pub(crate) mod item;
 mod mentions;
-pub(crate) mod receiving;
+mod protocol;
+mod receiving;
+mod requests;
 mod sending;
 pub(crate) mod snapshot;
 
-use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use zonemq_planted::{Bug, is_planted};
 
-use crate::cluster::rules::Rules;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
-use crate::command::{Command, Event, Outcome};
 use crate::directory::Directory;
 use crate::ids::{GroupNumber, MessageKey, MoveTaskId, QueueId, QueueKey};
-use crate::message::{Content, ContentPlace};
-use crate::state::{Context, State};
+use crate::message::ContentPlace;
+use crate::queues::attributes::{AttributeChanges, Change};
 
 pub use item::Item;
-use receiving::Incoming;
-use sending::Outgoing;
+pub use protocol::{Acknowledgement, Delivery, GroupCommand, Refusal};
+
+/// A channel with this much in it takes nothing new. It fills only while the receiving group is unavailable or slow.
+const CHANNEL_BYTES: usize = 64 << 20;
 
 /// The channels of one group, in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -55,131 +59,48 @@ pub(crate) struct Channels {
     moving: BTreeMap<MoveTaskId, u64>,
 }
 
-/// A command that nodes propose to keep a queue group and its channels going. New variants go at the end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GroupCommand {
-    /// Tells a group which names it holds, before its first queue. Ignored after the first time.
-    SetDirectory {
-        /// The group itself.
-        group: GroupNumber,
-        /// The same in all groups.
-        directory: Directory,
-    },
-    /// Removes the items that another group has taken or refused.
-    Acknowledge(Acknowledgement),
-    /// A dead-letter queue that had refused a letter exists again, or is not needed any more.
-    QueueFound(QueueKey),
-    /// Advances the clock as far as that of the cluster's own group was advanced in all, in milliseconds. A repetition
-    /// adds nothing.
-    FollowClock(u64),
+/// The channel to one group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Outgoing {
+    /// By their numbers, which have no gaps. Items never expire.
+    items: PagedMap<u64, Arc<Item>>,
+    /// The number of the next item.
+    next: u64,
+    bytes: usize,
 }
 
-impl GroupCommand {
-    pub(crate) fn name(&self) -> &'static str {
-        match self {
-            GroupCommand::SetDirectory { .. } => "SetDirectory",
-            GroupCommand::Acknowledge(_) => "Acknowledge",
-            GroupCommand::QueueFound(_) => "QueueFound",
-            GroupCommand::FollowClock(_) => "FollowClock",
-        }
-    }
-}
-
-/// The first items of a channel, with their contents or with the places of these.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Delivery<C = Content> {
-    /// The sending group.
-    pub from: GroupNumber,
-    /// The receiving group.
-    pub to: GroupNumber,
-    /// The rules of the sending group. The receiving group raises its own to them first.
-    pub rules: Rules,
-    /// The number of the first item. The sending group has removed all earlier ones.
-    pub first: u64,
-    /// An item has no content if no node can read it. It is then refused.
-    pub items: Vec<(Arc<Item>, Option<C>)>,
-}
-
-impl<C> Delivery<C> {
-    /// The contents, in order.
-    pub fn contents(&self) -> impl Iterator<Item = &C> {
-        self.items
-            .iter()
-            .filter_map(|(_, content)| content.as_ref())
-    }
-
-    /// Replaces each content, in order.
-    pub fn map_contents<D>(self, mut replace: impl FnMut(C) -> Option<D>) -> Delivery<D> {
-        let items = self.items.into_iter();
-        let items = items.map(|(item, content)| (item, content.and_then(&mut replace)));
-        Delivery {
-            from: self.from,
-            to: self.to,
-            rules: self.rules,
-            first: self.first,
-            items: items.collect(),
+impl Outgoing {
+    fn beginning_at(next: u64) -> Outgoing {
+        Outgoing {
+            next,
+            ..Outgoing::default()
         }
     }
 
-    /// An upper estimate of the encoded size, with the contents.
-    pub fn size_bytes(&self) -> usize {
-        self.items.iter().map(|(item, _)| item.size_bytes()).sum()
+    /// The number of the first item, or of the next one if there is none.
+    fn first(&self) -> u64 {
+        self.next - self.items.len() as u64
     }
 
-    /// Whether a message of a topic lacks its content. Other refused messages return to their queues, but this one may
-    /// be lost.
-    pub fn lacks_published_content(&self) -> bool {
-        let mut items = self.items.iter();
-        items.any(|(item, content)| content.is_none() && item.is_published())
+    fn is_full(&self) -> bool {
+        self.bytes >= CHANNEL_BYTES
     }
 }
 
-/// The answer to a [`Delivery`].
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Acknowledgement {
-    /// The receiving group.
-    pub by: GroupNumber,
-    /// The number after the last item of the delivery.
-    pub end: u64,
-    /// In order. All else was taken.
-    pub refused: Vec<Refusal>,
+/// The channel from one group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Incoming {
+    /// All items before this number were taken or refused.
+    next: u64,
+    /// Of the items that the sender may still have, which are those of one delivery. If an answer is lost, the next one
+    /// must name them again.
+    refused: BTreeSet<Refusal>,
 }
 
-/// A queue did not take an item: it does not exist, or rejects the message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Refusal {
-    item: u64,
-    /// The position of the queue in the item. Only a message of a topic has several.
-    recipient: usize,
-}
-
-/// The result of a client's command that has appended items to channels. The leader holds it back until they have
-/// arrived, so that the client finds them there.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Sending<C = Content> {
-    /// What the client gets.
-    pub outcome: Outcome<C>,
-    /// For each receiving group, the number after the last item of the command.
-    pub ends: BTreeMap<GroupNumber, u64>,
-}
-
-impl Sending<ContentPlace> {
-    /// Wraps the outcome of a client's command if these events of it show that it has appended items.
-    pub(crate) fn around(
-        outcome: Outcome<ContentPlace>,
-        command: &Command,
-        events: &[Event],
-    ) -> Outcome<ContentPlace> {
-        let ends = events.iter().filter_map(|event| match event {
-            Event::Appended { to, end } => Some((*to, *end)),
-            _ => None,
-        });
-        let ends: BTreeMap<GroupNumber, u64> = ends.collect();
-        let is_internal = matches!(command, Command::MoveMessages { .. } | Command::Group(_));
-        if ends.is_empty() || is_internal {
-            return outcome;
-        }
-        Outcome::Sending(Box::new(Sending { outcome, ends }))
+impl Incoming {
+    /// An upper estimate of the encoded size.
+    fn encoded_bytes(&self) -> usize {
+        32 + 12 * self.refused.len()
     }
 }
 
@@ -200,37 +121,85 @@ impl Channels {
     pub(crate) fn queue_ids_from(&self) -> QueueId {
         QueueId(u64::from(self.group.0) << 48)
     }
-}
 
-impl State {
-    pub(crate) fn apply_to_group(
-        &mut self,
-        command: &GroupCommand,
-        context: &mut Context<'_>,
-    ) -> Outcome<ContentPlace> {
-        match command {
-            GroupCommand::SetDirectory { .. } if self.channels.are_used() => {}
-            GroupCommand::SetDirectory { group, directory } => {
-                self.channels.group = *group;
-                self.channels.directory = *directory;
-            }
-            GroupCommand::Acknowledge(answer) => self.acknowledge(answer, context),
-            GroupCommand::QueueFound(queue) => self.channels.note_found(queue),
-            GroupCommand::FollowClock(millis) => {
-                self.clock.follow(*millis);
-                context.events.push(Event::ClockAdvanced);
+    /// Appends an item, whether or not the channel is full. Returns the number after it.
+    fn append(&mut self, to: GroupNumber, item: Arc<Item>) -> u64 {
+        if let Some(task) = item.move_task() {
+            *self.moving.entry(task).or_default() += 1;
+        }
+        let channel = self.outgoing.entry(to).or_default();
+        channel.bytes += item.size_bytes();
+        channel.items.insert(channel.next, item);
+        channel.next += 1;
+        channel.next
+    }
+
+    /// Removes the first item, if its number is less than `end`.
+    fn remove_before(&mut self, to: GroupNumber, end: u64) -> Option<(u64, Arc<Item>)> {
+        let channel = self.outgoing.get_mut(&to)?;
+        let number = channel.first();
+        if number >= end && !is_planted(Bug::ChannelSkips) {
+            return None;
+        }
+        let item = channel.items.remove(&number)?;
+        channel.bytes -= item.size_bytes();
+        if let Some(Entry::Occupied(mut count)) = item.move_task().map(|it| self.moving.entry(it)) {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
             }
         }
-        Outcome::Done
+        Some((number, item))
     }
 
-    /// The directory, as far as this group has been told.
-    pub fn directory(&self) -> Directory {
-        self.channels.directory
+    pub(crate) fn is_full(&self, to: GroupNumber) -> bool {
+        self.outgoing.get(&to).is_some_and(Outgoing::is_full)
     }
 
-    /// Whether a queue of this name belongs to this group.
-    pub fn is_home_of(&self, queue: &QueueKey) -> bool {
-        self.channels.other_group_of(queue).is_none()
+    pub(crate) fn is_any_full(&self) -> bool {
+        self.outgoing.values().any(Outgoing::is_full)
+    }
+
+    /// Whether letters may leave for this dead-letter queue of another group.
+    pub(crate) fn takes_dead_letters(&self, to: GroupNumber, queue: &QueueKey) -> bool {
+        !self.is_full(to) && !self.missing.contains(queue)
+    }
+
+    pub(crate) fn note_found(&mut self, queue: &QueueKey) {
+        self.missing.remove(queue);
+    }
+
+    /// A new redrive policy shows that its dead-letter queue exists, since its group was asked just before.
+    pub(crate) fn note_changes(&mut self, changes: &AttributeChanges) {
+        if let Some(Change::Set(policy)) = &changes.redrive_policy {
+            self.note_found(&policy.dead_letter_queue);
+        }
+    }
+
+    /// The messages of a move task that have left and are not acknowledged.
+    pub(crate) fn under_way(&self, task: MoveTaskId) -> u64 {
+        self.moving.get(&task).copied().unwrap_or(0)
+    }
+
+    /// A queue was purged, and continues with this key.
+    pub(crate) fn note_purge(&mut self, queue: QueueId, next: MessageKey) {
+        if self.len() > 0 {
+            self.purged_below.insert(queue, next);
+        }
+    }
+
+    pub(crate) fn forget_queue(&mut self, queue: QueueId) {
+        self.purged_below.remove(&queue);
+    }
+
+    /// The number of items in all channels.
+    pub(crate) fn len(&self) -> u64 {
+        let channels = self.outgoing.values();
+        channels.map(|channel| channel.items.len() as u64).sum()
+    }
+
+    pub(crate) fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
+        let items = self.outgoing.values().flat_map(|it| it.items.iter());
+        items.map(|(_, item)| item.content())
     }
 }

@@ -26,7 +26,7 @@ use crate::time::{Millis, Seconds};
 use crate::topics::command::{Publication, TopicCommand};
 
 pub use error::{CommandError, MasterKeyError};
-pub use outcome::{Notified, Outcome, Reply};
+pub use outcome::{Notified, Outcome, Reply, Sending};
 
 /// The payload of one Raft entry: many requests under one time stamp of the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,6 +10,7 @@ mod fair_order;
 mod fifo_order;
 pub mod identity;
 mod inspect;
+mod move_dead_letters;
 pub(crate) mod move_messages;
 pub mod move_task;
 mod notifications;

@@ -14,12 +14,12 @@ pub(crate) mod upkeep;
 
 use zonemq_planted::{Bug, is_planted};
 
-use crate::channels::{Channels, Sending};
+use crate::channels::Channels;
 use crate::cluster::access_keys::AccessKeys;
 use crate::cluster::legacy_policies::LegacyPolicies;
 use crate::cluster::members::Members;
 use crate::cluster::rules::{Cluster, Rules};
-use crate::command::{Applied, Batch, Command, Event, Outcome, Reply};
+use crate::command::{Applied, Batch, Command, Event, Outcome, Reply, Sending};
 use crate::ids::{MessageId, QueueKey};
 use crate::message::{ContentPlace, LoggedMessage};
 use crate::messages::move_task::MoveTasks;
@@ -249,14 +249,7 @@ impl State {
                 queue,
                 after,
                 limit,
-            } => {
-                if self.is_home_of(queue) {
-                    self.catalog.find(queue)?;
-                }
-                Ok(self
-                    .catalog
-                    .dead_letter_sources(queue, after.as_ref(), *limit))
-            }
+            } => self.list_dead_letter_sources(queue, after.as_ref(), *limit),
             Command::StartMessageMoveTask {
                 source,
                 destination,

@@ -3,6 +3,7 @@
 pub mod command;
 pub mod contract;
 pub mod endpoint;
+pub(crate) mod fan_out;
 mod fifo_topic;
 mod publish;
 pub(crate) mod published;

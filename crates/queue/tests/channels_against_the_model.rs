@@ -244,15 +244,15 @@ impl Cluster {
     fn play(&mut self, events: &[Network]) {
         for event in events {
             match event {
-                Network::Read(which) => self.deliveries.extend(pick(which, &self.waiting())),
+                Network::Read(which) => self.deliveries.extend(pick(*which, &self.waiting())),
                 Network::Deliver(which) => {
-                    let answer = pick(which, &self.deliveries).map(|it| self.deliver(it));
+                    let answer = pick(*which, &self.deliveries).map(|it| self.deliver(it));
                     self.answers.extend(answer);
                 }
                 Network::Acknowledge(which) => {
-                    pick(which, &self.answers)
-                        .into_iter()
-                        .for_each(|it| self.acknowledge(it));
+                    if let Some(answer) = pick(*which, &self.answers) {
+                        self.acknowledge(answer);
+                    }
                 }
                 Network::Snapshots => self.groups.restore_from_snapshots(),
             }
@@ -277,7 +277,7 @@ impl Cluster {
 }
 
 /// One of the last few, which are the ones that still matter.
-fn pick<T: Clone>(which: &Index, all: &[T]) -> Option<T> {
+fn pick<T: Clone>(which: Index, all: &[T]) -> Option<T> {
     let last = &all[all.len().saturating_sub(6)..];
     (!last.is_empty()).then(|| which.get(last).clone())
 }

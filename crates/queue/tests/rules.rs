@@ -9,6 +9,7 @@
 //! After `in-groups`, each queue is in the group that its name decides, and a script names a group by any queue or topic
 //! in it. Nothing passes through a channel before the script says `deliver` and `acknowledge`.
 
+mod arguments;
 mod groups;
 mod log;
 
@@ -19,19 +20,14 @@ use std::fmt::{Display, Write};
 use datadriven::{TestCase, walk};
 use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::Rules;
-use zonemq_queue::command::{Command, Cooldown, Event, Outcome, Reply};
+use zonemq_queue::command::{Command, Event, Outcome, Reply};
 use zonemq_queue::ids::{GroupNumber, MoveTaskId, QueueKey};
-use zonemq_queue::message::{Content, NewMessage};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
-use zonemq_queue::queues::attributes::{
-    AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit, RedriveAllowPolicy,
-    RedrivePolicy,
-};
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::{Millis, Seconds};
-use zonemq_queue::topics::command::{Part, Publication};
 
-use groups::{Groups, create_topic, named, subscribe, topic_named};
+use arguments::{changes, cooldown, flag, message, messages, number, queue, text, topic_command};
+use groups::{Groups, named};
 
 #[test]
 fn queues_behave_as_the_scripts_say() {
@@ -320,7 +316,7 @@ impl Script {
         match reply {
             Err(error) => error.to_string(),
             Ok(Outcome::Exists) => "it exists".to_owned(),
-            Ok(Outcome::Done) => "done".to_owned(),
+            Ok(Outcome::Done | Outcome::Topic(_)) => "done".to_owned(),
             Ok(Outcome::Queues { names, .. }) if names.is_empty() => "no queues".to_owned(),
             Ok(Outcome::Queues { names, more }) => {
                 let more = if more { " and more" } else { "" };
@@ -379,7 +375,6 @@ impl Script {
                 self.answers.push(*answer);
                 printed
             }
-            Ok(Outcome::Topic(_)) => "done".to_owned(),
             Ok(
                 other @ (Outcome::Notified(_)
                 | Outcome::AccessKey(_)
@@ -432,103 +427,5 @@ fn print_event(event: &Event) -> String {
         ),
         Event::Appended { to, end } => format!("item {end} for group {}", to.0),
         Event::ClockAdvanced => "the clock was advanced".to_owned(),
-    }
-}
-
-fn queue(step: &mut TestCase) -> QueueKey {
-    named(&text(step, "queue").unwrap_or_else(|| "fruit".to_owned()))
-}
-
-fn topic_command(step: &mut TestCase, queue: &QueueKey) -> Command {
-    let topic = text(step, "topic").unwrap_or_else(|| "news".to_owned());
-    match step.directive.as_str() {
-        "create-topic" => create_topic(&topic),
-        "subscribe" => subscribe(&topic, &queue.name, text(step, "dead-letters").as_deref()),
-        _ => {
-            let messages = messages(step).into_iter();
-            Command::Publish {
-                topic: Box::new(topic_named(&topic)),
-                messages: messages
-                    .map(|message| Publication {
-                        message,
-                        part: Part::Message,
-                    })
-                    .collect(),
-            }
-        }
-    }
-}
-
-/// One for each line of the input.
-fn messages(step: &mut TestCase) -> Vec<NewMessage> {
-    let delay = number(step, "delay").map(Seconds);
-    let message_group = text(step, "group");
-    let deduplication_id = text(step, "dedup");
-    let messages = step.input.lines().map(|body| {
-        let mut message = message(body, delay);
-        message.message_group.clone_from(&message_group);
-        message
-            .content
-            .deduplication_id
-            .clone_from(&deduplication_id);
-        message
-    });
-    messages.collect()
-}
-
-fn changes(step: &mut TestCase) -> AttributeChanges {
-    AttributeChanges {
-        delay: number(step, "delay").map(Seconds),
-        maximum_message_size: number(step, "max-size"),
-        message_retention_period: number(step, "retention").map(Seconds),
-        receive_message_wait_time: number(step, "wait").map(Seconds),
-        visibility_timeout: number(step, "visibility").map(Seconds),
-        content_based_deduplication: flag(step, "content-dedup"),
-        deduplication_scope: flag(step, "dedup-in-groups")
-            .map(|_| DeduplicationScope::MessageGroup),
-        fifo_throughput_limit: flag(step, "high-throughput")
-            .map(|_| FifoThroughputLimit::PerMessageGroupId),
-        redrive_policy: text(step, "dead-letters").map(|name| {
-            Change::Set(RedrivePolicy {
-                dead_letter_queue: named(&name),
-                max_receive_count: number(step, "max-receives").expect("max-receives"),
-            })
-        }),
-        redrive_allow_policy: flag(step, "no-sources")
-            .map(|_| Change::Set(RedriveAllowPolicy::DenyAll)),
-        ..AttributeChanges::default()
-    }
-}
-
-fn message(body: &str, delay: Option<Seconds>) -> NewMessage {
-    NewMessage {
-        content: Content {
-            body: body.to_owned().into(),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
-            deduplication_id: None,
-        },
-        delay,
-        message_group: None,
-    }
-}
-
-fn number(step: &mut TestCase, name: &str) -> Option<u32> {
-    step.try_take_arg(name).expect("a number")
-}
-
-fn text(step: &mut TestCase, name: &str) -> Option<String> {
-    step.try_take_arg(name).expect("one word")
-}
-
-fn flag(step: &mut TestCase, name: &str) -> Option<bool> {
-    step.take_flag(name).expect("a flag").then_some(true)
-}
-
-fn cooldown(step: &mut TestCase) -> Cooldown {
-    match flag(step, "as-aws") {
-        Some(_) => Cooldown::Minute,
-        None => Cooldown::Off,
     }
 }

@@ -330,7 +330,7 @@ impl Group {
     pub async fn until_applied(&self, index: u64) {
         let wait = self.raft.wait(None);
         if wait.applied_index_at_least(Some(index), "").await.is_err() {
-            std::future::pending().await
+            std::future::pending::<()>().await;
         }
     }
 

@@ -32,7 +32,7 @@ async fn events<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Value> 
     let mut topics: Vec<TopicDetails> =
         states.iter().flat_map(|it| it.topics().details()).collect();
     topics.sort_by(|one, other| one.key.cmp(&other.key));
-    let queues = states.iter().flat_map(|it| it.queues());
+    let queues = states.iter().flat_map(zonemq_queue::state::State::queues);
     let queues = queues.filter(|(key, _)| !key.is_outbox());
     let queues = queues.map(|(key, description)| (QueueKey::clone(key), description));
     let mut queues: Vec<_> = queues.collect();

@@ -117,12 +117,11 @@ impl Channel<'_> {
                 continue;
             };
             let mut attempt = std::pin::pin!(self.deliver(next, last_progress));
-            let result = match timeout(LONGEST_WAIT, &mut attempt).await {
-                Ok(result) => result,
-                Err(_) => {
-                    self.arrivals.note_stalled(to);
-                    attempt.await
-                }
+            let result = if let Ok(result) = timeout(LONGEST_WAIT, &mut attempt).await {
+                result
+            } else {
+                self.arrivals.note_stalled(to);
+                attempt.await
             };
             match result {
                 Ok(()) => last_progress = Instant::now(),

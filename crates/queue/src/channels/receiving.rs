@@ -1,33 +1,14 @@
 //! The receiving end of channels: each item is offered to its queues once, however often it is delivered.
 
-use std::collections::BTreeSet;
-
-use serde::{Deserialize, Serialize};
 use zonemq_planted::{Bug, is_planted};
 
 use super::item::{Item, Kind};
-use super::{Acknowledgement, Delivery, Refusal};
+use super::protocol::{Acknowledgement, Delivery, Refusal};
 use crate::command::Outcome;
 use crate::message::{ContentPlace, LoggedMessage};
 use crate::state::{Context, State};
-use crate::topics::published::{FanOut, Published};
-
-/// The channel from one group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Incoming {
-    /// All items before this number were taken or refused.
-    next: u64,
-    /// Of the items that the sender may still have, which are those of one delivery. If an answer is lost, the next one
-    /// must name them again.
-    refused: BTreeSet<Refusal>,
-}
-
-impl Incoming {
-    /// An upper estimate of the encoded size.
-    pub(super) fn encoded_bytes(&self) -> usize {
-        32 + 12 * self.refused.len()
-    }
-}
+use crate::topics::fan_out::FanOut;
+use crate::topics::published::Published;
 
 impl State {
     pub(crate) fn take_delivery(

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::receiving::Incoming;
-use super::sending::Outgoing;
-use super::{Channels, Item};
+use super::{Channels, Incoming, Item, Outgoing};
 use crate::directory::Directory;
 use crate::ids::{GroupNumber, MessageKey, QueueId, QueueKey};
 use crate::message::ContentPlace;

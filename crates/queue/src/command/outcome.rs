@@ -1,13 +1,14 @@
 //! Results of commands. They are stored in snapshots: new variants go at the end.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::channels::{Acknowledgement, Sending};
+use crate::channels::Acknowledgement;
 use crate::cluster::access_keys::StoredKey;
 use crate::command::error::CommandError;
-use crate::ids::{MoveTaskId, QueueKey};
+use crate::ids::{GroupNumber, MoveTaskId, QueueKey};
 use crate::message::{Content, ContentPlace, ReceivedMessage, SentMessage};
 use crate::messages::move_task::MoveTask;
 use crate::queues::attributes::{QueueDescription, Tags};
@@ -80,6 +81,16 @@ pub enum Outcome<C = Content> {
     Delivered(Box<Acknowledgement>),
     /// Publish, ReceiveMessages and ReturnDeadLetters, if messages have left for other groups. Clients never see it.
     Sending(Box<Sending<C>>),
+}
+
+/// The result of a client's command that has appended items to channels. The leader holds it back until they have
+/// arrived, so that the client finds them there.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Sending<C = Content> {
+    /// What the client gets.
+    pub outcome: Outcome<C>,
+    /// For each receiving group, the number after the last item of the command.
+    pub ends: BTreeMap<GroupNumber, u64>,
 }
 
 /// A received message, and the topic's data if it is a notification.

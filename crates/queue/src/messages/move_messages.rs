@@ -226,8 +226,7 @@ impl State {
             to,
             message,
         };
-        self.channels
-            .send(group, Kind::Moved(transfer, task), context);
+        self.send_item(group, Kind::Moved(transfer, task), context);
         Ok(Step::Left)
     }
 

@@ -101,6 +101,19 @@ impl State {
         Ok(Outcome::Done)
     }
 
+    /// The sources in this group. Only the group of the dead-letter queue knows whether that exists.
+    pub(crate) fn list_dead_letter_sources(
+        &self,
+        key: &QueueKey,
+        after: Option<&QueueKey>,
+        limit: u16,
+    ) -> Reply<ContentPlace> {
+        if self.is_home_of(key) {
+            self.catalog.find(key)?;
+        }
+        Ok(self.catalog.dead_letter_sources(key, after, limit))
+    }
+
     /// All queues with attributes and counts, as of the last command on each.
     pub fn queues(&self) -> impl Iterator<Item = (&QueueKey, QueueDescription)> {
         // Both have the same queues in the same order.

@@ -15,7 +15,8 @@ use crate::messages::deduplication::{self, DeduplicationIds, DeduplicationKey};
 use crate::queues::attributes::FifoAttributes;
 use crate::state::{Context, State};
 use crate::topics::command::{Part, Publication, TopicError};
-use crate::topics::published::{FanOut, Published, Recipient};
+use crate::topics::fan_out::FanOut;
+use crate::topics::published::{Published, Recipient};
 use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, Subscription};
 use crate::topics::{Admission, Topic};
 
@@ -67,16 +68,16 @@ impl State {
             let subject = publication.subject().map(Arc::from);
             let heading = Heading::of(accepted.sequence_number, subject);
             let versions = texts.iter().map(|(text, logged)| {
-                let content = &text.message.content;
-                let ids = |id: &str| DeduplicationIds::new(content, id.to_owned());
+                let message = &text.message;
+                let ids = |id: &str| DeduplicationIds::new(&message.content, id.to_owned());
                 Published {
                     topic: Arc::clone(&topic),
                     id: accepted.id,
                     heading: heading.clone(),
-                    published_at: now,
+                    at: now,
                     content: logged.content,
-                    size_bytes: content.size_bytes(),
-                    message_group: text.message.message_group.clone(),
+                    size_bytes: message.content.size_bytes(),
+                    message_group: message.message_group.clone(),
                     deduplication: deduplication_id.map(ids),
                 }
             });
@@ -102,7 +103,7 @@ impl State {
                     self.redirect_copy(&versions[text], to, ordinal, &mut fan_out, context);
                 }
             }
-            fan_out.send(&mut self.channels, context);
+            self.send_copies(&mut fan_out, context);
             sent.push(Ok(accepted));
         }
         Ok(Outcome::Sent(sent))

@@ -1,21 +1,14 @@
-//! A published message on its way into the queues of subscriptions, in this group or through channels.
+//! A published message on its way into the queues of subscriptions.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::channels::Channels;
-use crate::channels::item::Kind;
-use crate::cluster::rules::Rules;
-use crate::ids::{GroupNumber, MessageId, QueueKey, SubscriptionId, TopicKey};
-use crate::message::{ContentPlace, LoggedMessage};
-use crate::messages::deduplication::{DeduplicationIds, DeduplicationKey};
-use crate::messages::identity::Identity;
-use crate::messages::partition::Partition;
-use crate::state::{Context, State};
-use crate::time::{Millis, Seconds};
-use crate::topics::subscription::{Heading, Notification};
+use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
+use crate::message::ContentPlace;
+use crate::messages::deduplication::DeduplicationIds;
+use crate::time::Millis;
+use crate::topics::subscription::Heading;
 
 /// All that queues need to know of a published message. They never read its content.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -23,7 +16,7 @@ pub(crate) struct Published {
     pub(crate) topic: Arc<TopicKey>,
     pub(crate) id: MessageId,
     pub(crate) heading: Heading,
-    pub(crate) published_at: Millis,
+    pub(crate) at: Millis,
     pub(crate) content: ContentPlace,
     /// As counted against the limit of a queue.
     pub(crate) size_bytes: usize,
@@ -65,148 +58,12 @@ impl Recipient {
 }
 
 impl<Q> Recipient<Q> {
-    fn with_queue<R>(&self, queue: R) -> Recipient<R> {
+    pub(super) fn with_queue<R>(&self, queue: R) -> Recipient<R> {
         Recipient {
             subscription: self.subscription,
             queue,
             has_envelope: self.has_envelope,
             is_last_resort: self.is_last_resort,
         }
-    }
-}
-
-/// The copies that one command makes.
-pub(crate) struct FanOut {
-    copies: usize,
-    /// Copies of the current message for other groups. With alternative texts, it has several contents.
-    remote: BTreeMap<(GroupNumber, ContentPlace), (Published, Vec<Recipient>)>,
-}
-
-impl FanOut {
-    /// Lower ordinals are used for the messages of the command themselves if the log does not hold their ids.
-    pub(crate) fn after(messages: usize) -> FanOut {
-        FanOut {
-            copies: messages,
-            remote: BTreeMap::new(),
-        }
-    }
-
-    /// The ordinal from which the ids of the next copy are derived.
-    pub(crate) fn next_ordinal(&mut self) -> usize {
-        self.copies += 1;
-        self.copies - 1
-    }
-
-    /// Appends the copies of the current message to their channels.
-    pub(crate) fn send(&mut self, channels: &mut Channels, context: &mut Context<'_>) {
-        for ((to, _), (published, recipients)) in std::mem::take(&mut self.remote) {
-            channels.send(to, Kind::Published(published, recipients), context);
-        }
-    }
-}
-
-impl State {
-    /// Adds a copy to a queue, or notes it for the group of that queue. If the queue is deleted or rejects it, it is
-    /// redirected.
-    pub(crate) fn offer_copy(
-        &mut self,
-        published: &Published,
-        to: Recipient<&QueueKey>,
-        ordinal: usize,
-        fan_out: &mut FanOut,
-        context: &mut Context<'_>,
-    ) {
-        if let Some(group) = self.channels.other_group_of(to.queue) {
-            let copies = fan_out.remote.entry((group, published.content));
-            let (_, recipients) = copies.or_insert_with(|| (published.clone(), Vec::new()));
-            recipients.push(to.with_queue(to.queue.clone()));
-        } else if self.add_copy(published, to, ordinal, context).is_none() {
-            self.redirect_copy(published, to, ordinal, fan_out, context);
-        }
-    }
-
-    /// Offers a refused copy to the dead-letter queue of its subscription, if there is one.
-    pub(crate) fn redirect_copy(
-        &mut self,
-        published: &Published,
-        refused_by: Recipient<&QueueKey>,
-        ordinal: usize,
-        fan_out: &mut FanOut,
-        context: &mut Context<'_>,
-    ) {
-        let (topic, subscription) = (&published.topic, refused_by.subscription);
-        let queue = self.topics.dead_letter_queue(topic, subscription).cloned();
-        if let Some(queue) = queue.filter(|_| !refused_by.is_last_resort) {
-            let to = Recipient {
-                is_last_resort: true,
-                ..refused_by.with_queue(&queue)
-            };
-            self.offer_copy(published, to, ordinal, fan_out, context);
-        }
-    }
-
-    /// `None` if the queue does not exist or rejects the message.
-    pub(crate) fn add_copy(
-        &mut self,
-        published: &Published,
-        to: Recipient<&QueueKey>,
-        ordinal: usize,
-        context: &mut Context<'_>,
-    ) -> Option<()> {
-        let (clock, rules) = (self.clock, self.cluster.rules);
-        let now = clock.now();
-        let partition = self.touch(to.queue, context).ok()?;
-        if published.size_bytes > partition.attributes.maximum_message_size as usize {
-            return None;
-        }
-        let copy = LoggedMessage {
-            identity: Identity::derived(context.nonce, context.ordinal, ordinal),
-            content: published.content,
-        };
-        let notification = to.has_envelope.then(|| {
-            Arc::new(Notification {
-                topic: Arc::clone(&published.topic),
-                subscription: to.subscription,
-                id: published.id,
-                heading: published.heading.clone(),
-                published_at: published.published_at,
-            })
-        });
-        partition.take_copy(now, published, copy, notification, rules)?;
-        context.report_published(to.queue, copy.identity.id);
-        let delay = partition.attributes.delay;
-        context.report_visible(to.queue, partition.messages.take_became_receivable());
-        if delay > Seconds(0) {
-            context.report_visible_at(to.queue, clock.stamp_of(now + delay));
-        }
-        Some(())
-    }
-}
-
-impl Partition {
-    /// Adds the message, unless it is a duplicate in a FIFO queue. `None` if the queue rejects it.
-    fn take_copy(
-        &mut self,
-        now: Millis,
-        published: &Published,
-        copy: LoggedMessage,
-        notification: Option<Arc<Notification>>,
-        rules: Rules,
-    ) -> Option<()> {
-        let (group, delay) = (published.message_group.as_deref(), self.attributes.delay);
-        let messages = &mut self.messages;
-        let Some(fifo) = self.attributes.fifo else {
-            // Standard queues ignore the message groups of FIFO topics.
-            let group = group.filter(|_| published.deduplication.is_none());
-            messages.notify(now, delay, copy, group, notification, rules);
-            return Some(());
-        };
-        let key = DeduplicationKey::of(fifo, group, published.deduplication.clone()?);
-        if self.deduplication.find(now, &key).is_none() {
-            let number = messages.notify(now, delay, copy, group, notification, rules);
-            let id = copy.identity.id;
-            self.deduplication.remember(now, key, id, number);
-        }
-        Some(())
     }
 }

@@ -310,7 +310,7 @@ fn ask(state: &mut State, request: &Request<Bytes>, who: Identity) -> Response<B
     let mut call = call.unwrap_or_else(|failure| panic!("{:?}", failure.into_response("id")));
     let command = call.take_command().expect("a command");
     let by = verified_caller(who, Transport::Plain, &defaults).expect("it is known who asks");
-    let allowed = Authorizer::default().check(state, &by, &command, Millis(1));
+    let allowed = Authorizer::default().check(&*state, &by, &command, Millis(1));
     let reply = allowed.and_then(|()| apply(state, command));
     call.answer(Some(reply), "id")
 }

@@ -1,0 +1,109 @@
+//! What the leaders of groups propose to themselves and to each other.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::item::Item;
+use crate::cluster::rules::Rules;
+use crate::directory::Directory;
+use crate::ids::{GroupNumber, QueueKey};
+use crate::message::Content;
+
+/// A command that nodes propose to keep a queue group and its channels going. New variants go at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GroupCommand {
+    /// Tells a group which names it holds, before its first queue. Ignored after the first time.
+    SetDirectory {
+        /// The group itself.
+        group: GroupNumber,
+        /// The same in all groups.
+        directory: Directory,
+    },
+    /// Removes the items that another group has taken or refused.
+    Acknowledge(Acknowledgement),
+    /// A dead-letter queue that had refused a letter exists again, or is not needed any more.
+    QueueFound(QueueKey),
+    /// Advances the clock as far as that of the cluster's own group was advanced in all, in milliseconds. A repetition
+    /// adds nothing.
+    FollowClock(u64),
+}
+
+impl GroupCommand {
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            GroupCommand::SetDirectory { .. } => "SetDirectory",
+            GroupCommand::Acknowledge(_) => "Acknowledge",
+            GroupCommand::QueueFound(_) => "QueueFound",
+            GroupCommand::FollowClock(_) => "FollowClock",
+        }
+    }
+}
+
+/// The first items of a channel, with their contents or with the places of these.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Delivery<C = Content> {
+    /// The sending group.
+    pub from: GroupNumber,
+    /// The receiving group.
+    pub to: GroupNumber,
+    /// The rules of the sending group. The receiving group raises its own to them first.
+    pub rules: Rules,
+    /// The number of the first item. The sending group has removed all earlier ones.
+    pub first: u64,
+    /// An item has no content if no node can read it. It is then refused.
+    pub items: Vec<(Arc<Item>, Option<C>)>,
+}
+
+impl<C> Delivery<C> {
+    /// The contents, in order.
+    pub fn contents(&self) -> impl Iterator<Item = &C> {
+        self.items
+            .iter()
+            .filter_map(|(_, content)| content.as_ref())
+    }
+
+    /// Replaces each content, in order.
+    pub fn map_contents<D>(self, mut replace: impl FnMut(C) -> Option<D>) -> Delivery<D> {
+        let items = self.items.into_iter();
+        let items = items.map(|(item, content)| (item, content.and_then(&mut replace)));
+        Delivery {
+            from: self.from,
+            to: self.to,
+            rules: self.rules,
+            first: self.first,
+            items: items.collect(),
+        }
+    }
+
+    /// An upper estimate of the encoded size, with the contents.
+    pub fn size_bytes(&self) -> usize {
+        self.items.iter().map(|(item, _)| item.size_bytes()).sum()
+    }
+
+    /// Whether a message of a topic lacks its content. Other refused messages return to their queues, but this one may
+    /// be lost.
+    pub fn lacks_published_content(&self) -> bool {
+        let mut items = self.items.iter();
+        items.any(|(item, content)| content.is_none() && item.is_published())
+    }
+}
+
+/// The answer to a [`Delivery`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Acknowledgement {
+    /// The receiving group.
+    pub by: GroupNumber,
+    /// The number after the last item of the delivery.
+    pub end: u64,
+    /// In order. All else was taken.
+    pub refused: Vec<Refusal>,
+}
+
+/// A queue did not take an item: it does not exist, or rejects the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Refusal {
+    pub(super) item: u64,
+    /// The position of the queue in the item. Only a message of a topic has several.
+    pub(super) recipient: usize,
+}

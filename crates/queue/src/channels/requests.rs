@@ -1,0 +1,63 @@
+//! The commands of a queue group about itself, and the replies that wait for channels.
+
+use std::collections::BTreeMap;
+
+use super::protocol::GroupCommand;
+use crate::command::{Command, Event, Outcome, Sending};
+use crate::directory::Directory;
+use crate::ids::{GroupNumber, QueueKey};
+use crate::message::ContentPlace;
+use crate::state::{Context, State};
+
+impl State {
+    pub(crate) fn apply_to_group(
+        &mut self,
+        command: &GroupCommand,
+        context: &mut Context<'_>,
+    ) -> Outcome<ContentPlace> {
+        match command {
+            GroupCommand::SetDirectory { .. } if self.channels.are_used() => {}
+            GroupCommand::SetDirectory { group, directory } => {
+                self.channels.group = *group;
+                self.channels.directory = *directory;
+            }
+            GroupCommand::Acknowledge(answer) => self.acknowledge(answer, context),
+            GroupCommand::QueueFound(queue) => self.channels.note_found(queue),
+            GroupCommand::FollowClock(millis) => {
+                self.clock.follow(*millis);
+                context.events.push(Event::ClockAdvanced);
+            }
+        }
+        Outcome::Done
+    }
+
+    /// The directory, as far as this group has been told.
+    pub fn directory(&self) -> Directory {
+        self.channels.directory
+    }
+
+    /// Whether a queue of this name belongs to this group.
+    pub fn is_home_of(&self, queue: &QueueKey) -> bool {
+        self.channels.other_group_of(queue).is_none()
+    }
+}
+
+impl Sending<ContentPlace> {
+    /// Wraps the outcome of a client's command if these events of it show that it has appended items.
+    pub(crate) fn around(
+        outcome: Outcome<ContentPlace>,
+        command: &Command,
+        events: &[Event],
+    ) -> Outcome<ContentPlace> {
+        let ends = events.iter().filter_map(|event| match event {
+            Event::Appended { to, end } => Some((*to, *end)),
+            _ => None,
+        });
+        let ends: BTreeMap<GroupNumber, u64> = ends.collect();
+        let is_internal = matches!(command, Command::MoveMessages { .. } | Command::Group(_));
+        if ends.is_empty() || is_internal {
+            return outcome;
+        }
+        Outcome::Sending(Box::new(Sending { outcome, ends }))
+    }
+}
