@@ -182,8 +182,7 @@ pub struct NodeConfig {
     /// Creates a new cluster if the folder is empty. Set on exactly one node of a new cluster.
     pub bootstrap: bool,
     /// The number of Raft groups over which queues and topics are spread, the same on all nodes and for ever. With 0,
-    /// the cluster's own group holds all of them. Only the simulator sets another number: lists, the console, webhooks,
-    /// users' access keys, membership changes and recovery do not support queue groups.
+    /// the cluster's own group holds all of them. Only tests set another number: `queue-groups.md` says what is missing.
     pub queue_groups: u32,
     /// How long a request may wait for a leader and a majority before it fails with 503.
     pub request_timeout: Duration,

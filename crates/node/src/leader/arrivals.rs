@@ -67,8 +67,9 @@ impl Arrivals {
         }
     }
 
-    /// Returns at once if something was appended since the last call.
+    /// For an empty channel, which is not stalled. Returns at once if something was appended since the last call.
     pub(super) async fn until_appended(&self, to: GroupNumber) {
+        self.change(to, |now| now.is_stalled = false);
         match self.0.get(&to) {
             Some(channel) => channel.appended.notified().await,
             None => std::future::pending().await,
@@ -136,6 +137,9 @@ mod tests {
         arrivals.note_arrived(ONE, 0);
         assert_eq!(wait_time(&arrivals, &[(ONE, 1)]).await, Duration::ZERO);
         arrivals.note_arrived(ONE, 1);
+        assert_eq!(wait_time(&arrivals, &[(ONE, 2)]).await, LONGEST_WAIT);
+        arrivals.note_stalled(ONE);
+        arrivals.until_appended(ONE).await;
         assert_eq!(wait_time(&arrivals, &[(ONE, 2)]).await, LONGEST_WAIT);
     }
 }

@@ -24,7 +24,7 @@ impl Router {
             Ok(all)
         });
         // The directory has at least one group with queues.
-        Ok(merged.expect("a page"))
+        Ok(merged.expect("each group returns a page"))
     }
 
     /// Waits until the leaders of all queue groups go by what the cluster's own group has committed so far: its access

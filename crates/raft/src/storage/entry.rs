@@ -132,7 +132,7 @@ enum CommandHead {
         topic: Box<TopicKey>,
         messages: Vec<(Identity, PublicationHead)>,
     },
-    /// Only in clusters with queue groups.
+    /// Only in clusters with queue groups. A moved message gets the identity; the others do not need it.
     Deliver(Box<Delivery<(Identity, MessageHead)>>),
 }
 
