@@ -15,7 +15,7 @@ use zonemq_queue::message::ContentPlace;
 use zonemq_raft::{Leadership, ProposeError};
 use zonemq_world::World;
 
-use super::arrivals::{Arrivals, LONGEST_WAIT};
+use super::arrivals::LONGEST_WAIT;
 use super::service::LeaderService;
 use crate::node_state::NodeState;
 use crate::routing::router::{Router, Unavailable};
@@ -50,7 +50,6 @@ pub(crate) async fn deliver<W: World>(
         router: &node.router,
         from: &from,
         to,
-        arrivals: &from.arrivals,
     };
     while_leading(node.config.id, &from, || channel.run()).await;
 }
@@ -99,7 +98,6 @@ struct Channel<'n> {
     router: &'n Router,
     from: &'n LeaderService,
     to: GroupNumber,
-    arrivals: &'n Arrivals,
 }
 
 impl Channel<'_> {
@@ -110,9 +108,9 @@ impl Channel<'_> {
         loop {
             let (acknowledged, next) =
                 group.read(|state| (state.acknowledged_by(to), state.next_delivery(to)));
-            self.arrivals.note_arrived(to, acknowledged);
+            self.from.arrivals.note_arrived(to, acknowledged);
             let Some(next) = next else {
-                self.arrivals.until_appended(to).await;
+                self.from.arrivals.until_appended(to).await;
                 last_progress = Instant::now();
                 continue;
             };
@@ -120,14 +118,14 @@ impl Channel<'_> {
             let result = if let Ok(result) = timeout(LONGEST_WAIT, &mut attempt).await {
                 result
             } else {
-                self.arrivals.note_stalled(to);
+                self.from.arrivals.note_stalled(to);
                 attempt.await
             };
             match result {
                 Ok(()) => last_progress = Instant::now(),
                 Err(why) => {
                     tracing::debug!(from = group.id().0, to = to.0, %why, "a channel is stalled");
-                    self.arrivals.note_stalled(to);
+                    self.from.arrivals.note_stalled(to);
                     sleep(RETRY_PAUSE).await;
                 }
             }
@@ -157,7 +155,7 @@ impl Channel<'_> {
         };
         // What was refused gets to its place only by the acknowledgement.
         if answer.refused.is_empty() {
-            self.arrivals.note_arrived(self.to, answer.end);
+            self.from.arrivals.note_arrived(self.to, answer.end);
         }
         Ok(self
             .from

@@ -101,8 +101,8 @@ impl LeaderService {
         Ok(reply)
     }
 
-    /// Wakes receivers as batches are applied and as time passes. While this node leads, also counts messages that
-    /// queues get from topics and from each other, and wakes the tasks of channels.
+    /// Wakes receivers and the tasks of channels as batches are applied and as time passes. While this node leads, also
+    /// counts messages that queues get from topics and from each other.
     pub(crate) async fn wake_receivers(self, me: u64, events: mpsc::Receiver<Vec<Event>>) {
         let leadership = self.group.leadership();
         let count = |events: &[Event]| {
@@ -134,12 +134,13 @@ impl LeaderService {
         })
     }
 
-    /// Proposes a command of this node itself, whose result says nothing.
+    /// Proposes a command of this node itself, and ignores its result.
     pub(super) async fn propose_own(&self, command: Command) -> Result<(), ProposeError> {
         let ticket = self.session.begin();
         self.group.propose(ticket.request(command)).await.map(drop)
     }
 
+    /// The same for a command about the group or its channels.
     pub(super) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
         self.propose_own(Command::Group(Box::new(command))).await
     }
@@ -172,7 +173,9 @@ impl LeaderService {
             {
                 Ok(LeaderReply::Done(Err(CommandError::StorageFull)))
             }
-            Command::SendMessages { .. } => self.propose_encrypted(request).await,
+            Command::SendMessages { .. } => {
+                self.propose_encrypted(request).await.map(LeaderReply::Done)
+            }
             // Boxed, as below.
             Command::Publish { .. } => Box::pin(self.publish(request)).await,
             Command::ReceiveMessages {
@@ -219,14 +222,11 @@ impl LeaderService {
     }
 
     /// Encrypts the messages in a command, and proposes it.
-    async fn propose_encrypted(
-        &self,
-        mut request: Box<Request>,
-    ) -> Result<LeaderReply, ProposeError> {
+    async fn propose_encrypted(&self, mut request: Box<Request>) -> Result<Reply, ProposeError> {
         if let Err(why) = self.encryption.encrypt(&mut request.command, &self.group) {
-            return Ok(LeaderReply::Done(Err(why.into())));
+            return Ok(Err(why.into()));
         }
-        self.group.propose(request).await.map(LeaderReply::Done)
+        self.group.propose(request).await
     }
 
     /// Contracts are checked here rather than by the state machine, since another release may interpret a schema
@@ -245,10 +245,8 @@ impl LeaderService {
             }
         }
         self.ensure_filters_known().await?;
-        Ok(match self.propose_encrypted(request).await? {
-            LeaderReply::Done(reply) => LeaderReply::Done(self.after_arrival(reply).await),
-            other => other,
-        })
+        let reply = self.propose_encrypted(request).await?;
+        Ok(LeaderReply::Done(self.after_arrival(reply).await))
     }
 
     /// Filters may refer to the body, which must not be encrypted then. Once its leadership is confirmed, a new

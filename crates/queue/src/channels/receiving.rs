@@ -22,7 +22,9 @@ impl State {
         let known = self.channels.incoming.remove(&delivery.from);
         let mut channel = known.unwrap_or_default();
         let is_forgotten = is_planted(Bug::RefusalForgotten);
-        (channel.refused).retain(|refusal| refusal.item >= delivery.first && !is_forgotten);
+        channel
+            .refused
+            .retain(|refusal| refusal.item >= delivery.first && !is_forgotten);
         let mut fan_out = FanOut::after(context.logged.len());
         let mut logged = context.logged.iter();
         let mut end = delivery.first;

@@ -8,7 +8,7 @@ use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
 use crate::message::ContentPlace;
 use crate::messages::deduplication::DeduplicationIds;
 use crate::time::Millis;
-use crate::topics::subscription::Heading;
+use crate::topics::subscription::{Heading, Notification};
 
 /// All that queues need to know of a published message. They never read its content.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -28,16 +28,10 @@ pub(crate) struct Published {
 impl Published {
     /// An upper estimate of the encoded size.
     pub(crate) fn encoded_bytes(&self) -> usize {
-        let TopicKey {
-            account,
-            region,
-            name,
-        } = self.topic.as_ref();
-        let subject = self.heading.subject().map_or(0, str::len);
         let group = self.message_group.as_ref().map_or(0, String::len);
         let ids = self.deduplication.as_ref();
         let ids = ids.map_or(0, DeduplicationIds::encoded_bytes);
-        112 + account.len() + region.len() + name.len() + subject + group + ids
+        Notification::size_bytes_with(&self.topic, &self.heading) + group + ids
     }
 }
 

@@ -231,12 +231,12 @@ impl Heading {
 impl Notification {
     /// An upper estimate of the encoded size.
     pub(crate) fn size_bytes(&self) -> usize {
-        let TopicKey {
-            account,
-            region,
-            name,
-        } = self.topic.as_ref();
-        let subject = self.heading.subject().map_or(0, str::len);
-        112 + account.len() + region.len() + name.len() + subject
+        Notification::size_bytes_with(&self.topic, &self.heading)
+    }
+
+    /// The same for any notification with this topic and heading.
+    pub(super) fn size_bytes_with(topic: &TopicKey, heading: &Heading) -> usize {
+        let subject = heading.subject().map_or(0, str::len);
+        112 + topic.account.len() + topic.region.len() + topic.name.len() + subject
     }
 }
