@@ -48,7 +48,9 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                         let mut command = Command::new(&program);
                         match scenario_for(bug) {
                             FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
-                            CHANNELS => command.args(["run", CHANNELS, "--queue-groups", "3"]),
+                            scenario if needs_queue_groups(bug) => {
+                                command.args(["run", scenario, "--queue-groups", "3"])
+                            }
                             scenario => command.args(["run", scenario]),
                         };
                         command.args(["--plant", bug.as_str()]);
@@ -93,7 +95,7 @@ fn tell(hunted: &[Hunted]) -> ExitCode {
     println!("{caught} of {} bugs caught", hunted.len());
     println!(
         "`cargo sim run SCENARIO --plant BUG --seed N` shows how, where N is the number of seeds. \
-         {CHANNELS} needs `--queue-groups 3` as well"
+         Bugs of queue groups need `--queue-groups 3` as well"
     );
     if caught == hunted.len() {
         ExitCode::SUCCESS
@@ -105,8 +107,17 @@ fn tell(hunted: &[Hunted]) -> ExitCode {
 /// Not a scenario, but the command that flips bits.
 const FLIPS: &str = "flips";
 
-/// The scenario that runs with queue groups.
-const CHANNELS: &str = "between-queues";
+fn needs_queue_groups(bug: Bug) -> bool {
+    matches!(
+        bug,
+        Bug::ChannelRepeats
+            | Bug::ChannelSkips
+            | Bug::RefusalForgotten
+            | Bug::DirectoryDisagrees
+            | Bug::RemovedBeforeAdded
+            | Bug::ReturnsWithoutItsVote
+    )
+}
 
 /// The scenario that can reveal a bug.
 fn scenario_for(bug: Bug) -> &'static str {
@@ -115,7 +126,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
         Bug::MendedNotKept => FLIPS,
-        Bug::EmptyNodeVotes => "disk-replaced",
+        Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",
         Bug::AnsweredBeforeCommitted => "leader-in-the-minority",
@@ -126,10 +137,10 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::RequestIdsForgotten
         | Bug::RetryUnderANewId => "leader-kill",
         Bug::StampWithoutBound => "leader-clock-ahead",
-        Bug::IdUsedAgain => "three-to-five",
+        Bug::IdUsedAgain | Bug::RemovedBeforeAdded | Bug::ReturnsWithoutItsVote => "three-to-five",
         Bug::PromotedTooEarly | Bug::JointLeftBehind => "node-replaced",
         Bug::FanOutForgetsOne => "topics",
-        Bug::ChannelRepeats | Bug::ChannelSkips | Bug::RefusalForgotten => CHANNELS,
+        Bug::ChannelRepeats | Bug::ChannelSkips | Bug::RefusalForgotten => "between-queues",
         Bug::RetentionIgnored => "retention",
         Bug::ReceivesElsewhereCount | Bug::BackToTheFront => "swarm",
         Bug::ReceiveHidesNothing

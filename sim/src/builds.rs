@@ -60,12 +60,17 @@ pub(crate) enum Builds {
 }
 
 impl Builds {
-    /// Chooses the builds of a run randomly.
-    pub(crate) fn draw(seed: u64) -> Builds {
+    /// Chooses the builds of a run randomly. Queues that are created under an old build stay in the cluster's own
+    /// group, so most runs with queue groups begin with one that knows them.
+    pub(crate) fn draw(seed: u64, has_queue_groups: bool) -> Builds {
         let chance = SimChance::new(seed, "builds");
         if chance.draw(|rng| rng.random_bool(0.5)) {
             let old = chance.draw(|rng| rng.random_range(Rules::FIRST.0..Rules::NEWEST.0));
-            Builds::Mixed(Rules(old), chance)
+            let mut old = Rules(old);
+            if has_queue_groups && chance.draw(|rng| rng.random_bool(0.7)) {
+                old = Rules(Rules::NEWEST.0 - 1);
+            }
+            Builds::Mixed(old, chance)
         } else {
             Builds::Newest
         }

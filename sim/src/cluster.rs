@@ -282,7 +282,7 @@ impl Cluster {
     /// The same for any group.
     pub(crate) fn replica(&self, index: HostIndex, group: GroupId) -> Option<Arc<Group>> {
         let life = &self.host(index).life;
-        life.with(|state| state.groups.get(group.0 as usize).cloned())
+        life.with(|state| state.groups.iter().find(|it| it.id() == group).cloned())
     }
 
     /// All replicas of all groups on the nodes that are running and ready.
@@ -319,7 +319,14 @@ impl Cluster {
 
     /// The voters according to the node with the longest log.
     pub(crate) fn voters(&self) -> BTreeSet<u64> {
-        let groups = self.indexes().filter_map(|index| self.group(index));
+        self.voters_of(GroupId::CLUSTER)
+    }
+
+    /// The same for any group.
+    pub(crate) fn voters_of(&self, group: GroupId) -> BTreeSet<u64> {
+        let groups = self
+            .indexes()
+            .filter_map(|index| self.replica(index, group));
         let best = groups.max_by_key(|group| group.status().last_log_index);
         best.map_or_else(BTreeSet::new, |group| group.members().all_voters())
     }

@@ -75,6 +75,8 @@ impl Invariants {
                 if id == GroupId::CLUSTER {
                     self.check_voters(cluster, &group, status);
                     self.check_members(&group, status);
+                } else {
+                    self.check_copies(cluster, &group);
                 }
             }
             let last = self
@@ -211,6 +213,14 @@ impl Invariants {
                     status.committed_index
                 ));
             }
+        }
+    }
+
+    /// A queue group that moves never has fewer voters than at its founding.
+    fn check_copies(&mut self, cluster: &Cluster, group: &Group) {
+        let fewest = group.members().voters.iter().map(BTreeSet::len).min();
+        if let Some(fewest) = fewest.filter(|it| *it < cluster.founders().min(3)) {
+            self.report_of(group.id(), &format!("members: only {fewest} nodes vote"));
         }
     }
 

@@ -19,6 +19,7 @@ mod kinds;
 mod lecture;
 mod limits;
 mod observer;
+mod placement;
 mod report;
 mod run;
 mod shrink;

@@ -108,7 +108,10 @@ pub(crate) fn run(
     let load = &scenario.workload;
     let (size, mut store) = (scenario.cluster, scenario.store);
     let small_limits = limits::draw(case.seed, &mut store, case.queue_groups.is_some());
-    let (clients, builds) = (u64::from(size.zones), Builds::draw(case.seed));
+    let (clients, builds) = (
+        u64::from(size.zones),
+        Builds::draw(case.seed, case.queue_groups.is_some()),
+    );
     let queue_groups = case.queue_groups.unwrap_or(0);
     let layout = Layout {
         store,
@@ -122,6 +125,9 @@ pub(crate) fn run(
     let kept = case.faults.as_ref();
     plan.retain(|planned| kept.is_none_or(|kept| kept.contains(&planned.number)));
     let pool = workload::start(&mut cluster, load, seed, case.calls.as_ref());
+    if queue_groups > 0 {
+        pool.recorder.note(What::QueueGroups);
+    }
     let busy = match case.seconds {
         Some(seconds) => Duration::try_from_secs_f64(seconds).context("the length of the work")?,
         None => scenario.run.seconds,
@@ -256,7 +262,7 @@ impl Run {
         if !self.wait_until_settled()? {
             violations.push(format!(
                 "liveness: the nodes did not agree within {SETTLE_TIMEOUT:?} after everything was healed: {}",
-                self.cluster.describe_positions()
+                self.cluster.unsettled_queue_group(&self.excused()).unwrap_or_else(|| self.cluster.describe_positions())
             ));
         } else if !self.wait_until_drained()? {
             violations.push(format!(
@@ -284,6 +290,7 @@ impl Run {
             Judged::Unknown(_) => {}
         }
         let events = self.pool.recorder.events();
+        violations.extend(workload::missed_queue(&events));
         violations.extend(full_disks::broken(&events, &self.injector.faults));
         self.invariants.check_states(&self.cluster);
         // Violations by nodes come before those that clients noticed.
@@ -305,7 +312,12 @@ impl Run {
     fn wait_until_settled(&mut self) -> anyhow::Result<bool> {
         let until = self.cluster.now() + SETTLE_TIMEOUT;
         self.pool.begin_drain(QUIET);
-        while !self.cluster.is_settled(&self.excused()) {
+        while !self.cluster.is_settled(&self.excused())
+            || self
+                .cluster
+                .unsettled_queue_group(&self.excused())
+                .is_some()
+        {
             if self.cluster.now() > until {
                 return Ok(false);
             }

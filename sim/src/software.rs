@@ -107,9 +107,21 @@ impl Software {
 async fn run_node(world: SimWorld, config: NodeConfig, life: Life) -> turmoil::Result {
     let end = match Node::start(world, config).await {
         Ok(node) => {
-            life.with(|state| state.groups = node.groups().cloned().collect());
+            let mut news = node.group_news();
+            let show_groups = async {
+                loop {
+                    life.with(|state| state.groups = node.groups());
+                    // The sender lives as long as the node.
+                    let _ = news.changed().await;
+                }
+            };
+            let failure = tokio::select! {
+                biased;
+                failure = node.failed() => failure,
+                never = show_groups => never,
+            };
             End {
-                reason: node.failed().await.to_string(),
+                reason: failure.to_string(),
                 refuses_its_data: false,
             }
         }
@@ -182,7 +194,8 @@ pub(crate) fn node_config(
     NodeConfig {
         recorder: host.recorder.clone(),
         segment_bytes: store.segment_bytes,
-        open_files: 128,
+        // With queue groups, each node has connections to all others.
+        open_files: if queue_groups > 0 { 512 } else { 128 },
         scrub_pause: Duration::from_millis(store.scrub_pause_millis),
         progress: Progress::default(),
         compare_every: 100,

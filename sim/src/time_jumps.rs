@@ -45,7 +45,7 @@ impl TimeJumps {
         };
         let just_started: Vec<HostIndex> = cluster.indexes().filter(has_just_started).collect();
         let nobody_may_know = !just_started.is_empty() && {
-            let voters = cluster.voters();
+            let voters = cluster.voters_of(self.group);
             let started = just_started.iter().map(|index| cluster.host(*index).id);
             2 * started.filter(|id| voters.contains(id)).count() > voters.len()
         };

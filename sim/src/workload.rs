@@ -87,10 +87,22 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
             What::Invoke { .. }
             | What::ClocksErr
             | What::Rules { .. }
+            | What::QueueGroups
             | What::Healed
             | What::Drained { .. }
             | What::Note { .. } => continue,
         };
         coverage.add(end, 1);
     }
+}
+
+/// Describes a call that did not find its queue, although no client deletes one: it was routed to the wrong group.
+pub(crate) fn missed_queue(events: &[Event]) -> Option<String> {
+    events.iter().find_map(|event| match &event.what {
+        What::Failed { call, code } if code.contains("QueueDoesNotExist") => Some(format!(
+            "one service: call {call} did not find its queue, {} µs after the start",
+            event.at
+        )),
+        _ => None,
+    })
 }

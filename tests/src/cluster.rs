@@ -1,6 +1,6 @@
 //! A cluster of real processes in a folder of its own, driven through the `zonemq` command.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -45,6 +45,25 @@ pub struct Status {
     pub cluster: String,
     /// One for each node, in the order of the ids.
     pub nodes: Vec<NodeStatus>,
+    /// Empty unless the cluster has queue groups.
+    pub queue_groups: Vec<QueueGroup>,
+}
+
+/// One queue group in `zonemq status --json`.
+#[derive(Debug, Deserialize)]
+pub struct QueueGroup {
+    /// The node that leads it with a majority.
+    pub leader: Option<u64>,
+    /// Its voters.
+    pub voters: BTreeSet<u64>,
+    /// Nodes that come or go.
+    pub learners: BTreeSet<u64>,
+    /// The nodes that should vote; the first one should lead.
+    pub wanted: Vec<u64>,
+    /// Members that are down or lag.
+    pub behind: BTreeSet<u64>,
+    /// The messages in its queues and channels.
+    pub messages: u64,
 }
 
 /// One node in `zonemq status --json`.

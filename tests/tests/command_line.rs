@@ -164,7 +164,7 @@ async fn the_status_has_the_promised_shape(cluster: &TestCluster) {
         keys.sort();
         keys
     };
-    assert_eq!(keys(&status), ["cluster", "nodes"]);
+    assert_eq!(keys(&status), ["cluster", "nodes", "queue_groups"]);
     let nodes = status["nodes"].as_array().expect("nodes");
     assert_eq!(nodes.len(), 3);
     for (node, zone) in nodes.iter().zip(["a", "b", "c"]) {

@@ -19,6 +19,7 @@ mod long_poll;
 mod majority_loss;
 mod move_tasks;
 mod paused_leader;
+mod queue_groups;
 mod recording;
 mod replacement;
 mod restarts;

@@ -53,6 +53,8 @@ pub enum What {
         /// The number from `/admin/status`.
         number: u16,
     },
+    /// The cluster has queue groups, so a published message may reach its queues after it is acknowledged.
+    QueueGroups,
     /// All faults are undone.
     Healed,
     /// Receivers have drained this queue: they received and deleted until nothing arrived.
@@ -145,6 +147,9 @@ pub struct Settings {
     pub retention_millis: Option<u64>,
     /// `RedrivePolicy`.
     pub dead_letters: Option<DeadLetters>,
+    /// Whether its sends stand for messages that were published to a topic.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub subscribed: bool,
 }
 
 /// The dead-letter queue and its limit.

@@ -66,6 +66,7 @@ pub struct History {
     settings: BTreeMap<String, Settings>,
     drained: BTreeMap<String, u64>,
     clocks_err: bool,
+    has_queue_groups: bool,
     /// Rules versions with the times when they came into force, in order.
     rules: Vec<(u64, u16)>,
     last: u64,
@@ -105,6 +106,7 @@ impl History {
             What::Failed { call, code } => self.end(call, at, End::Failed(code))?,
             What::Unknown { call, why: _ } => self.end(call, u64::MAX, End::Unknown)?,
             What::ClocksErr => self.clocks_err = true,
+            What::QueueGroups => self.has_queue_groups = true,
             What::Drained { queue } => {
                 self.drained.insert(queue, at);
             }
@@ -141,6 +143,11 @@ impl History {
     pub fn keeps(&self, number: u16, call: &Call) -> bool {
         let mut rules = self.rules.iter();
         rules.any(|&(since, rules)| rules >= number && since <= call.invoked_at)
+    }
+
+    /// Whether a message is in this queue by the time its send is acknowledged.
+    pub fn arrives_at_once(&self, queue: &str) -> bool {
+        !(self.has_queue_groups && self.settings(queue).subscribed)
     }
 
     /// Whether guarantees about time can be judged.

@@ -8,11 +8,12 @@ use zonemq_keys::{ClusterKey, KmsKeys};
 use zonemq_policy::Subnet;
 use zonemq_queue::cluster::rules::Build;
 use zonemq_queue::command::Cooldown;
-use zonemq_raft::LinkKey;
+use zonemq_raft::{GroupConfig, GroupId, LinkKey};
 use zonemq_recording::Recorder;
 use zonemq_wal::Progress;
 use zonemq_world::Address;
 
+use crate::data_folder::snapshots_folder;
 use crate::fault_injection::active_faults::FaultBoard;
 use crate::tls::certificate::ShownCertificate;
 use crate::webhooks::tls::Authorities;
@@ -42,6 +43,21 @@ impl NodeConfig {
     pub const MIN_OPEN_FILES: usize = 64;
     /// Recommended number of entries between state comparisons: some seconds under full load.
     pub const COMPARE_EVERY: u64 = 8192;
+
+    /// The configuration of a group, with the members and the founder of the cluster.
+    pub(crate) fn of_group(&self, group: GroupId) -> GroupConfig {
+        GroupConfig {
+            group,
+            me: self.id,
+            voters: self.members.iter().map(|member| member.id).collect(),
+            bootstrap: self.bootstrap,
+            snapshots: snapshots_folder(&self.data),
+            scrub_pause: self.scrub_pause,
+            compare_every: self.compare_every,
+            knows: self.build.knows,
+            progress: self.progress.clone(),
+        }
+    }
 
     /// This node as a member of the cluster.
     pub(crate) fn own(&self) -> Option<&Member> {
@@ -181,8 +197,8 @@ pub struct NodeConfig {
     pub members: Vec<Member>,
     /// Creates a new cluster if the folder is empty. Set on exactly one node of a new cluster.
     pub bootstrap: bool,
-    /// The number of Raft groups over which queues and topics are spread, the same on all nodes and for ever. With 0,
-    /// the cluster's own group holds all of them. Only tests set another number: `queue-groups.md` says what is missing.
+    /// Gives the cluster this many queue groups for ever, unless it has some. With 0, this node does not ask for any,
+    /// and takes part in those that exist. At most [`MOST_QUEUE_GROUPS`](crate::MOST_QUEUE_GROUPS).
     pub queue_groups: u32,
     /// How long a request may wait for a leader and a majority before it fails with 503.
     pub request_timeout: Duration,

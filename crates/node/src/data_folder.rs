@@ -1,9 +1,10 @@
 //! The data folder of a stopped node: `zonemq check-store` reads it, and `zonemq recover --copy` transfers it to
 //! another node.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use zonemq_raft::{GroupId, PromoteError, StoredGroup};
+use zonemq_raft::{GroupId, PromoteError, StoredGroup, is_replica};
 use zonemq_wal::{DamagedWrite, OfflineLog, OpenError, Options, Progress};
 use zonemq_world::World;
 
@@ -16,10 +17,12 @@ pub struct Stored {
     pub segments: usize,
     /// Size of the log files, including preallocated space.
     pub log_bytes: u64,
-    /// Damaged writes in the log. `group` describes the lost data.
+    /// Damaged writes in the log. The groups describe the lost data.
     pub damage: Vec<DamagedWrite>,
-    /// The node's Raft group.
+    /// The cluster's own group.
     pub group: StoredGroup,
+    /// The replicas of queue groups, by number.
+    pub queue_groups: BTreeMap<u32, StoredGroup>,
 }
 
 impl Stored {
@@ -31,12 +34,25 @@ impl Stored {
     ) -> Result<Stored, OpenError> {
         let log = OfflineLog::read(world, &log_folder(data), progress).await?;
         let snapshots = snapshots_folder(data);
+        let mut queue_groups = BTreeMap::new();
+        for (id, its_log) in &log.recovered.groups {
+            if *id != GroupId::CLUSTER && is_replica(its_log) {
+                let stored = StoredGroup::read(world, &log, *id, &snapshots, progress).await;
+                queue_groups.insert(id.0, stored);
+            }
+        }
         Ok(Stored {
+            queue_groups,
             group: StoredGroup::read(world, &log, GroupId::CLUSTER, &snapshots, progress).await,
             segments: log.segments,
             log_bytes: log.bytes,
             damage: log.recovered.damage,
         })
+    }
+
+    /// All replicas, that of the cluster's own group first.
+    pub fn groups(&self) -> impl Iterator<Item = &StoredGroup> {
+        std::iter::once(&self.group).chain(self.queue_groups.values())
     }
 
     /// Prepares this data, which was read from `data`, for a voter that has lost its own. The voter continues with it
@@ -56,7 +72,7 @@ impl Stored {
             open_segments: 1,
             progress: Progress::default(),
         };
-        zonemq_raft::promote_copy(world, log, GroupId::CLUSTER, &self.group, voter).await
+        zonemq_raft::promote_copy(world, log, &self.group, voter).await
     }
 }
 

@@ -24,6 +24,7 @@ mod encryption;
 
 // Besides requests: the cluster and its disks.
 mod membership;
+mod placement;
 
 mod data_folder;
 mod disk_space;
@@ -59,6 +60,7 @@ pub use zonemq_keys::KmsKeys;
 pub use zonemq_policy::{InvalidSubnet, Subnet};
 pub use zonemq_queue::cluster::rules::{Build, Rules};
 pub use zonemq_queue::command::Cooldown;
+pub use zonemq_queue::directory::MOST_QUEUE_GROUPS;
 pub use zonemq_raft::LinkKey;
 pub use zonemq_recording::Recorder;
 pub use zonemq_wal::{OpenError, Progress};

@@ -3,14 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join_all, select_all};
+use futures_util::future::join_all;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use zonemq_queue::command::Event;
-use zonemq_queue::directory::Directory;
 use zonemq_raft::{
-    Ended, Exclusion, Group, GroupConfig, GroupId, Host, LogThrottle, NodeIdentity, PeerServer,
-    Peers,
+    Ended, Exclusion, Group, GroupId, Host, LogThrottle, NodeIdentity, PeerServer, Peers,
+    is_replica,
 };
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
@@ -23,7 +21,7 @@ use crate::api::endpoints::Endpoints;
 use crate::config::NodeConfig;
 use crate::console::queue_query::QueueReadings;
 use crate::console::viewers::{ClusterViews, Detail};
-use crate::console::{aggregation, fan_out};
+use crate::console::{aggregation, peer_queries};
 use crate::data_folder;
 use crate::disk_space::coordination::exchange_reports;
 use crate::disk_space::monitor::DiskMonitor;
@@ -44,34 +42,39 @@ use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::long_polling::Waiters;
 use crate::leader::message_counts::MessageCounters;
-use crate::leader::queue_group::QueueGroup;
 use crate::leader::queue_history::QueueHistory;
 use crate::leader::request_ids::Session;
 use crate::leader::rules_upgrade::RulesUpgrade;
 use crate::leader::service::LeaderService;
+use crate::leader::tasks::{self, WAITING_EVENTS};
 use crate::leader::topic_contracts::ContractChecker;
-use crate::leader::{channels, expirations, message_moves, queue_readings};
 use crate::membership::member_list::MemberList;
 use crate::membership::reconciler;
 use crate::metrics::registry::Metrics;
 use crate::node_state::NodeState;
+use crate::placement::planner;
+use crate::placement::replicas::Replicas;
+use crate::placement::reports::Reports;
 use crate::routing::forwarding;
-use crate::routing::groups::{self, Groups};
+use crate::routing::groups::Groups;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
 use crate::tls::acceptor::port;
 use crate::webhooks::workers;
 
 const WAITING_FORWARDED: usize = 1024;
-const WAITING_EVENTS: usize = 1024;
 /// Queries of peers are answered in sequence. Each peer sends one at a time.
 const WAITING_INSPECTIONS: usize = 8;
 
 /// A running node.
 #[derive(Debug)]
 pub struct Node {
-    groups: Groups,
+    groups: Arc<Groups>,
     wal: Wal,
+    /// Why a replica of a queue group has ended.
+    replica_ended: watch::Receiver<Option<Ended>>,
+    /// Tells the other nodes not to hand leadership to this one.
+    leave: watch::Sender<bool>,
     stop: watch::Sender<bool>,
     /// Serves clients; ends after `stop`.
     serving: JoinSet<()>,
@@ -100,81 +103,71 @@ impl Node {
         metrics.add_log(wal.stats());
         let limit = ConnectionLimit::new(file_descriptors.clients);
         metrics.add_connections(limit.usage());
-        let directory = Directory {
-            queue_groups: config.queue_groups,
-        };
-        let (hosted, snapshot_log_bytes) = (groups::hosted(directory), config.snapshot_log_bytes);
+        let log = recovered
+            .groups
+            .remove(&GroupId::CLUSTER)
+            .unwrap_or_default();
+        let stored = recovered.groups.iter().filter(|(_, log)| is_replica(log));
+        let stored: Vec<GroupId> = stored
+            .map(|(id, _)| *id)
+            .chain([GroupId::CLUSTER])
+            .collect();
         let host = Host::start(
             &world,
             wal.clone(),
             peers.clone(),
-            &hosted,
-            snapshot_log_bytes,
-        )
-        .await?;
-        let (mut replicas, mut events) = (Vec::new(), Vec::new());
-        for id in hosted {
-            let (applied_events, its_events) = mpsc::channel(WAITING_EVENTS);
-            let log = recovered.groups.remove(&id).unwrap_or_default();
-            let group = Group::start(
-                &world,
-                &host,
-                group_config(&config, id),
-                log,
-                applied_events,
-            );
-            replicas.push(Arc::new(group.await?));
-            events.push(its_events);
-        }
-        let cluster = replicas[0].clone();
+            &stored,
+            config.snapshot_log_bytes,
+        );
+        let host = host.await?;
+        let (applied_events, events) = mpsc::channel(WAITING_EVENTS);
+        let of_cluster = config.of_group(GroupId::CLUSTER);
+        let cluster = Arc::new(Group::start(&world, &host, of_cluster, log, applied_events).await?);
 
         let (stop, stopping) = watch::channel(false);
         let disk_monitor = DiskMonitor::new(wal.stats());
-        let (folder, segment_bytes) = (config.data.clone(), config.segment_bytes);
-        let watching = disk_monitor.watch(&world, wal.clone(), folder, segment_bytes, &replicas);
-        watching.map_err(StartError::Thread)?;
         let (settled, bootstrap_barrier) = BootstrapBarrier::channel();
         let keyring = Arc::new(Keyring::new(&config.cluster_keys, cluster.clone()));
         let random = Randomness::of(world.chance());
         let encryption = Encryption::new(&config, keyring.clone(), random);
-        let (admission, authorizer) = (Admission::default(), Authorizer::default());
-        let contracts = ContractChecker::new(&world);
-        let mut background = JoinSet::new();
-        let services = replicas.iter().zip(events).map(|(group, events)| {
-            let is_queue_group = group.id() != GroupId::CLUSTER;
-            let others = directory.groups().filter(|other| other.0 != group.id().0);
-            let service = LeaderService {
-                group: group.clone(),
-                session: Arc::new(Session::new(world.chance().next_u64())),
-                queue_group: is_queue_group.then(|| QueueGroup {
-                    cluster: cluster.clone(),
-                    directory,
-                }),
-                arrivals: Arrivals::new(others.filter(|_| is_queue_group)),
-                waiters: Waiters::default(),
-                move_task_started: Arc::default(),
-                disk_monitor: disk_monitor.clone(),
-                message_counters: MessageCounters::default(),
-                queue_history: QueueHistory::default(),
-                admission: admission.clone(),
-                contracts: contracts.clone(),
-                bootstrap_barrier: bootstrap_barrier.clone(),
-                authorizer: authorizer.clone(),
-                encryption: encryption.clone(),
-                filters_known_in_term: Arc::default(),
-            };
-            start_queue_tasks(config.id, &service, events, &mut background);
-            service
+        let service = Arc::new(LeaderService {
+            group: cluster.clone(),
+            session: Arc::new(Session::new(world.chance().next_u64())),
+            queue_group: None,
+            arrivals: Arrivals::default(),
+            waiters: Waiters::default(),
+            move_task_started: Arc::default(),
+            disk_monitor: disk_monitor.clone(),
+            lacks_disk_space: Arc::default(),
+            message_counters: MessageCounters::default(),
+            queue_history: QueueHistory::default(),
+            admission: Admission::default(),
+            contracts: ContractChecker::new(&world),
+            bootstrap_barrier: bootstrap_barrier.clone(),
+            authorizer: Authorizer::default(),
+            encryption: encryption.clone(),
+            filters_known_in_term: Arc::default(),
         });
-        let groups = Groups::new(directory, services.collect());
+        let (groups, leaders) = Groups::new(service.clone());
+        let groups = Arc::new(groups);
+        let (folder, weak) = (config.data.clone(), Arc::downgrade(&groups));
+        let replicas = move || Some(replicas_of(&*weak.upgrade()?));
+        let watching =
+            disk_monitor.watch(&world, wal.clone(), folder, config.segment_bytes, replicas);
+        watching.map_err(StartError::Thread)?;
+        let (leave, leaving) = watch::channel(false);
+        let reports = Arc::new(Reports::new(config.id, groups.clone(), leaving));
+        let mut background = JoinSet::new();
         let (passed_on, forwarded) = mpsc::channel(WAITING_FORWARDED);
         let (inspect, inspections) = mpsc::channel(WAITING_INSPECTIONS);
-        background.spawn(forwarding::serve(groups.clone(), forwarded));
+        background.spawn(forwarding::serve(
+            groups.clone(),
+            reports.clone(),
+            forwarded,
+        ));
         background.spawn(exchange_reports(config.id, &cluster, &peers, &disk_monitor));
-        let (me, most) = (peers.clone(), file_descriptors.peers);
-        let served: Vec<&Group> = replicas.iter().map(Arc::as_ref).collect();
-        let peer_server =
-            PeerServer::start::<W>(peer_listener, me, &served, passed_on, inspect, most);
+        let most = file_descriptors.peers;
+        let peer_server = PeerServer::start::<W>(peer_listener, &host, passed_on, inspect, most);
 
         if let Some(faults) = &config.faults {
             faults.record_to(&recorder);
@@ -184,6 +177,7 @@ impl Node {
             me: config.id,
             peers,
             groups: groups.clone(),
+            wants_queue_groups: config.queue_groups > 0,
             bootstrap_barrier,
             request_timeout: config.request_timeout,
             stopping: stopping.clone(),
@@ -200,6 +194,8 @@ impl Node {
             member_list: MemberList::new(&config.members),
             config,
             groups: groups.clone(),
+            reports,
+            recovery: watch::Sender::default(),
             router,
             disk_monitor,
             encryption,
@@ -209,9 +205,20 @@ impl Node {
             queue_readings: QueueReadings::default(),
             signer: Signer::default(),
         });
-        background.spawn(fan_out::serve(state.clone(), inspections));
+        background.spawn(peer_queries::serve(state.clone(), inspections));
         watch(&state, settled, &mut background);
-        start_channels(&state, &mut background);
+        tasks::start(&state, &service, events, &mut background);
+        let (ended, replica_ended) = watch::channel(None);
+        let stored = recovered.groups;
+        background.spawn(
+            Replicas {
+                host,
+                stored,
+                leaders,
+                ended,
+            }
+            .run(state.clone()),
+        );
         let tls = port(&state, shown, &mut background).map_err(StartError::Tls)?;
         let mut serving = JoinSet::new();
         let endpoints = Arc::new(Endpoints::new(state));
@@ -220,6 +227,8 @@ impl Node {
         Ok(Node {
             groups,
             wal,
+            replica_ended,
+            leave,
             stop,
             serving,
             background,
@@ -227,9 +236,14 @@ impl Node {
         })
     }
 
-    /// The Raft groups that this node hosts, the cluster's own first.
-    pub fn groups(&self) -> impl Iterator<Item = &Arc<Group>> {
-        self.groups.all()
+    /// The replicas that this node has now, that of the cluster's own group first.
+    pub fn groups(&self) -> Vec<Arc<Group>> {
+        replicas_of(&self.groups)
+    }
+
+    /// Notifies when [these](Node::groups) may have changed.
+    pub fn group_news(&self) -> watch::Receiver<()> {
+        self.groups.news.subscribe()
     }
 
     /// Resolves when the node must stop, with the reason.
@@ -241,12 +255,19 @@ impl Node {
             let failure = failure.ok().and_then(|failure| failure.clone());
             failure.as_ref().map_or_else(ended, NodeFailure::from)
         };
-        let any_ended = select_all(self.groups().map(|group| Box::pin(group.ended())));
+        let mut replica_ended = self.replica_ended.clone();
+        let any_ended = async {
+            tokio::select! {
+                biased;
+                ended = self.groups.cluster().ended() => ended,
+                Some(ended) = async { replica_ended.wait_for(Option::is_some).await.ok()?.clone() } => ended,
+            }
+        };
         tokio::select! {
             // The log first: its failure ends Raft as well.
             biased;
             reason = log_failed => reason,
-            (ended, ..) = any_ended => match (ended, self.wal.check_files().await) {
+            ended = any_ended => match (ended, self.wal.check_files().await) {
                 (Ended::NewerRules(newer), _) => NodeFailure::NewerRules(newer.to_string()),
                 (Ended::Excluded(Exclusion::Removed), _) => NodeFailure::NoMember,
                 (Ended::Excluded(Exclusion::DuplicateNode(elsewhere)), _) => {
@@ -264,13 +285,20 @@ impl Node {
 
     /// Hands over the groups that this node leads, lets running requests finish, and stops.
     pub async fn shutdown(mut self) {
-        join_all(self.groups().map(|group| group.hand_over_leadership())).await;
+        self.leave.send_replace(true);
+        self.groups.news.send_replace(());
+        join_all(
+            self.groups()
+                .iter()
+                .map(|group| group.hand_over_leadership()),
+        )
+        .await;
         // The receiver lives in the serving task.
         let _ = self.stop.send(true);
         while self.serving.join_next().await.is_some() {}
         drop(self.peer_server);
         self.background.shutdown().await;
-        join_all(self.groups.all().map(|group| group.stop())).await;
+        join_all(replicas_of(&self.groups).iter().map(|group| group.stop())).await;
         self.wal.close().await;
     }
 }
@@ -283,6 +311,7 @@ fn watch<W: World>(
 ) {
     background.spawn(rules_upgrade(&state.config, settled).run(state.clone()));
     background.spawn(reconciler::run(state.clone()));
+    background.spawn(planner::run(state.clone()));
     for detail in Detail::ALL {
         background.spawn(aggregation::run(state.clone(), detail));
     }
@@ -290,35 +319,8 @@ fn watch<W: World>(
     background.spawn(cluster_secrets::wrap_for_all_keys(state.clone()));
 }
 
-/// Starts the tasks that carry messages between queue groups.
-fn start_channels<W: World>(state: &Arc<NodeState<W>>, background: &mut JoinSet<()>) {
-    let groups = state.groups.with_queues();
-    for from in groups.filter(|service| service.queue_group.is_some()) {
-        for to in from.arrivals.receivers() {
-            background.spawn(channels::deliver(state.clone(), from.clone(), to));
-        }
-        background.spawn(channels::find_missing_queues(state.clone(), from.clone()));
-    }
-}
-
-/// Starts the background tasks for the queues of one group.
-fn start_queue_tasks(
-    me: u64,
-    service: &LeaderService,
-    events: mpsc::Receiver<Vec<Event>>,
-    background: &mut JoinSet<()>,
-) {
-    let LeaderService { group, session, .. } = service;
-    background.spawn(service.clone().wake_receivers(me, events));
-    background.spawn(queue_readings::keep_history(me, service.clone()));
-    let started = service.move_task_started.clone();
-    background.spawn(message_moves::run(
-        me,
-        group.clone(),
-        session.clone(),
-        started,
-    ));
-    background.spawn(expirations::run(me, group.clone(), session.clone()));
+fn replicas_of(groups: &Groups) -> Vec<Arc<Group>> {
+    groups.replicas().map(|it| it.group.clone()).collect()
 }
 
 fn log_options(config: &NodeConfig, file_descriptors: &FileDescriptors) -> Options {
@@ -367,19 +369,5 @@ fn defaults(config: &NodeConfig) -> Defaults {
         certificate_host: config.sns_certificate_host.clone(),
         address: Some(config.api),
         cooldown: config.cooldown,
-    }
-}
-
-fn group_config(config: &NodeConfig, group: GroupId) -> GroupConfig {
-    GroupConfig {
-        group,
-        me: config.id,
-        voters: config.members.iter().map(|member| member.id).collect(),
-        bootstrap: config.bootstrap,
-        snapshots: data_folder::snapshots_folder(&config.data),
-        scrub_pause: config.scrub_pause,
-        compare_every: config.compare_every,
-        knows: config.build.knows,
-        progress: config.progress.clone(),
     }
 }

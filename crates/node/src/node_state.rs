@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use tokio::sync::watch;
+use tokio::time::Instant;
 use zonemq_queue::cluster::members::Members;
 use zonemq_raft::Group;
 use zonemq_recording::Recorder;
@@ -19,6 +21,7 @@ use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
 use crate::membership::member_list::MemberList;
 use crate::metrics::registry::Metrics;
+use crate::placement::reports::Reports;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
@@ -30,7 +33,10 @@ pub(crate) struct NodeState<W: World> {
     pub(crate) config: NodeConfig,
     pub(crate) member_list: MemberList,
     pub(crate) defaults: zonemq_sqs::Defaults,
-    pub(crate) groups: Groups,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) reports: Arc<Reports>,
+    /// When an operator last accepted the loss of data, and the node whose data counts.
+    pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
     pub(crate) router: Router,
     pub(crate) disk_monitor: DiskMonitor,
     pub(crate) encryption: Encryption,

@@ -137,6 +137,12 @@ bugs! {
     ChannelSkips = "channel-skips",
     /// The answer to a repeated delivery lacks the items that were refused the first time.
     RefusalForgotten = "refusal-forgotten",
+    /// A queue group that moves loses its old voter before it has the new one.
+    RemovedBeforeAdded = "removed-before-added",
+    /// A replica that returns to a node has forgotten its vote.
+    ReturnsWithoutItsVote = "returns-without-its-vote",
+    /// The cluster's own group serves nodes that do not know the directory yet, as if there were none.
+    DirectoryDisagrees = "directory-disagrees",
 }
 
 /// Whether the process has this bug.

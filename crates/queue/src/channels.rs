@@ -34,6 +34,7 @@ use crate::directory::Directory;
 use crate::ids::{GroupNumber, MessageKey, MoveTaskId, QueueId, QueueKey};
 use crate::message::ContentPlace;
 use crate::queues::attributes::{AttributeChanges, Change};
+use crate::time::Millis;
 
 pub use item::Item;
 pub use protocol::{Acknowledgement, Delivery, GroupCommand, Refusal};
@@ -92,6 +93,9 @@ impl Outgoing {
 pub(crate) struct Incoming {
     /// All items before this number were taken or refused.
     next: u64,
+    /// When the latest of them was appended. A later item is new whatever its number: after the loss of a majority, the
+    /// sender continues from an earlier state, and uses numbers again.
+    latest: Millis,
     /// Of the items that the sender may still have, which are those of one delivery. If an answer is lost, the next one
     /// must name them again.
     refused: BTreeSet<Refusal>,
@@ -100,7 +104,7 @@ pub(crate) struct Incoming {
 impl Incoming {
     /// An upper estimate of the encoded size.
     fn encoded_bytes(&self) -> usize {
-        32 + 12 * self.refused.len()
+        48 + 12 * self.refused.len()
     }
 }
 
@@ -114,7 +118,7 @@ impl Channels {
 
     /// Whether there are other groups with queues.
     pub(crate) fn are_used(&self) -> bool {
-        self.directory != Directory::default()
+        self.directory.is_in_force()
     }
 
     /// Queue ids are unique among all groups, so that a receipt handle is valid for no queue of another group.

@@ -16,6 +16,7 @@ use crate::cluster::access_keys::AccessKeyCommand;
 use crate::cluster::asked_by::AskedBy;
 use crate::cluster::members::MemberCommand;
 use crate::cluster::rules::{Build, Rules};
+use crate::directory::Directory;
 use crate::ids::{GroupNumber, MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, TopicKey};
 use crate::message::{ContentPlace, LoggedMessage, NewMessage};
 use crate::messages::identity::Identity;
@@ -23,7 +24,7 @@ use crate::messages::receipt_handle::ReceiptHandle;
 use crate::queues::attributes::{AttributeChanges, Tags};
 use crate::state::garbage::Garbage;
 use crate::time::{Millis, Seconds};
-use crate::topics::command::{Publication, TopicCommand};
+use crate::topics::command::{Publication, SubscriptionsOf, TopicCommand};
 
 pub use error::{CommandError, MasterKeyError};
 pub use outcome::{Notified, Outcome, Reply, Sending};
@@ -271,6 +272,24 @@ impl Command {
             | Command::Group(_)
             | Command::Deliver(_)
             | Command::Member(_) => None,
+        }
+    }
+
+    /// The one group that can execute the command, if its content decides that.
+    pub fn group(&self, directory: &Directory) -> Option<GroupNumber> {
+        match self {
+            Command::Publish { topic, .. } => Some(directory.group_of_topic(topic)),
+            Command::Topic(command) => match &**command {
+                TopicCommand::ListSubscriptions {
+                    of: SubscriptionsOf::Topic(topic),
+                    ..
+                } => Some(directory.group_of_topic(topic)),
+                other => Some(directory.group_of_topic(other.topic()?)),
+            },
+            Command::Deliver(delivery) => Some(delivery.to),
+            Command::ListDeadLetterSourceQueues { .. } => None,
+            // Messages for an HTTP endpoint wait in the group of their topic.
+            _ => Some(directory.group_of_queue(self.queue().filter(|it| !it.is_outbox())?)),
         }
     }
 

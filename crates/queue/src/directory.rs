@@ -1,51 +1,95 @@
 //! Which Raft group holds a queue or topic. Its name decides, so nothing has to be looked up.
 
+use std::collections::BTreeSet;
 use std::hash::Hasher;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{GroupNumber, QueueKey, TopicKey};
 use crate::state::hash::StableHasher;
 
-/// Assigns names to groups. It never changes, so each group keeps a copy in its own state, and all replicas agree on
-/// it at every entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+/// The limit for queue groups: two for each node of the largest cluster.
+pub const MOST_QUEUE_GROUPS: u32 = 64;
+
+/// Assigns names to groups. It never changes once it is in force, so each group keeps a copy in its own state, and all
+/// replicas agree on it at every entry. By default, the cluster's own group holds everything.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Directory {
-    /// Queues and topics are spread over the groups from 1 to this number. If it is 0, the cluster's own group holds
-    /// all of them.
-    pub queue_groups: u32,
+    /// Queues and topics are spread over the groups from 1 to this number.
+    pub(crate) queue_groups: u32,
+    /// Hashes of the names that were in use when the cluster got queue groups. They stay in the cluster's own group.
+    pub(crate) residents: Arc<BTreeSet<u64>>,
 }
 
 impl Directory {
+    /// The directory of a cluster that had no queues or topics before.
+    pub fn new(queue_groups: u32) -> Directory {
+        let residents = Arc::default();
+        Directory {
+            queue_groups,
+            residents,
+        }
+    }
+
+    /// The directory of a cluster whose own group keeps these.
+    pub(crate) fn with_residents<'k>(
+        queue_groups: u32,
+        queues: impl Iterator<Item = &'k QueueKey>,
+        topics: impl Iterator<Item = &'k TopicKey>,
+    ) -> Directory {
+        let queues = queues.map(|it| hash(&it.account, &it.region, &it.name));
+        let topics = topics.map(|it| hash(&it.account, &it.region, &it.name));
+        Directory {
+            queue_groups,
+            residents: Arc::new(queues.chain(topics).collect()),
+        }
+    }
+
+    /// Whether there are queue groups.
+    pub fn is_in_force(&self) -> bool {
+        self.queue_groups > 0
+    }
+
     /// The group that holds a queue, or would hold it.
-    pub fn group_of_queue(self, queue: &QueueKey) -> GroupNumber {
+    pub fn group_of_queue(&self, queue: &QueueKey) -> GroupNumber {
         self.group_of(&queue.account, &queue.region, &queue.name)
     }
 
     /// The group that holds a topic with its subscriptions, or would hold it.
-    pub fn group_of_topic(self, topic: &TopicKey) -> GroupNumber {
+    pub fn group_of_topic(&self, topic: &TopicKey) -> GroupNumber {
         self.group_of(&topic.account, &topic.region, &topic.name)
     }
 
     /// The groups that hold queues and topics.
-    pub fn groups(self) -> impl Iterator<Item = GroupNumber> {
-        (self.queue_groups.min(1)..=self.queue_groups).map(GroupNumber)
+    pub fn groups(&self) -> impl Iterator<Item = GroupNumber> + use<> {
+        let first = u32::from(self.is_in_force() && self.residents.is_empty());
+        (first..=self.queue_groups).map(GroupNumber)
     }
 
-    fn group_of(self, account: &str, region: &str, name: &str) -> GroupNumber {
-        if self.queue_groups == 0 {
+    fn group_of(&self, account: &str, region: &str, name: &str) -> GroupNumber {
+        if !self.is_in_force() {
             return GroupNumber::CLUSTER;
         }
-        let mut hasher = StableHasher::default();
-        hasher.write(account.as_bytes());
-        hasher.write(region.as_bytes());
-        for byte in stem(name) {
-            hasher.write_u8(byte.to_ascii_lowercase());
+        let hash = hash(account, region, name);
+        if self.residents.contains(&hash) {
+            return GroupNumber::CLUSTER;
         }
         // The high bits of this hash are the well mixed ones. The result is less than a `u32`.
-        let index = (((hasher.finish() >> 32) * u64::from(self.queue_groups)) >> 32) as u32;
+        let index = (((hash >> 32) * u64::from(self.queue_groups)) >> 32) as u32;
         GroupNumber(1 + index)
     }
+}
+
+/// Names with the same hash share a group, so a collision does no harm.
+fn hash(account: &str, region: &str, name: &str) -> u64 {
+    let mut hasher = StableHasher::default();
+    hasher.write(account.as_bytes());
+    hasher.write(region.as_bytes());
+    for byte in stem(name) {
+        hasher.write_u8(byte.to_ascii_lowercase());
+    }
+    hasher.finish()
 }
 
 /// A name without the endings that set a dead-letter queue apart from its source. So most dead letters stay in their
@@ -63,7 +107,7 @@ mod tests {
     use super::*;
 
     fn group_of(name: &str) -> u32 {
-        let directory = Directory { queue_groups: 12 };
+        let directory = Directory::new(12);
         directory.group_of("000000000000", "us-east-1", name).0
     }
 

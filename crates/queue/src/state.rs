@@ -19,7 +19,7 @@ use crate::cluster::access_keys::AccessKeys;
 use crate::cluster::legacy_policies::LegacyPolicies;
 use crate::cluster::members::Members;
 use crate::cluster::rules::{Cluster, Rules};
-use crate::command::{Applied, Batch, Command, Event, Outcome, Reply, Sending};
+use crate::command::{Applied, Batch, Command, CommandError, Event, Outcome, Reply, Sending};
 use crate::ids::{MessageId, QueueKey};
 use crate::message::{ContentPlace, LoggedMessage};
 use crate::messages::move_task::MoveTasks;
@@ -178,6 +178,7 @@ impl State {
         let context = &mut context;
         let now = self.clock.now();
         match command {
+            _ if self.is_misdirected(command) => Err(CommandError::NeedsDirectory),
             Command::CreateQueue {
                 queue,
                 attributes,

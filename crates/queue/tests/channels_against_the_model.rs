@@ -347,6 +347,31 @@ fn the_queues_of_these_tests_need_channels() {
 }
 
 #[test]
+fn a_group_that_continues_from_an_earlier_state_delivers_its_new_messages_and_no_old_one_again() {
+    let mut many = Cluster::new(QUEUE_GROUPS, false);
+    let sender = many.groups.directory.group_of_topic(&topic_named("news"));
+    many.publish("kept".into(), 0).unwrap();
+    let earlier = many.groups.by_number[&sender].state.clone();
+    for lost in ["lost", "gone"] {
+        many.publish(lost.into(), 0).unwrap();
+    }
+    many.drain_channels();
+
+    many.groups.by_number.get_mut(&sender).unwrap().state = earlier;
+    many.now.0 += 1;
+    for new in ["new", "next"] {
+        many.publish(new.into(), 0).unwrap();
+    }
+    many.drain_channels();
+    for queue in ["copies", UNDELIVERED] {
+        let mut bodies = many.bodies_in(queue);
+        bodies.sort();
+        bodies.dedup_by(|one, other| queue == UNDELIVERED && one == other);
+        assert_eq!(bodies, ["gone", "kept", "lost", "new", "next"], "{queue}");
+    }
+}
+
+#[test]
 fn a_full_channel_refuses_a_publish_as_a_whole_until_it_has_room_again() {
     let mut many = Cluster::new(QUEUE_GROUPS, false);
     let body = Bytes::from(vec![b'x'; 256 << 10]);

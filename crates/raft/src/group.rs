@@ -1,7 +1,5 @@
 //! One Raft group on this node: proposals, reads and status.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -10,24 +8,22 @@ use openraft::raft::linearizable_read::LinearizerOption;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Event, Reply, Request};
 use zonemq_queue::message::{Content, ContentPlace};
 use zonemq_queue::state::State;
-use zonemq_wal::{GroupId, Progress, RecoveredGroup};
-use zonemq_world::{Chance, World};
+use zonemq_wal::{GroupId, RecoveredGroup};
+use zonemq_world::World;
 
 use crate::batching::batch::ProposeError;
 use crate::batching::proposer::Proposer;
 use crate::bootstrap::discovery::Discovery;
-use crate::bootstrap::note::ClusterId;
 use crate::clock::clock_sync::ClockSync;
 use crate::clock::queue_time::QueueTime;
 use crate::clock::stamper::Stamper;
 use crate::elections::Elections;
 use crate::elections::candidate::Candidacy;
 use crate::elections::leadership::{Leadership, tell_leadership};
-use crate::elections::voter::Voter;
+use crate::group_config::GroupConfig;
 use crate::host::Host;
 use crate::membership::members::{GroupMembers, Membership};
 use crate::membership::tracking;
@@ -52,30 +48,6 @@ use crate::transport::peers::Peers;
 use crate::types::NodeId;
 
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The configuration of a group.
-#[derive(Clone, Debug)]
-pub struct GroupConfig {
-    /// The group's id.
-    pub group: GroupId,
-    /// This node's id.
-    pub me: NodeId,
-    /// The members as far as they are known before the log is read, including this node. In a new cluster all of them
-    /// vote.
-    pub voters: BTreeSet<NodeId>,
-    /// Bootstrap a new cluster if no node has data. One node of a new cluster is started with this.
-    pub bootstrap: bool,
-    /// The directory for snapshots.
-    pub snapshots: PathBuf,
-    /// The pause between two scrubs, which read and check everything that is stored.
-    pub scrub_pause: Duration,
-    /// The states of all replicas are compared every so many entries.
-    pub compare_every: u64,
-    /// The newest rules that this build knows.
-    pub knows: Rules,
-    /// Counts the bytes that were read while the group is opened.
-    pub progress: Progress,
-}
 
 /// Why a group does not start.
 #[derive(Debug, thiserror::Error)]
@@ -170,8 +142,8 @@ impl Group {
 
         let mut tasks = JoinSet::new();
         let (told, leadership) = watch::channel(Leadership::default());
-        let recorder = peers.me.recorder.clone();
-        tasks.spawn(tell_leadership(raft.clone(), told, recorder));
+        let recorder = peers.me.recorder_of(config.group).clone();
+        tasks.spawn(tell_leadership(raft.clone(), config.group, told, recorder));
         tasks.spawn(tracking::follow(raft.clone(), told_members));
         let clock_sync = ClockSync {
             time: store.time.clone(),
@@ -197,8 +169,7 @@ impl Group {
             chance: world.chance().clone(),
         }
         .start(&mut tasks, &leadership);
-        let cluster_id = world.chance().next_u128();
-        tasks.spawn(discovery(&config, peers, &voter, cluster_id).run());
+        tasks.spawn(Discovery::new(world, &config, peers, &voter).run());
         let scrub = Scrub {
             raft: raft.clone(),
             wal: host.wal.clone(),
@@ -223,7 +194,7 @@ impl Group {
             me: config.me,
             leadership: leadership.clone(),
         };
-        Ok(Group {
+        let group = Group {
             proposer: Proposer::start(world, stamper, applied.clone()),
             contents: store.contents,
             time: store.time.clone(),
@@ -251,7 +222,9 @@ impl Group {
             leadership,
             membership,
             _tasks: tasks,
-        })
+        };
+        host.served.set(group.id(), Some(group.service.clone()));
+        Ok(group)
     }
 
     /// The group's id.
@@ -275,6 +248,10 @@ impl Group {
 
     pub(crate) fn peers(&self) -> &Peers {
         &self.host.peers
+    }
+
+    pub(crate) fn host(&self) -> &Host {
+        &self.host
     }
 
     pub(crate) fn raft(&self) -> &Raft {
@@ -464,21 +441,4 @@ async fn start_raft(
     let raft_config = raft_config.map_err(|error| GroupError::Raft(error.to_string()))?;
     let raft = Raft::new(config.me, Arc::new(raft_config), network, log, machine).await;
     raft.map_err(|error| GroupError::Raft(error.to_string()))
-}
-
-fn discovery(
-    config: &GroupConfig,
-    peers: &Peers,
-    voter: &Voter,
-    cluster_id: ClusterId,
-) -> Discovery {
-    Discovery {
-        peers: peers.clone(),
-        group: config.group,
-        me: config.me,
-        voters: config.voters.clone(),
-        bootstrap: config.bootstrap,
-        cluster_id,
-        voter: voter.clone(),
-    }
 }

@@ -14,6 +14,7 @@ use crate::codec::DecodeError;
 use crate::elections::node_heartbeats::NodeHeartbeats;
 use crate::snapshots::schedule::{self, Scheduled};
 use crate::transport::peers::Peers;
+use crate::transport::rpc_server::ServedGroups;
 
 /// Why the groups of a node cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -33,12 +34,14 @@ pub struct Host {
     pub(crate) peers: Peers,
     pub(crate) background: Background,
     pub(crate) heartbeats: NodeHeartbeats,
+    pub(crate) served: ServedGroups,
     scheduled: mpsc::UnboundedSender<Scheduled>,
     _tasks: JoinSet<()>,
 }
 
 impl Host {
-    /// Prepares a node for these groups, which are started with [`Group::start`](crate::Group::start).
+    /// Prepares a node whose disk has data of these groups. They must be [started](crate::Group::start), and others can
+    /// be at any time.
     ///
     /// Snapshots are due when the log has grown by `snapshot_log_bytes` since the last ones, or by twice their size if
     /// that is more. Under full load the log may grow to four times as much.
@@ -62,6 +65,7 @@ impl Host {
             peers,
             background: Background::start(world)?,
             heartbeats,
+            served: ServedGroups::default(),
             scheduled,
             _tasks: tasks,
         }))

@@ -103,6 +103,9 @@ impl Buffer {
 }
 
 impl Recorder {
+    /// Records nothing.
+    pub const OFF: Recorder = Recorder(None);
+
     /// Creates an empty buffer. `clock` is the monotonic clock of the node.
     pub fn new(clock: impl Fn() -> Duration + Send + Sync + 'static) -> Recorder {
         let buffer = Buffer {

@@ -52,6 +52,7 @@ impl Workload {
     pub fn queues(self) -> Vec<(&'static str, Settings)> {
         let standard = Settings {
             visibility_millis: VISIBILITY_MILLIS,
+            subscribed: self.has_topic(),
             ..Settings::default()
         };
         match self {

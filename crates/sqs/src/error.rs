@@ -268,6 +268,7 @@ fn queue_name_exists(attribute: &str) -> Error {
 }
 
 /// Translates errors of the replicated state into those of SQS.
+#[expect(clippy::too_many_lines, reason = "a flat list of errors")]
 pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
     let invalid_handle =
         |reason: &str| Error::invalid_value(subject.value(), "ReceiptHandle", reason);
@@ -368,6 +369,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
         CommandError::MasterKey(why) => master_key(why),
         CommandError::Topic(_)
         | CommandError::ChannelFull
+        | CommandError::NeedsDirectory
         | CommandError::AccessKey(_)
         | CommandError::Member(_) => Error::unexpected_reply(),
     }

@@ -68,7 +68,7 @@ pub struct RecoveredEntry {
 
 impl RecoveredGroup {
     /// Replays a record. Replaying it twice in a row has no further effect.
-    pub(crate) fn replay(&mut self, record: &Record) {
+    pub fn replay(&mut self, record: &Record) {
         match record {
             Record::Entry { term, index, .. } => {
                 self.truncate_from(*index);

@@ -37,6 +37,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
             What::Unknown { call, why } => (call, CallEnd::Unknown, why.clone()),
             What::ClocksErr
             | What::Rules { .. }
+            | What::QueueGroups
             | What::Healed
             | What::Drained { .. }
             | What::Note { .. } => continue,

@@ -7,7 +7,7 @@ use zonemq_world::World;
 
 use super::injector::Injector;
 use crate::builds::Builds;
-use crate::cluster::{Cluster, Crash};
+use crate::cluster::{Cluster, Crash, HostIndex};
 
 impl Injector {
     /// Undoes all faults and injects no more. In a third of the runs, some nodes remain down for ever, if there is a
@@ -66,7 +66,27 @@ impl Injector {
             whole.shuffle(rng);
             rng.random_range(1..=most)
         });
+        let Some(placement) = cluster.placement() else {
+            return;
+        };
+        if cluster.unsettled_queue_group(&self.gone()).is_some()
+            && cluster.hosts.len() > members.len()
+        {
+            return;
+        }
         for index in whole.into_iter().take(count) {
+            let is_harmed = |it: &&HostIndex| {
+                **it == index
+                    || [&self.dead, &self.destroyed, &self.refused]
+                        .iter()
+                        .any(|all| all.contains(it))
+            };
+            let loses_majority = |voters: &Vec<u64>| {
+                2 * cluster.hosts_of(voters).iter().filter(is_harmed).count() >= voters.len()
+            };
+            if placement.iter().any(loses_majority) {
+                continue;
+            }
             cluster.crash(index, Crash::ForGood);
             cluster.coverage.add("node: dead for good", 1);
             let name = &cluster.host(index).name;

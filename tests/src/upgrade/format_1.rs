@@ -10,6 +10,7 @@ use clap::Args;
 
 use crate::cluster::TestCluster;
 use crate::queue::{Queue, sequence, system};
+use crate::queue_groups;
 use crate::store::report::Report;
 use crate::upgrade::duplicates::Duplicates;
 
@@ -136,6 +137,7 @@ pub async fn run(args: &Format1Args, report: &mut Report) -> anyhow::Result<()> 
     duplicates.go_on(&client, "the first start").await;
     // The new rules come into force meanwhile.
     duplicates.go_on(&client, "the second round").await;
+    queue_groups::check_after_upgrade(&cluster, report).await;
     stored.check(&queues.through(&client), report).await;
     duplicates.go_on(&client, "the end").await;
     duplicates.tell(report);

@@ -10,6 +10,7 @@ use crate::client::{connect_as_users_do, create_queue};
 use crate::cluster::{NodeStatus, Status, TestCluster};
 use crate::drain::{assert_exactly_as_sent, drain};
 use crate::queue::Queue;
+use crate::queue_groups;
 use crate::senders::Senders;
 use crate::store::report::Report;
 use crate::upgrade::balancer::Balancer;
@@ -96,6 +97,8 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         format!("{hashes:?}"),
         are_equal,
     );
+
+    queue_groups::check_after_upgrade(&cluster, report).await;
 
     let outcome = senders.finish().await;
     let errors = outcome.errors.len();

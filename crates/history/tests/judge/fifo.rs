@@ -1,6 +1,7 @@
 //! What the judge takes for a broken promise of a FIFO queue: order, turns, sequence numbers, deduplication.
 
 use zonemq_history::Invariant;
+use zonemq_history::event::Settings;
 
 use crate::talk::{Talk, fifo, message, passes, violated};
 
@@ -72,6 +73,33 @@ fn what_comes_back_stands_behind_the_groups_that_waited() {
         }
         talk.drained("q");
         assert_eq!(violated(&talk), expected, "rules {rules}, {is_served}");
+    }
+}
+
+#[test]
+fn only_a_published_message_in_a_cluster_with_queue_groups_may_take_its_turn_late() {
+    for (subscribed, has_queue_groups) in [(true, true), (true, false), (false, true)] {
+        let mut talk = Talk::with(
+            "q",
+            Settings {
+                subscribed,
+                ..fifo()
+            },
+        );
+        talk.rules(3);
+        if has_queue_groups {
+            talk.queue_groups();
+        }
+        talk.send_to_group("q", "fails", "bad", 1);
+        talk.send_to_group("q", "waits", "good", 2);
+        talk.receive_from_group("q", "fails", &[("bad", 1)]);
+        talk.wait(40_000);
+        let again = talk.receive_again("q", "fails", "bad", 2);
+        talk.delete("q", &again);
+        let late = talk.receive_from_group("q", "waits", &[("good", 2)]);
+        talk.delete("q", &late[0]);
+        talk.drained("q");
+        assert_eq!(violated(&talk).is_empty(), subscribed && has_queue_groups);
     }
 }
 

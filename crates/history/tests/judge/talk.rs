@@ -260,6 +260,10 @@ impl Talk {
         self.event(What::ClocksErr);
     }
 
+    pub(crate) fn queue_groups(&mut self) {
+        self.event(What::QueueGroups);
+    }
+
     pub(crate) fn rules(&mut self, number: u16) {
         self.event(What::Rules { number });
     }

@@ -182,14 +182,9 @@ impl Authenticator {
         }
     }
 
-    /// Records in a new cluster that it requires signatures, before its first queue is created.
-    pub(crate) async fn record_requirement(
-        &self,
-        command: &Command,
-        router: &Router,
-    ) -> Result<(), String> {
-        let founds = matches!(command, Command::CreateQueue { .. } | Command::Topic(_));
-        if !founds || self.mode != (Authentication::AsFounded { asks: true }) {
+    /// Records in a new cluster that it requires signatures. This must precede its first queue, topic or queue group.
+    pub(crate) async fn record_requirement(&self, router: &Router) -> Result<(), String> {
+        if self.mode != (Authentication::AsFounded { asks: true }) {
             return Ok(());
         }
         let group = router.groups.cluster();

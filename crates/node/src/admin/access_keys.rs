@@ -2,6 +2,7 @@
 //! Both require the operator's signature. Secrets are never sent in clear: clients encrypt the secret of a new key
 //! first.
 
+use std::future::ready;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -21,7 +22,9 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use crate::access::operator_request::OperatorRequest;
+use crate::console::group_queries::GroupQuery;
 use crate::encryption::cluster_secrets::ensure_key;
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 const KEYS: &str = "/admin/keys";
@@ -55,9 +58,9 @@ enum KeyChange {
 }
 
 /// A question about permissions. Field names are part of the API.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct PolicyQuestion {
+pub(crate) struct PolicyQuestion {
     account: String,
     /// An anonymous caller if absent.
     user: Option<String>,
@@ -70,6 +73,16 @@ struct PolicyQuestion {
     queue: String,
     queue_account: String,
     region: String,
+}
+
+impl PolicyQuestion {
+    fn queue(&self) -> QueueKey {
+        QueueKey {
+            account: self.queue_account.clone(),
+            region: self.region.clone(),
+            name: self.queue.clone(),
+        }
+    }
 }
 
 /// An access key without its secret. Field names are part of the API.
@@ -100,6 +113,21 @@ async fn explain<W: World>(
         Ok(question) => question,
         Err(error) => return error_response(StatusCode::BAD_REQUEST, &error.to_string()),
     };
+    let route = node.groups.route_to_queue(&question.queue());
+    let query = GroupQuery::Policy(serde_json::json!(question));
+    match query
+        .ask(&node, route, |it| ready(explain_in(&it, question.clone())))
+        .await
+    {
+        Ok(Some(explanation)) => format!("{explanation}\n").into_response(),
+        Ok(None) => error_response(StatusCode::NOT_FOUND, "there is no such queue"),
+        Err(why) => error_response(StatusCode::SERVICE_UNAVAILABLE, &why.to_string()),
+    }
+}
+
+/// `None` if the queue does not exist.
+pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> Option<String> {
+    let queue = question.queue();
     let by = AskedBy {
         account: question.account,
         principal: None,
@@ -115,21 +143,11 @@ async fn explain<W: World>(
         },
         ..AskedBy::default()
     };
-    let queue = QueueKey {
-        account: question.queue_account,
-        region: question.region,
-        name: question.queue,
-    };
-    let leader = node.groups.of_queue(&queue);
-    let now = leader.group.time().now();
-    let explanation = leader.read_with_keys(|states| {
-        let authorizer = &leader.authorizer;
+    let now = replica.group.time().now();
+    replica.read_with_keys(|states| {
+        let authorizer = &replica.authorizer;
         authorizer.explain(states, &by, &question.action, &queue, now)
-    });
-    match explanation {
-        Some(explanation) => format!("{explanation}\n").into_response(),
-        None => error_response(StatusCode::NOT_FOUND, "there is no such queue"),
-    }
+    })
 }
 
 async fn answer<W: World>(

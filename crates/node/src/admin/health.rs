@@ -10,18 +10,20 @@ use zonemq_raft::{CopyState, GroupStatus, Role};
 use zonemq_world::World;
 
 use crate::node_state::NodeState;
+use crate::placement::status as queue_groups;
 
 /// `GET /health/live`: 200 as long as the process runs. A restart would not fix any other problem.
 pub(crate) async fn live() -> &'static str {
     "ok\n"
 }
 
-/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks are listed in both
-/// cases.
+/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks and queue groups
+/// without a leader are listed in both cases.
 pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
     let disk_monitor = &node.disk_monitor;
     let group = node.cluster().status();
     let reason = health_problem(&group, disk_monitor.leader_hears_majority());
+    let reason = reason.or_else(|| queue_groups::health_problem(&node));
     let status = if reason.is_some() {
         StatusCode::SERVICE_UNAVAILABLE
     } else {
@@ -33,6 +35,7 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
     } else {
         lines.extend(disk_monitor.full_disks_in_words());
     }
+    lines.extend(queue_groups::warnings(&node));
     (status, lines.join("\n") + "\n").into_response()
 }
 

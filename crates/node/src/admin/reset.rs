@@ -14,6 +14,7 @@ use zonemq_queue::topics::command::TopicCommand;
 use zonemq_world::World;
 
 use crate::config::ClockCommand;
+use crate::console::group_queries::{GroupQuery, Replicas};
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::node_state::NodeState;
 
@@ -51,13 +52,13 @@ async fn delete_all<W: World>(node: &NodeState<W>) -> Result<(usize, usize), Str
             .map_err(|unavailable| unavailable.to_string())
     };
     let (mut queues, mut topics) = (Vec::<QueueKey>::new(), Vec::<TopicKey>::new());
-    for service in node.groups.with_queues() {
-        let current = node.router.until_current(service).await;
-        current.map_err(|unavailable| unavailable.to_string())?;
-        service.group.read(|state| {
-            queues.extend(state.queue_keys().filter(|key| !key.is_outbox()).cloned());
-            topics.extend(state.topics().details().map(|topic| topic.key));
-        });
+    for part in GroupQuery::Names
+        .ask_all(node, |replicas| names_in(node, replicas))
+        .await
+    {
+        let (its_queues, its_topics) = part.map_err(|unanswered| unanswered.to_string())??;
+        queues.extend(its_queues);
+        topics.extend(its_topics);
     }
     let count = (queues.len(), topics.len());
     for topic in topics {
@@ -67,4 +68,21 @@ async fn delete_all<W: World>(node: &NodeState<W>) -> Result<(usize, usize), Str
         execute(Command::DeleteQueue { queue }).await?;
     }
     Ok(count)
+}
+
+/// The queues and topics of some groups, including all that were created before this call.
+pub(crate) async fn names_in<W: World>(
+    node: &NodeState<W>,
+    replicas: Replicas,
+) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
+    let (mut queues, mut topics) = (Vec::new(), Vec::new());
+    for replica in replicas {
+        let current = node.router.until_current(&replica).await;
+        current.map_err(|unavailable| unavailable.to_string())?;
+        replica.group.read(|state| {
+            queues.extend(state.queue_keys().filter(|key| !key.is_outbox()).cloned());
+            topics.extend(state.topics().details().map(|topic| topic.key));
+        });
+    }
+    Ok((queues, topics))
 }

@@ -11,6 +11,7 @@ use zonemq_world::World;
 use crate::config::Member;
 use crate::disk_space::monitor::DiskSpace;
 use crate::node_state::NodeState;
+use crate::placement::status::{QueueGroupStatus, queue_groups};
 
 /// The response of `/admin/status`. Stable: tools read it.
 #[derive(Clone, Debug, Serialize)]
@@ -52,6 +53,8 @@ pub(crate) struct Status {
     full_disks: Vec<u64>,
     /// Whether the leader rejects sends because of full disks.
     refuses_sends: bool,
+    /// Empty unless the cluster has queue groups. All other fields are about its own group.
+    queue_groups: Vec<QueueGroupStatus>,
 }
 
 /// A node as listed in the status.
@@ -128,6 +131,7 @@ impl Status {
             disk: disk_monitor.disk(),
             full_disks: disk_monitor.full_disks(),
             refuses_sends: disk_monitor.are_sends_refused(group.role == Role::Leader),
+            queue_groups: queue_groups(node),
         }
     }
 }

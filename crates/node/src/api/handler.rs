@@ -9,7 +9,7 @@ use axum::http::{Request, Response, StatusCode};
 use bytes::Bytes;
 use hyper::body::Incoming;
 use zonemq_queue::cluster::asked_by::AskedBy;
-use zonemq_queue::command::{CommandError, Outcome};
+use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::MessageId;
 use zonemq_recording::{What, micros};
 use zonemq_sqs::{Denial, OutcomeCode, transport};
@@ -160,10 +160,8 @@ async fn answer<W: World>(
         return call.answer(None, request_id);
     };
     let router = &node.router;
-    if let Err(why) = node
-        .authenticator
-        .record_requirement(&command, router)
-        .await
+    if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
+        && let Err(why) = node.authenticator.record_requirement(router).await
     {
         return call.unavailable(&why, request_id);
     }

@@ -11,10 +11,10 @@ use zonemq_queue::ids::MessageId;
 use zonemq_world::World;
 
 use super::fan_out;
+use super::group_queries::GroupQuery;
 use super::inspection::Inspection;
 use super::message_life::LifeEvent;
-use super::message_trace::{find, message_id};
-use super::shown_message::{PeekedMessage, content_of};
+use super::message_trace::{message_id, message_in};
 use crate::node_state::NodeState;
 
 /// The state of a message on all nodes, and its life.
@@ -26,7 +26,7 @@ pub(super) struct Traces {
     /// Earlier events may be missing.
     life_since_millis: Option<u64>,
     /// The message with its content, if a queue holds it.
-    message: Option<PeekedMessage>,
+    message: Option<Value>,
 }
 
 #[derive(Debug, Serialize)]
@@ -107,13 +107,12 @@ fn merged_life(nodes: &[NodeTrace]) -> (Vec<LifeEvent>, Option<u64>) {
     (life, since.max())
 }
 
-async fn with_content<W: World>(node: &NodeState<W>, id: MessageId) -> Option<PeekedMessage> {
-    let (service, _, message) = find(node, id).await?;
-    let group = &service.group;
-    let now = group.time().now();
-    let now = group.read(|state| state.queue_time(now));
-    let content = content_of(node, group, &message).await;
-    Some(PeekedMessage::with(now, &message, content))
+async fn with_content<W: World>(node: &NodeState<W>, id: MessageId) -> Option<Value> {
+    let question = GroupQuery::Message(id);
+    let parts = question
+        .ask_all(node, |replicas| message_in(node, replicas, id))
+        .await;
+    parts.into_iter().flatten().flatten().next()
 }
 
 #[cfg(test)]

@@ -8,10 +8,13 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use zonemq_queue::command::{Command, Outcome};
+use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_world::World;
 
+use super::group_queries::GroupQuery;
 use super::message_trace::message_id;
 use super::queue_key::queue_named;
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// The limit of a request.
@@ -45,19 +48,20 @@ pub(super) async fn return_messages<W: World>(
     }
     let ids = chosen.messages.iter().map(|id| message_id(id));
     let ids = ids.collect::<Result<BTreeSet<_>, _>>()?;
-    let queue = queue_named(&node, &name, &uri)?;
-    let state = node.groups.of_queue(&queue).group.read(Clone::clone);
-    if !state.cluster().rules.return_single_dead_letters() {
+    let queue = queue_named(&node, &name, &uri).await?;
+    if !node
+        .cluster()
+        .read(|state| state.cluster().rules.return_single_dead_letters())
+    {
         let sentence =
             "not possible before all nodes run this release: redrive the whole queue instead\n";
         return Err((StatusCode::CONFLICT, sentence.to_owned()));
     }
-    let key = queue.clone();
-    let messages = node
-        .world
-        .compute(move || state.message_keys(&key, &ids))
-        .await
-        .unwrap_or_default();
+    let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
+    let here = |replica| keys_in(&node, replica, queue.clone(), ids.clone());
+    let messages = question
+        .ask(&node, node.groups.route_to_queue(&queue), here)
+        .await?;
     let command = Command::ReturnDeadLetters { queue, messages };
     match node.router.execute(command, None).await {
         Ok(Ok(Outcome::MessagesMoved { count })) => Ok(Json(Returned { returned: count })),
@@ -68,4 +72,16 @@ pub(super) async fn return_messages<W: World>(
         Ok(Err(refusal)) => Err((StatusCode::CONFLICT, format!("{refusal}\n"))),
         Err(unavailable) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{unavailable}\n"))),
     }
+}
+
+/// The places of those messages that the queue holds.
+pub(super) async fn keys_in<W: World>(
+    node: &NodeState<W>,
+    replica: Arc<LeaderService>,
+    queue: QueueKey,
+    ids: BTreeSet<MessageId>,
+) -> Vec<(MessageKey, MessageId)> {
+    let state = replica.group.read(Clone::clone);
+    let found = node.world.compute(move || state.message_keys(&queue, &ids));
+    found.await.unwrap_or_default()
 }

@@ -3,7 +3,6 @@
 //! The link between peers is tried first. A console must keep working while links are cut on purpose, so a node on
 //! the same machine is also queried at its API address.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Method, Request, StatusCode, Uri, header};
@@ -11,21 +10,20 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http_body_util::Full;
 use serde::de::IgnoredAny;
-use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
-use zonemq_raft::{ForwardedRequest, GroupId, MAX_RECENT_ENTRIES};
+use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES};
 use zonemq_world::{Address, World};
 
 use super::inspection::{Inspection, OF_THIS_NODE};
 use super::message_trace::{message_id, trace_of};
 use super::overview::overview_of;
-use super::queue_list::page_of;
+use super::queue_list::{page_of, part_in};
 use super::queue_report::QueueReport;
 use super::recording::recorded_here;
 use super::url_query::text_in;
 use crate::admin::status::Status;
 use crate::config::Member;
-use crate::event_catalog::topics::topics_of;
+use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::http::client::send_request;
 use crate::node_state::NodeState;
 
@@ -36,19 +34,12 @@ const RECORDING_TIMEOUT: Duration = Duration::from_secs(10);
 /// A working link responds within this time, so that no other way is tried.
 const HEAD_START: Duration = Duration::from_millis(30);
 
-/// Serves queries of peers, one after the other, until `queries` closes.
-pub(crate) async fn serve<W: World>(
-    node: Arc<NodeState<W>>,
-    mut queries: mpsc::Receiver<ForwardedRequest>,
-) {
-    while let Some(ForwardedRequest { request, reply, .. }) = queries.recv().await {
-        // An unknown query is not answered: the exchange ends, and the peer reports it.
-        if let Ok(query) = serde_json::from_slice(&request)
-            && let Some(answer) = answer(&node, &query).await
-        {
-            reply.send(answer.into()).await;
-        }
-    }
+/// The answer to a query that has come over the link.
+pub(super) async fn answer_to_peer<W: World>(
+    node: &NodeState<W>,
+    request: &[u8],
+) -> Option<String> {
+    answer(node, &serde_json::from_slice(request).ok()?).await
 }
 
 async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<String> {
@@ -67,18 +58,23 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             let trace = trace_of(node, message_id(id).ok()?).await;
             serde_json::to_string(&trace).ok()
         }
-        Inspection::Topics => serde_json::to_string(&topics_of(node)).ok(),
+        Inspection::Topics => {
+            serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())])).ok()
+        }
         Inspection::Status => serde_json::to_string(&Status::of(node)).ok(),
         Inspection::Recording { millis } => {
             serde_json::to_string(&recorded_here(node, *millis).await).ok()
         }
-        Inspection::Queues(query) => serde_json::to_string(&page_of(node, query)).ok(),
+        Inspection::Queues(query) => {
+            let part = part_in(node, &node.groups.with_queues(), query);
+            serde_json::to_string(&page_of(node.config.id, vec![part], 0, query.limit)).ok()
+        }
         Inspection::Queue(queue) => {
             serde_json::to_string(&QueueReport::detailed(node, queue)?).ok()
         }
         Inspection::QueueHistory(queue, window) => {
-            let history = &node.groups.of_queue(queue).queue_history;
-            serde_json::to_string(&history.curves(queue, *window)).ok()
+            let replica = node.groups.route_to_queue(queue).replica()?;
+            serde_json::to_string(&replica.queue_history.curves(queue, *window)).ok()
         }
     }
 }
@@ -86,10 +82,10 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
 /// The response of the leader, or of this node if there is none or if the request asks for it.
 pub(super) async fn answer_of_leader<W: World>(
     node: &NodeState<W>,
+    leader: Option<u64>,
     uri: &Uri,
     query: &Inspection,
 ) -> Result<Response, (StatusCode, String)> {
-    let leader = node.cluster().status().leader;
     let members = node.member_list.current();
     let mut others = members.iter();
     let leader = others.find(|it| Some(it.id) == leader && it.id != node.config.id);

@@ -8,14 +8,16 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use serde_json::{Value, json};
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
+use super::group_queries::{GroupQuery, Replicas, complete};
 use super::message_life::{LifeEvent, life_of};
-use super::shown_message::{ShownMessage, content_of};
+use super::shown_message::{PeekedMessage, ShownMessage, content_of};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
@@ -70,21 +72,51 @@ pub(super) async fn here<W: World>(
 }
 
 /// The queue that holds a message, with its group.
-pub(super) async fn find<W: World>(
+async fn find<W: World>(
     node: &NodeState<W>,
+    replicas: Replicas,
     id: MessageId,
-) -> Option<(&LeaderService, QueueKey, InspectedMessage)> {
-    let mut states = node.groups.states().into_iter().enumerate();
+) -> Option<(Arc<LeaderService>, QueueKey, InspectedMessage)> {
+    let states: Vec<_> = replicas
+        .iter()
+        .map(|it| it.group.read(Clone::clone))
+        .collect();
+    let mut states = states.into_iter().enumerate();
     let search = move || states.find_map(|(at, state)| Some((at, state.find_message(id)?)));
     let (at, (queue, message)) = node.world.compute(search).await??;
-    Some((node.groups.with_queues().nth(at)?, queue, message))
+    Some((replicas.into_iter().nth(at)?, queue, message))
+}
+
+/// The message with its content as JSON, if a queue of these groups holds it.
+pub(super) async fn message_in<W: World>(
+    node: &NodeState<W>,
+    replicas: Replicas,
+    id: MessageId,
+) -> Option<Value> {
+    let (replica, _, message) = find(node, replicas, id).await?;
+    let group = &replica.group;
+    let now = group.time().now();
+    let now = group.read(|state| state.queue_time(now));
+    let content = content_of(node, group, &message).await;
+    Some(json!(PeekedMessage::with(now, &message, content)))
+}
+
+/// Its whole body, or why that cannot be read.
+pub(super) async fn body_in<W: World>(
+    node: &NodeState<W>,
+    replicas: Replicas,
+    id: MessageId,
+) -> Option<Result<String, String>> {
+    let (replica, _, message) = find(node, replicas, id).await?;
+    let content = content_of(node, &replica.group, &message).await;
+    Some(content.map(|content| String::from_utf8_lossy(&content.body).into_owned()))
 }
 
 /// The group and entry that sent a message which no queue holds under this id, and the queues that hold copies of it.
 async fn origin<W: World>(
     node: &NodeState<W>,
     id: MessageId,
-) -> Option<(&LeaderService, u64, Vec<String>)> {
+) -> Option<(Arc<LeaderService>, u64, Vec<String>)> {
     for service in node.groups.with_queues() {
         if let Some((index, copies)) = published(node, &service.group, id).await {
             return Some((service, index, copies));
@@ -98,12 +130,12 @@ async fn origin<W: World>(
 
 /// The state of the message on this node. Indexes are those of its group.
 pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Trace {
-    let found = find(node, id).await;
+    let found = find(node, node.groups.with_queues(), id).await;
     let (service, index, copies) = match &found {
-        Some((service, _, message)) => (*service, Some(message.content.index), Vec::new()),
+        Some((service, _, message)) => (service.clone(), Some(message.content.index), Vec::new()),
         None => match origin(node, id).await {
             Some((service, index, copies)) => (service, Some(index), copies),
-            None => (node.groups.of_cluster(), None, Vec::new()),
+            None => (node.groups.of_cluster().clone(), None, Vec::new()),
         },
     };
     let group = &service.group;
@@ -140,12 +172,8 @@ fn life_in_all_groups<W: World>(
     id: MessageId,
 ) -> (Vec<LifeEvent>, Option<Millis>) {
     let (mut life, mut since) = (Vec::new(), None);
-    for LeaderService {
-        group,
-        message_counters,
-        ..
-    } in node.groups.with_queues()
-    {
+    for replica in node.groups.with_queues() {
+        let (group, message_counters) = (&replica.group, &replica.message_counters);
         let history = message_counters.events.of(id);
         let timeout = |queue: &QueueKey| group.read(|state| state.visibility_timeout(queue));
         life.extend(life_of(id, &history, group.time().now(), timeout));
@@ -162,19 +190,22 @@ pub(super) async fn body<W: World>(
 ) -> Result<Response, (StatusCode, String)> {
     let id = message_id(&id)?;
     let missing = |why| (StatusCode::NOT_FOUND, format!("{why}\n"));
-    let found = find(&node, id).await;
-    let (service, _, message) =
-        found.ok_or_else(|| missing(format!("no queue holds the message {id}")))?;
-    let content = content_of(&node, &service.group, &message)
-        .await
-        .map_err(missing)?;
+    let question = GroupQuery::Body(id);
+    let mut parts = question
+        .ask_all(&node, |replicas| body_in(&node, replicas, id))
+        .await;
+    let Some(body) = parts.iter_mut().flatten().find_map(Option::take) else {
+        complete(parts)?;
+        return Err(missing(format!("no queue holds the message {id}")));
+    };
+    let body = body.map_err(missing)?;
     let saved = format!("attachment; filename=\"{id}.txt\"");
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream"),
         (header::CONTENT_DISPOSITION, saved.as_str()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    Ok((headers, content.body).into_response())
+    Ok((headers, body).into_response())
 }
 
 /// The log entry of a message that was published to a topic, and the queues that hold it.

@@ -1,15 +1,17 @@
 //! `/admin/overview`: the state of this node and of its queues, in one response.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
+use super::group_queries::GroupQuery;
 use super::raft_log::{Log, log_of};
 use super::url_query::{number_in, text_in};
 use crate::admin::status::Status;
@@ -50,7 +52,7 @@ struct DurableIndex {
     index: u64,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct QueueOverview {
     name: String,
     account: String,
@@ -96,7 +98,7 @@ pub(super) async fn overview_of<W: World>(
     let group = node.cluster();
     let durable_indexes = group.durable_indexes().into_iter();
     let (queues, more_queues) = if has_queues {
-        queues(node)
+        queues(node).await
     } else {
         (Vec::new(), false)
     };
@@ -117,11 +119,15 @@ pub(super) async fn overview_of<W: World>(
     }
 }
 
-/// The first queues of all groups, and whether there are more.
-fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
-    let mut all: Vec<Listed> = node.groups.with_queues().flat_map(first_queues).collect();
+/// The first queues of all groups, and whether there are more. Those of a group that does not answer are left out.
+async fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
+    let parts = GroupQuery::Overview
+        .ask_all(node, |replicas| ready(queues_in(&replicas)))
+        .await;
+    let is_complete = parts.iter().all(Result::is_ok);
+    let mut all: Vec<Listed> = parts.into_iter().flatten().flatten().collect();
     all.sort_by(|one, other| one.key.cmp(&other.key));
-    let more = all.len() > MAX_QUEUES;
+    let more = all.len() > MAX_QUEUES || !is_complete;
     all.truncate(MAX_QUEUES);
     let mut sources: BTreeMap<QueueKey, Vec<String>> = BTreeMap::new();
     for it in &mut all {
@@ -137,10 +143,16 @@ fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
 }
 
 /// A queue whose dead-letter sources are not known yet.
-struct Listed {
+#[derive(Serialize, Deserialize)]
+pub(super) struct Listed {
     key: QueueKey,
     dead_letter_queue: Option<QueueKey>,
     overview: QueueOverview,
+}
+
+/// The first queues of some groups.
+pub(super) fn queues_in(replicas: &[Arc<LeaderService>]) -> Vec<Listed> {
+    replicas.iter().flat_map(|it| first_queues(it)).collect()
 }
 
 /// The first queues of one group: one more than is shown, if there are so many.

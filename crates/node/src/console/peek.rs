@@ -7,14 +7,18 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use serde::Serialize;
-use zonemq_queue::ids::MessageKey;
+use serde_json::{Value, json};
+use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{AttributeContent, Content};
 use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_world::World;
 
+use super::group_queries::GroupQuery;
 use super::queue_key::queue_named;
+use super::queue_query::PeekQuery;
 use super::shown_message::{PeekedMessage, content_of};
 use super::url_query::{number_in, text_in};
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 const MESSAGES: usize = 20;
@@ -28,7 +32,7 @@ const SEARCHED_BYTES: usize = 64 << 20;
 
 /// The oldest messages of a queue, as applied on this node. Stable: tools read it.
 #[derive(Debug, Serialize)]
-pub(super) struct Peeked {
+struct Peeked {
     queue: String,
     node: u64,
     applied_index: u64,
@@ -69,26 +73,46 @@ pub(super) async fn peek<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Path(name): Path<String>,
     uri: Uri,
-) -> Result<Json<Peeked>, (StatusCode, String)> {
-    let limit = number_in(&uri, "limit", MESSAGES)?.min(MAX_MESSAGES);
-    let mut last = match text_in(&uri, "after") {
-        Some(_) => Some(MessageKey(number_in(&uri, "after", 0)?)),
-        None => None,
-    };
+) -> Result<Json<Value>, (StatusCode, String)> {
     let search = text_in(&uri, "search").filter(|text| !text.is_empty());
-    let search = search.map(|text| Search(text.to_lowercase()));
-    let queue = queue_named(&node, &name, &uri)?;
-    let group = &node.groups.of_queue(&queue).group;
+    let query = PeekQuery {
+        limit: number_in(&uri, "limit", MESSAGES)?.min(MAX_MESSAGES),
+        after: match text_in(&uri, "after") {
+            Some(_) => Some(MessageKey(number_in(&uri, "after", 0)?)),
+            None => None,
+        },
+        search: search.map(|text| text.to_lowercase()),
+    };
+    let queue = queue_named(&node, &name, &uri).await?;
+    let (route, question) = (
+        node.groups.route_to_queue(&queue),
+        GroupQuery::Peek(queue.clone(), query.clone()),
+    );
+    let peeked = question.ask(&node, route, |replica| {
+        peek_in(&node, replica, &queue, &query)
+    });
+    let missing = || {
+        (
+            StatusCode::NOT_FOUND,
+            format!("there is no queue {name} on this node\n"),
+        )
+    };
+    peeked.await?.map(Json).ok_or_else(missing)
+}
+
+/// The response as JSON; `None` if the queue does not exist.
+pub(super) async fn peek_in<W: World>(
+    node: &NodeState<W>,
+    replica: Arc<LeaderService>,
+    queue: &QueueKey,
+    query: &PeekQuery,
+) -> Option<Value> {
+    let (group, limit, mut last) = (&replica.group, query.limit, query.after);
+    let search = query.search.clone().map(Search);
     let applied_index = group.status().applied_index;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
-    let next = |after, limit| {
-        let seen = group.read(|state| state.peek(&queue, after, limit));
-        seen.ok_or_else(|| {
-            let sentence = format!("there is no queue {} on this node\n", queue.name);
-            (StatusCode::NOT_FOUND, sentence)
-        })
-    };
+    let next = |after, limit| group.read(|state| state.peek(queue, after, limit));
     let mut messages = Vec::new();
     let (mut searched, mut read_bytes, mut told_bytes) = (0, 0, 0);
     'all: while messages.len() < limit && searched < MAX_SEARCHED && read_bytes < SEARCHED_BYTES {
@@ -99,7 +123,7 @@ pub(super) async fn peek<W: World>(
         for message in seen {
             (searched, last) = (searched + 1, Some(message.key));
             let mut content = if told_bytes < BODIES_BYTES || search.is_some() {
-                content_of(&node, group, &message).await
+                content_of(node, group, &message).await
             } else {
                 Err("not included: the response has reached its size limit".to_owned())
             };
@@ -119,7 +143,7 @@ pub(super) async fn peek<W: World>(
             }
         }
     }
-    Ok(Json(Peeked {
+    Some(json!(Peeked {
         more: !next(last, 1)?.is_empty(),
         queue: queue.name.clone(),
         node: node.config.id,

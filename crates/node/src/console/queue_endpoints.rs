@@ -1,5 +1,6 @@
 //! `/admin/queues`: all queues, one of them, and how it has changed during the last hour.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use axum::Json;
@@ -10,8 +11,10 @@ use serde::Serialize;
 use zonemq_world::World;
 
 use super::fan_out::{answer_of_leader, query_node};
+use super::group_queries::{GroupQuery, complete};
 use super::inspection::{Inspection, OF_THIS_NODE};
 use super::queue_key::queue_named;
+use super::queue_list::{page_of, part_in};
 use super::queue_query::QueueQuery;
 use super::url_query::{number_in, text_in};
 use crate::leader::queue_history::{Curves, Window};
@@ -19,6 +22,8 @@ use crate::node_state::NodeState;
 
 const INTERVALS: usize = 60;
 const MAX_INTERVALS: usize = 720;
+/// With queue groups, each leader sends all queues up to the end of the page.
+const MAX_MERGED_OFFSET: usize = 5_000;
 
 /// The history of a queue. Stable: tools read it.
 #[derive(Debug, Serialize)]
@@ -34,8 +39,31 @@ pub(super) async fn list<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
-    let query = Inspection::Queues(QueueQuery::of(&uri)?);
-    answer_of_leader(&node, &uri, &query).await
+    let query = QueueQuery::of(&uri)?;
+    if !node.groups.are_several() {
+        let leader = node.cluster().status().leader;
+        return answer_of_leader(&node, leader, &uri, &Inspection::Queues(query)).await;
+    }
+    if query.offset > MAX_MERGED_OFFSET {
+        let sentence =
+            format!("offset can be at most {MAX_MERGED_OFFSET}: narrow the list with search\n");
+        return Err((StatusCode::BAD_REQUEST, sentence));
+    }
+    // Any node may have all queues of the page, and of those before it.
+    let first = QueueQuery {
+        offset: 0,
+        limit: query.offset + query.limit,
+        ..query.clone()
+    };
+    let question = GroupQuery::Queues(first.clone());
+    let parts = question.ask_all(&node, |replicas| ready(part_in(&node, &replicas, &first)));
+    let page = page_of(
+        node.config.id,
+        complete(parts.await)?,
+        query.offset,
+        query.limit,
+    );
+    Ok(Json(page).into_response())
 }
 
 /// `GET /admin/queues/{name}`, with `&region=REGION&account=ACCOUNT` if there are several queues of this name.
@@ -44,8 +72,9 @@ pub(super) async fn one<W: World>(
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
-    let queue = queue_named(&node, &name, &uri)?;
-    answer_of_leader(&node, &uri, &Inspection::Queue(queue)).await
+    let queue = queue_named(&node, &name, &uri).await?;
+    let leader = node.groups.route_to_queue(&queue).leader();
+    answer_of_leader(&node, leader, &uri, &Inspection::Queue(queue)).await
 }
 
 /// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes.
@@ -54,8 +83,12 @@ pub(super) async fn history<W: World>(
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
-    let queue = queue_named(&node, &name, &uri)?;
-    let service = node.groups.of_queue(&queue);
+    let queue = queue_named(&node, &name, &uri).await?;
+    let route = node.groups.route_to_queue(&queue);
+    // Without a replica, this node has recorded nothing of the queue.
+    let service = route
+        .replica()
+        .unwrap_or_else(|| node.groups.of_cluster().clone());
     let own = &service.queue_history;
     let intervals = number_in(&uri, "intervals", INTERVALS)?.clamp(1, MAX_INTERVALS);
     let mut window = own.window(service.group.time().now(), intervals);
@@ -65,7 +98,7 @@ pub(super) async fn history<W: World>(
         return Ok(Json(own.curves(&queue, window)).into_response());
     }
     let query = Inspection::QueueHistory(queue.clone(), window);
-    let leader = service.group.status().leader.unwrap_or(node.config.id);
+    let leader = route.leader().unwrap_or(node.config.id);
     let mut asked = Vec::new();
     for member in node.member_list.current().iter().cloned() {
         let (node, query) = (node.clone(), query.clone());

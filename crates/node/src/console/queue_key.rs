@@ -1,15 +1,21 @@
 //! Which queue a request to `/admin/queues/{name}` means.
 
+use std::future::ready;
+use std::sync::Arc;
+
 use axum::http::{StatusCode, Uri};
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::State;
 use zonemq_world::World;
 
+use super::group_queries::{GroupQuery, complete};
 use super::url_query::text_in;
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// The queue with this name. If there are several, it is the one of the default account and region, or the one that the
 /// request names.
-pub(super) fn queue_named<W: World>(
+pub(super) async fn queue_named<W: World>(
     node: &NodeState<W>,
     name: &str,
     uri: &Uri,
@@ -21,32 +27,28 @@ pub(super) fn queue_named<W: World>(
         region: region.as_ref().unwrap_or(&node.defaults.region).clone(),
         name: name.to_owned(),
     };
-    let exists = |key: &QueueKey| {
-        let found = node
-            .groups
-            .of_queue(key)
-            .group
-            .read(|state| state.statistics_of(key).is_some());
-        found && !key.is_outbox()
-    };
-    if exists(&preferred) {
+    let replica = node.groups.route_to_queue(&preferred).replica();
+    let has_it = |state: &State| state.statistics_of(&preferred).is_some();
+    if replica.is_some_and(|it| it.group.read(has_it)) && !preferred.is_outbox() {
         return Ok(preferred);
     }
+    let question = GroupQuery::QueuesNamed(name.to_owned());
+    let parts = question
+        .ask_all(node, |replicas| ready(named_in(&replicas, name)))
+        .await;
+    if parts
+        .iter()
+        .flatten()
+        .flatten()
+        .any(|key| *key == preferred)
+    {
+        return Ok(preferred);
+    }
+    let mut found = complete(parts)?.concat();
     let is_or_any = |wanted: &Option<String>, value: &String| {
         wanted.as_ref().is_none_or(|wanted| wanted == value)
     };
-    let is_meant = |key: &&QueueKey| {
-        key.name == name
-            && !key.is_outbox()
-            && is_or_any(&account, &key.account)
-            && is_or_any(&region, &key.region)
-    };
-    let mut found: Vec<QueueKey> = Vec::new();
-    for service in node.groups.with_queues() {
-        service
-            .group
-            .read(|state| found.extend(state.queue_keys().filter(is_meant).cloned()));
-    }
+    found.retain(|key| is_or_any(&account, &key.account) && is_or_any(&region, &key.region));
     match found.len() {
         0 => refused(format!("there is no queue {name} on this node\n")),
         1 => Ok(found.swap_remove(0)),
@@ -60,4 +62,16 @@ pub(super) fn queue_named<W: World>(
             ))
         }
     }
+}
+
+/// The queues of this name in some groups.
+pub(super) fn named_in(replicas: &[Arc<LeaderService>], name: &str) -> Vec<QueueKey> {
+    let is_meant = |key: &&QueueKey| key.name == name && !key.is_outbox();
+    let mut found = Vec::new();
+    for replica in replicas {
+        replica
+            .group
+            .read(|state| found.extend(state.queue_keys().filter(is_meant).cloned()));
+    }
+    found
 }

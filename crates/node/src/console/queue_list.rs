@@ -3,7 +3,8 @@
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
@@ -11,6 +12,7 @@ use zonemq_world::World;
 use super::queue_query::{QueueQuery, Rank, Ranked, Show};
 use super::queue_report::{QueueReport, backlog_of};
 use crate::leader::queue_readings::{QueueReading, read_all_queues, read_queue};
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// All queues are read at most this often, however many consoles there are.
@@ -25,15 +27,28 @@ const CURVE_INTERVALS: usize = 24;
 pub(super) struct QueuePage {
     /// The node that has answered.
     node: u64,
-    /// The numbers of queues by what `show` can list.
+    #[serde(flatten)]
+    counts: QueueCounts,
+    /// Those that need attention come first, then those with traffic, then others with messages.
+    queues: Vec<Value>,
+}
+
+/// The numbers of queues by what `show` can list.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct QueueCounts {
     all: usize,
     attention: usize,
     busy: usize,
     dead_letters: usize,
     /// Queues that match the request.
     matching: usize,
-    /// Those that need attention come first, then those with traffic, then others with messages.
-    queues: Vec<ListedQueue>,
+}
+
+/// What some groups contribute to a page.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct PagePart {
+    counts: QueueCounts,
+    queues: Vec<(Rank, QueueKey, Value)>,
 }
 
 #[derive(Debug, Serialize)]
@@ -44,8 +59,8 @@ struct ListedQueue {
     curve: Vec<Option<u32>>,
 }
 
-fn ranked<W: World>(node: &NodeState<W>, reading: QueueReading) -> Ranked {
-    let backlog = backlog_of(node, &reading);
+fn ranked<W: World>(node: &NodeState<W>, replica: &LeaderService, reading: QueueReading) -> Ranked {
+    let backlog = backlog_of(node, replica, &reading);
     let rates = backlog.rates;
     let is_busy = rates.sent + rates.received + rates.deleted > 0.0;
     let rank = if backlog.needs_attention() {
@@ -65,7 +80,7 @@ fn ranked<W: World>(node: &NodeState<W>, reading: QueueReading) -> Ranked {
     }
 }
 
-/// All queues of clients, in the order in which they are listed.
+/// All queues of clients on this node, in the order in which they are listed.
 fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
     let latest = node.queue_readings.0.lock();
     let mut latest = latest.unwrap_or_else(PoisonError::into_inner);
@@ -75,9 +90,13 @@ fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
     {
         return Arc::clone(all);
     }
-    let readings = read_all_queues(node.groups.with_queues()).into_iter();
+    let readings = read_all_queues(&node.groups.with_queues()).into_iter();
     let of_clients = readings.filter(|reading| !reading.key.is_outbox());
-    let mut all: Vec<Ranked> = of_clients.map(|it| ranked(node, it)).collect();
+    let ranked = of_clients.filter_map(|reading| {
+        let replica = node.groups.route_to_queue(&reading.key).replica()?;
+        Some(ranked(node, &replica, reading))
+    });
+    let mut all: Vec<Ranked> = ranked.collect();
     // Stable: within a rank by account, region and name.
     all.sort_by_key(|queue| queue.rank);
     let all = Arc::new(all);
@@ -85,37 +104,69 @@ fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
     all
 }
 
-/// The page, as this node sees the queues.
-pub(super) fn page_of<W: World>(node: &NodeState<W>, query: &QueueQuery) -> QueuePage {
-    let all = all_queues(node);
-    let count = |show| all.iter().filter(|queue| queue.is_shown(show)).count();
-    let is_wanted = |queue: &&Ranked| queue.is_shown(query.show) && queue.matches(&query.search);
-    let matching = || all.iter().filter(is_wanted);
-    // The histories of all groups begin when the node starts.
-    let any = node.groups.of_cluster();
-    let window = any
+/// The queues of some groups that a query asks for, as this node sees them.
+pub(super) fn part_in<W: World>(
+    node: &NodeState<W>,
+    replicas: &[Arc<LeaderService>],
+    query: &QueueQuery,
+) -> PagePart {
+    let (here, directory) = (all_queues(node), node.groups.directory());
+    let all = here.iter().filter_map(|queue| {
+        let group = directory.group_of_queue(&queue.reading.key);
+        Some((
+            queue,
+            replicas.iter().find(|it| it.group.id().0 == group.0)?,
+        ))
+    });
+    let all: Vec<(&Ranked, &Arc<LeaderService>)> = all.collect();
+    let count = |show| all.iter().filter(|(queue, _)| queue.is_shown(show)).count();
+    let matching = || {
+        all.iter()
+            .filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search))
+    };
+    // The history of this group began when the node started.
+    let own = node.groups.of_cluster();
+    let window = own
         .queue_history
-        .window(any.group.time().now(), CURVE_INTERVALS);
-    let history_of = |queue: &QueueKey| &node.groups.of_queue(queue).queue_history;
+        .window(own.group.time().now(), CURVE_INTERVALS);
     let queues = matching().skip(query.offset).take(query.limit);
+    // The order may be some seconds old, but the numbers are current.
+    let queues = queues.filter_map(|(queue, replica)| {
+        let reading = read_queue(replica, &queue.reading.key)?;
+        let listed = ListedQueue {
+            report: QueueReport::of(node, replica, &reading),
+            curve: replica.queue_history.curves(&reading.key, window).visible,
+        };
+        Some((queue.rank, reading.key, json!(listed)))
+    });
+    PagePart {
+        queues: queues.collect(),
+        counts: QueueCounts {
+            all: all.len(),
+            attention: count(Show::Attention),
+            busy: count(Show::Busy),
+            dead_letters: count(Show::DeadLetters),
+            matching: matching().count(),
+        },
+    }
+}
+
+/// Merges parts, and keeps `limit` queues after the first `offset`.
+pub(super) fn page_of(node: u64, parts: Vec<PagePart>, offset: usize, limit: usize) -> QueuePage {
+    let (mut counts, mut queues) = (QueueCounts::default(), Vec::new());
+    for part in parts {
+        counts.all += part.counts.all;
+        counts.attention += part.counts.attention;
+        counts.busy += part.counts.busy;
+        counts.dead_letters += part.counts.dead_letters;
+        counts.matching += part.counts.matching;
+        queues.extend(part.queues);
+    }
+    queues.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
+    let queues = queues.into_iter().skip(offset).take(limit);
     QueuePage {
-        node: node.config.id,
-        all: all.len(),
-        attention: count(Show::Attention),
-        busy: count(Show::Busy),
-        dead_letters: count(Show::DeadLetters),
-        matching: matching().count(),
-        queues: queues
-            // The order may be some seconds old, but the numbers are current.
-            .filter_map(|queue| {
-                read_queue(node.groups.of_queue(&queue.reading.key), &queue.reading.key)
-            })
-            .map(|reading| ListedQueue {
-                report: QueueReport::of(node, &reading),
-                curve: history_of(&reading.key)
-                    .curves(&reading.key, window)
-                    .visible,
-            })
-            .collect(),
+        node,
+        counts,
+        queues: queues.map(|(.., listed)| listed).collect(),
     }
 }

@@ -1,10 +1,11 @@
-//! Which queues a request wants to see, and in what order they come.
+//! Which queues and messages a request wants to see, and in what order they come.
 
 use std::sync::{Arc, Mutex};
 
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use zonemq_queue::ids::MessageKey;
 
 use super::url_query::{number_in, text_in};
 use crate::leader::queue_readings::QueueReading;
@@ -20,6 +21,15 @@ pub(crate) struct QueueQuery {
     pub(super) search: String,
     pub(super) offset: usize,
     pub(super) limit: usize,
+}
+
+/// Which messages of a queue a request asks for.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct PeekQuery {
+    pub(super) limit: usize,
+    pub(super) after: Option<MessageKey>,
+    /// In lower case.
+    pub(super) search: Option<String>,
 }
 
 /// Which queues to list.
@@ -81,7 +91,7 @@ pub(crate) struct Ranked {
     pub(super) reading: QueueReading,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Rank {
     Attention,
     Busy,

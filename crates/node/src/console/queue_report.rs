@@ -1,9 +1,12 @@
 //! What operators want to know about a queue: how much it holds, how fast that changes, and why messages wait.
 
+use std::sync::Arc;
+
 use serde::Serialize;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::state::inspect::MessageState;
+use zonemq_raft::Group;
 use zonemq_world::World;
 
 use super::backlog::{Backlog, Reason, duration};
@@ -42,8 +45,11 @@ pub(super) struct QueueReport {
 }
 
 /// What this node knows of the messages that wait in a queue.
-pub(super) fn backlog_of<W: World>(node: &NodeState<W>, reading: &QueueReading) -> Backlog {
-    let leader = node.groups.of_queue(&reading.key);
+pub(super) fn backlog_of<W: World>(
+    node: &NodeState<W>,
+    leader: &LeaderService,
+    reading: &QueueReading,
+) -> Backlog {
     let (key, holds) = (&reading.key, reading.holds);
     let now = leader.group.time().now();
     let mut backlog = Backlog {
@@ -64,8 +70,9 @@ pub(super) fn backlog_of<W: World>(node: &NodeState<W>, reading: &QueueReading) 
     backlog.idle_millis = since.map(|since| now.millis_since(since));
     let is_locked = key.is_fifo() && holds.visible > 0;
     let readiness = is_locked.then(|| leader.readiness(key));
-    let has_sources = |it: &LeaderService| it.group.read(|state| state.is_dead_letter_queue(key));
-    backlog.is_dead_letter_queue = node.groups.with_queues().any(has_sources);
+    let has_sources =
+        |it: Arc<LeaderService>| it.group.read(|state| state.is_dead_letter_queue(key));
+    backlog.is_dead_letter_queue = node.groups.replicas().any(has_sources);
     if let Some(Readiness::At(free)) = readiness {
         backlog.locked_millis = Some(free.millis_since(now));
     }
@@ -73,11 +80,15 @@ pub(super) fn backlog_of<W: World>(node: &NodeState<W>, reading: &QueueReading) 
 }
 
 impl QueueReport {
-    pub(super) fn of<W: World>(node: &NodeState<W>, reading: &QueueReading) -> QueueReport {
+    pub(super) fn of<W: World>(
+        node: &NodeState<W>,
+        replica: &LeaderService,
+        reading: &QueueReading,
+    ) -> QueueReport {
         let (key, holds) = (&reading.key, reading.holds);
-        let backlog = backlog_of(node, reading);
+        let backlog = backlog_of(node, replica, reading);
         let (mut target, mut sources) = (None, Vec::new());
-        for service in node.groups.with_queues() {
+        for service in node.groups.replicas() {
             let links = service
                 .group
                 .read(|state| state.dead_letter_links(key, MAX_SOURCES));
@@ -106,10 +117,11 @@ impl QueueReport {
 
     /// The current state of one queue, with the names of locked message groups.
     pub(super) fn detailed<W: World>(node: &NodeState<W>, queue: &QueueKey) -> Option<QueueReport> {
-        let reading = read_queue(node.groups.of_queue(queue), queue)?;
-        let mut report = QueueReport::of(node, &reading);
-        if let Reason::Locked(_) = backlog_of(node, &reading).reason()
-            && let Some(locked) = locked_groups(node, queue)
+        let replica = node.groups.route_to_queue(queue).replica()?;
+        let reading = read_queue(&replica, queue)?;
+        let mut report = QueueReport::of(node, &replica, &reading);
+        if let Reason::Locked(_) = backlog_of(node, &replica, &reading).reason()
+            && let Some(locked) = locked_groups(&replica.group, queue)
         {
             report.reason = locked;
         }
@@ -126,8 +138,7 @@ fn reason(backlog: &Backlog, sources: &[QueueKey]) -> String {
 }
 
 /// Which message groups of a FIFO queue are locked, and for how long.
-fn locked_groups<W: World>(node: &NodeState<W>, queue: &QueueKey) -> Option<String> {
-    let group = &node.groups.of_queue(queue).group;
+fn locked_groups(group: &Group, queue: &QueueKey) -> Option<String> {
     let now = group.time().now();
     let (now, first) =
         group.read(|state| (state.queue_time(now), state.peek(queue, None, MAX_LOCKED)));

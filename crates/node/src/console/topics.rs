@@ -1,14 +1,18 @@
 //! `/admin/topics`: subscriptions of each topic and violations of its contract, as known to the leader.
 
+use std::future::ready;
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use zonemq_world::World;
 
 use super::fan_out::answer_of_leader;
+use super::group_queries::{GroupQuery, complete};
 use super::inspection::Inspection;
+use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::node_state::NodeState;
 
 /// `GET /admin/topics`
@@ -16,5 +20,15 @@ pub(super) async fn topics<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
-    answer_of_leader(&node, &uri, &Inspection::Topics).await
+    if node.groups.are_several() {
+        let parts = GroupQuery::Topics.ask_all(&node, |replicas| ready(topics_in(&replicas)));
+        return Ok(Json(topics_of(&complete(parts.await)?)).into_response());
+    }
+    answer_of_leader(
+        &node,
+        node.cluster().status().leader,
+        &uri,
+        &Inspection::Topics,
+    )
+    .await
 }

@@ -16,7 +16,7 @@ use crate::console::inspection::Inspection;
 /// A node that does not respond in time is queried again in the next round.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause after a failed transfer of leadership: each attempt interrupts clients.
-const HAND_OVER_PAUSE: Duration = Duration::from_secs(10);
+pub(super) const HAND_OVER_PAUSE: Duration = Duration::from_secs(10);
 
 /// The fields of a node's status that are needed here. Releases that do not report disks omit them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -106,7 +106,7 @@ impl Coordinator {
         let durable = self.group.durable_indexes().into_iter().collect();
         let paused = pausable_followers(self.me, &members, &free_space, &durable);
         let has_paused_followers = !paused.is_empty();
-        self.peers.pause_entries_to(&paused);
+        self.peers.pause_entries_to(&paused, GroupId::CLUSTER);
         let refuses_sends = match decide(self.me, &members, &free_space) {
             Decision::AcceptSends => false,
             Decision::RefuseSends => true,
@@ -176,7 +176,7 @@ impl Coordinator {
             free_space.insert(node, space);
         }
         let paused = pausable_followers(self.me, &members, &free_space, &BTreeMap::new());
-        self.peers.pause_entries_to(&paused);
+        self.peers.pause_entries_to(&paused, GroupId::CLUSTER);
     }
 
     async fn ask(&self, node: u64) -> Option<Report> {

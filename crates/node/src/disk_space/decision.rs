@@ -12,7 +12,7 @@ const SPACE_TO_LEAD: u64 = 2;
 
 /// Free space of a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum FreeSpace {
+pub(crate) enum FreeSpace {
     /// Less than its reserve.
     Full,
     /// More than its reserve, but not enough to lead.

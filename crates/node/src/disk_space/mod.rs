@@ -2,5 +2,6 @@
 //! rejected.
 
 pub(crate) mod coordination;
-mod decision;
+pub(crate) mod decision;
 pub(crate) mod monitor;
+pub(crate) mod queue_groups;

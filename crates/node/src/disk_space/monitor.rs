@@ -2,7 +2,7 @@
 //! disks, so that messages can still be deleted, votes stored and snapshots written.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,7 @@ pub(crate) struct DiskSpace {
 
 impl DiskSpace {
     /// Time until the next check.
-    pub(super) fn pause(self) -> Duration {
+    pub(crate) fn pause(self) -> Duration {
         let [longest, shortest] = CHECK_PAUSES;
         if self.is_full {
             return longest;
@@ -73,6 +73,8 @@ pub(crate) struct DiskMonitor {
     pub(super) decision: watch::Sender<LeaderDecision>,
     /// Requests the current decision.
     pub(super) refresh: Arc<Notify>,
+    /// Whether any node has just reported a full disk. Only nodes with queue groups report.
+    pub(super) is_any_full: watch::Sender<bool>,
     log: Arc<Stats>,
 }
 
@@ -82,13 +84,19 @@ impl DiskMonitor {
             disk: watch::Sender::default(),
             decision: watch::Sender::default(),
             refresh: Arc::default(),
+            is_any_full: watch::Sender::default(),
             log,
         }
     }
 
-    /// Whether this node rejects sends if it leads. If its own log runs out of space, it rejects them at once.
-    pub(crate) fn refuses_sends(&self) -> bool {
-        self.are_sends_refused(true)
+    /// Whether the log of this node has run out of space.
+    pub(crate) fn is_log_full(&self) -> bool {
+        self.log.lacks_space()
+    }
+
+    pub(crate) fn note_any_full(&self, is_so: bool) {
+        self.is_any_full
+            .send_if_modified(|now| std::mem::replace(now, is_so) != is_so);
     }
 
     /// Whether sends are rejected, as reported by this node. A follower reports its leader's decision, whatever its
@@ -159,33 +167,32 @@ impl DiskMonitor {
         self.rejection_message()
     }
 
-    /// Monitors the disk of a folder and the existence of the log, until the groups are used nowhere else.
+    /// Monitors the disk of a folder and the existence of the log, as long as `replicas` returns those of the node.
     pub(crate) fn watch<W: World>(
         &self,
         world: &W,
         wal: Wal,
         folder: PathBuf,
         segment_bytes: u64,
-        groups: &[Arc<Group>],
+        replicas: impl Fn() -> Option<Vec<Arc<Group>>> + Send + 'static,
     ) -> std::io::Result<()> {
         let disk = world.disk().clone();
-        let groups: Vec<_> = groups.iter().map(Arc::downgrade).collect();
         let space = self.clone();
         world
             .disk()
             .spawn("disk-space", Urgency::Background, async move {
                 let mut last_snapshot = LastSnapshot::default();
                 let mut log_seen: Option<Instant> = None;
-                while let Some(groups) =
-                    groups.iter().map(Weak::upgrade).collect::<Option<Vec<_>>>()
-                {
+                while let Some(groups) = replicas() {
                     let messages = groups.iter().map(|group| group.read(State::messages)).sum();
                     let reserve =
                         RESERVED_SEGMENTS * segment_bytes + messages * SNAPSHOT_MESSAGE_BYTES;
                     // If free space cannot be read, the disk does not count as full.
                     let free = disk.free_bytes(&folder).await.unwrap_or(u64::MAX);
                     space.record(free, reserve);
-                    let is_wanted = space.disk().is_full || space.decision().has_paused_followers;
+                    let is_wanted = space.disk().is_full
+                        || space.decision().has_paused_followers
+                        || *space.is_any_full.borrow();
                     // A request is ignored while an earlier snapshot is being written, so the result is checked.
                     let mut statuses = groups.iter().map(|group| group.status());
                     let is_behind = statuses.any(|it| it.snapshot_index < it.applied_index);

@@ -11,6 +11,7 @@ use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
 use zonemq_world::World;
 
+use crate::console::group_queries::{GroupQuery, Replicas, complete};
 use crate::node_state::NodeState;
 
 /// Log entries that are searched.
@@ -19,8 +20,8 @@ const ENTRIES: u64 = 50_000;
 const MAX_EVENTS: usize = 200;
 
 /// Stable: tools read it.
-#[derive(Debug, Serialize)]
-pub(super) struct Story {
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Story {
     correlation_id: String,
     /// In sending order.
     events: Vec<Event>,
@@ -28,14 +29,14 @@ pub(super) struct Story {
     since_millis: Option<u64>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Event {
     /// When it was sent.
     at_millis: u64,
     /// The id that the sender received.
     message_id: String,
     /// `topic` or `queue`.
-    sent_to: &'static str,
+    sent_to: String,
     name: String,
     #[serde(flatten)]
     says: CloudEvent,
@@ -75,23 +76,48 @@ pub(super) async fn story<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Path(correlation_id): Path<String>,
 ) -> Result<Json<Story>, (StatusCode, String)> {
-    let mut story = Story {
-        correlation_id,
-        events: Vec::new(),
-        since_millis: None,
-    };
-    for service in node.groups.with_queues() {
-        let added = add_events(&node, &service.group, &mut story).await;
-        added.map_err(|why| {
+    let question = GroupQuery::Correlation(correlation_id.clone());
+    let parts = question.ask_all(&node, |replicas| {
+        story_in(&node, replicas, correlation_id.clone())
+    });
+    let parts = complete(parts.await)?;
+    let mut story = Story::about(correlation_id);
+    for part in parts {
+        let part = part.map_err(|why| {
             let sentence = format!("the log cannot be read: {why}\n");
             (StatusCode::INTERNAL_SERVER_ERROR, sentence)
         })?;
+        story.events.extend(part.events);
+        story.since_millis = story.since_millis.max(part.since_millis);
     }
     story.events.sort_by_key(|event| event.at_millis);
     story
         .events
         .drain(..story.events.len().saturating_sub(MAX_EVENTS));
     Ok(Json(story))
+}
+
+impl Story {
+    fn about(correlation_id: String) -> Story {
+        Story {
+            correlation_id,
+            events: Vec::new(),
+            since_millis: None,
+        }
+    }
+}
+
+/// The events in the logs of some groups.
+pub(crate) async fn story_in<W: World>(
+    node: &NodeState<W>,
+    replicas: Replicas,
+    correlation_id: String,
+) -> Result<Story, String> {
+    let mut story = Story::about(correlation_id);
+    for replica in replicas {
+        add_events(node, &replica.group, &mut story).await?;
+    }
+    Ok(story)
 }
 
 /// Adds the events in the log of one group.
@@ -128,7 +154,7 @@ fn event(sent: FoundMessage, held_by: Vec<String>) -> Event {
     Event {
         at_millis: sent.at.0,
         message_id: sent.id.to_string(),
-        sent_to,
+        sent_to: sent_to.to_owned(),
         name,
         says: CloudEvent::of(&sent.content).unwrap_or_default(),
         held_by,

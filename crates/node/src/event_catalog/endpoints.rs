@@ -1,17 +1,22 @@
 //! HTTP endpoints for topics and events.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use axum::extract::State;
+use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::Value;
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::topics::command::TopicDetails;
 use zonemq_world::World;
 
 use super::asyncapi::{System, document};
 use super::{correlation, topics};
+use crate::console::group_queries::{GroupQuery, complete};
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 const EVENTS: &str = "/admin/events";
@@ -27,23 +32,35 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
 }
 
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
-async fn events<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Value> {
-    let states = node.groups.states();
-    let mut topics: Vec<TopicDetails> =
-        states.iter().flat_map(|it| it.topics().details()).collect();
+async fn events<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+) -> Result<Json<Value>, (StatusCode, String)> {
+    let parts = GroupQuery::Catalog.ask_all(&node, |replicas| ready(catalog_in(&replicas)));
+    let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
+    let (mut topics, mut queues) = (topics.concat(), queues.concat());
     topics.sort_by(|one, other| one.key.cmp(&other.key));
-    let queues = states.iter().flat_map(zonemq_queue::state::State::queues);
-    let queues = queues.filter(|(key, _)| !key.is_outbox());
-    let queues = queues.map(|(key, description)| (QueueKey::clone(key), description));
-    let mut queues: Vec<_> = queues.collect();
     queues.sort_by(|(one, _), (other, _)| one.cmp(other));
     let config = &node.config;
     let api = config.own().map(|member| member.api.to_string());
-    Json(document(&System {
+    Ok(Json(document(&System {
         cluster: &config.cluster,
         api: &api.unwrap_or_default(),
         release: &config.build.release,
         topics: &topics,
         queues: &queues,
-    }))
+    })))
+}
+
+/// The topics and queues of some groups.
+pub(crate) fn catalog_in(
+    replicas: &[Arc<LeaderService>],
+) -> (Vec<TopicDetails>, Vec<(QueueKey, QueueDescription)>) {
+    let (mut topics, mut queues) = (Vec::new(), Vec::new());
+    // Clones, so that requests are not blocked: clones share their pages.
+    for state in replicas.iter().map(|it| it.group.read(Clone::clone)) {
+        topics.extend(state.topics().details());
+        let of_clients = state.queues().filter(|(key, _)| !key.is_outbox());
+        queues.extend(of_clients.map(|(key, description)| (key.clone(), description)));
+    }
+    (topics, queues)
 }

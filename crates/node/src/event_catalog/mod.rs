@@ -2,6 +2,6 @@
 //! Read-only.
 
 mod asyncapi;
-mod correlation;
+pub(crate) mod correlation;
 pub(crate) mod endpoints;
 pub(crate) mod topics;

@@ -1,6 +1,7 @@
 //! Subscriptions of each topic, and violations of its contract.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 
 use axum::Json;
@@ -8,16 +9,19 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::message::{AttributeContent, AttributeValue, Content};
 use zonemq_queue::queues::attributes::Tags;
-use zonemq_queue::topics::command::{Subscriber, TopicDetails};
+use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::contract::Contract;
 use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope};
 use zonemq_sns::without_password;
 use zonemq_sqs::shared::arn_of_topic;
 use zonemq_world::World;
 
+use crate::console::group_queries::GroupQuery;
+use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
 use crate::node_state::NodeState;
 
@@ -27,8 +31,8 @@ const MAX_TOPICS: usize = 500;
 /// Stable: tools read it.
 #[derive(Debug, Serialize)]
 pub(crate) struct Topics {
-    topics: Vec<Topic>,
-    /// Whether there are more messages.
+    topics: Vec<Value>,
+    /// Whether there are more topics.
     more_topics: bool,
 }
 
@@ -92,17 +96,28 @@ impl SubscriberInfo {
     }
 }
 
-/// Topics as applied on this node.
-pub(crate) fn topics_of<W: World>(node: &NodeState<W>) -> Topics {
-    let states = node.groups.states();
-    let mut seen: Vec<(TopicDetails, _)> = Vec::new();
-    for state in &states {
-        let first = state.topics().details().take(MAX_TOPICS + 1);
-        seen.extend(first.map(|topic| (topic, state)));
+/// The first topics of some groups, as JSON: one more than is shown, if there are so many.
+pub(crate) type FirstTopics = Vec<(TopicKey, Value)>;
+
+/// The first topics of all parts.
+pub(crate) fn topics_of(parts: &[FirstTopics]) -> Topics {
+    let mut all = parts.concat();
+    all.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Topics {
+        more_topics: all.len() > MAX_TOPICS,
+        topics: all.into_iter().take(MAX_TOPICS).map(|(_, it)| it).collect(),
     }
-    seen.sort_by(|(one, _), (other, _)| one.key.cmp(&other.key));
-    let more_topics = seen.len() > MAX_TOPICS;
-    let topics = seen.into_iter().take(MAX_TOPICS).map(|(topic, state)| {
+}
+
+/// Topics as applied on this node.
+pub(crate) fn topics_in(replicas: &[Arc<LeaderService>]) -> FirstTopics {
+    replicas.iter().flat_map(|it| first_topics(it)).collect()
+}
+
+fn first_topics(replica: &LeaderService) -> FirstTopics {
+    // A clone, so that requests are not blocked: clones share their pages.
+    let state = replica.group.read(Clone::clone);
+    let topics = state.topics().details().take(MAX_TOPICS + 1).map(|topic| {
         let contract = topic.attributes.get("Contract");
         let subscribers = topic.subscribers.into_iter().map(|subscriber| {
             let queue = &subscriber.subscription.queue;
@@ -112,28 +127,26 @@ pub(crate) fn topics_of<W: World>(node: &NodeState<W>) -> Topics {
             };
             SubscriberInfo::of(subscriber, waiting)
         });
-        Topic {
+        let shown = Topic {
             name: topic.key.name.clone(),
             account: topic.key.account.clone(),
             region: topic.key.region.clone(),
             arn: arn_of_topic(&topic.key),
             fifo: topic.key.is_fifo(),
             contract: contract.and_then(|text| Contract::parse(text)),
-            breaches: node.groups.of_topic(&topic.key).contracts.of(&topic.key),
+            breaches: replica.contracts.of(&topic.key),
             subscribers: subscribers.collect(),
             tags: topic.tags,
-        }
+        };
+        (topic.key, json!(shown))
     });
-    Topics {
-        topics: topics.collect(),
-        more_topics,
-    }
+    topics.collect()
 }
 
 /// A message that is matched against filters, but not published.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct TestMessage {
+pub(crate) struct TestMessage {
     topic: TopicName,
     message: String,
     /// Type and value by name.
@@ -141,12 +154,27 @@ pub(super) struct TestMessage {
     attributes: BTreeMap<String, (String, String)>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct TopicName {
     account: String,
     region: String,
     name: String,
+}
+
+impl TopicName {
+    fn key(&self) -> TopicKey {
+        let TopicName {
+            account,
+            region,
+            name,
+        } = self.clone();
+        TopicKey {
+            account,
+            region,
+            name,
+        }
+    }
 }
 
 /// Subscriptions that would receive the message.
@@ -160,17 +188,18 @@ pub(super) struct Recipients {
 pub(super) async fn recipients<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Json(event): Json<TestMessage>,
-) -> Result<Json<Recipients>, (StatusCode, &'static str)> {
-    let TopicName {
-        account,
-        region,
-        name,
-    } = event.topic;
-    let topic = TopicKey {
-        account,
-        region,
-        name,
-    };
+) -> Result<Json<Recipients>, (StatusCode, String)> {
+    let route = node.groups.route_to_topic(&event.topic.key());
+    let question = GroupQuery::Recipients(json!(event));
+    let found = question.ask(&node, route, |it| ready(recipients_in(&it, event.clone())));
+    let missing = || (StatusCode::NOT_FOUND, "there is no such topic\n".to_owned());
+    let recipients = found.await?.ok_or_else(missing)?;
+    Ok(Json(Recipients { recipients }))
+}
+
+/// `None` if the topic does not exist.
+pub(crate) fn recipients_in(replica: &LeaderService, event: TestMessage) -> Option<Vec<String>> {
+    let topic = event.topic.key();
     let attributes = event.attributes.into_iter();
     let attributes = attributes.map(|(name, (data_type, text))| {
         let value = AttributeContent::Text(text);
@@ -183,12 +212,8 @@ pub(super) async fn recipients<W: World>(
         sender_id: String::new(),
         deduplication_id: None,
     };
-    let recipients = node
-        .groups
-        .of_topic(&topic)
+    let recipients = replica
         .group
-        .read(|state| state.recipients_of(&topic, &content));
-    let recipients = recipients.ok_or((StatusCode::NOT_FOUND, "there is no such topic\n"))?;
-    let recipients = recipients.iter().map(ToString::to_string).collect();
-    Ok(Json(Recipients { recipients }))
+        .read(|state| state.recipients_of(&topic, &content))?;
+    Some(recipients.iter().map(ToString::to_string).collect())
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
+use zonemq_queue::directory::MOST_QUEUE_GROUPS;
 use zonemq_queue::ids::GroupNumber;
 
 /// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
@@ -30,15 +31,17 @@ struct Progress {
     is_stalled: bool,
 }
 
+impl Default for Arrivals {
+    /// For all groups that a cluster can have.
+    fn default() -> Arrivals {
+        Arrivals::new((0..=MOST_QUEUE_GROUPS).map(GroupNumber))
+    }
+}
+
 impl Arrivals {
-    pub(crate) fn new(receivers: impl Iterator<Item = GroupNumber>) -> Arrivals {
+    fn new(receivers: impl Iterator<Item = GroupNumber>) -> Arrivals {
         let channels = receivers.map(|group| (group, Channel::default()));
         Arrivals(Arc::new(channels.collect()))
-    }
-
-    /// The receiving groups.
-    pub(crate) fn receivers(&self) -> impl Iterator<Item = GroupNumber> {
-        self.0.keys().copied()
     }
 
     /// Waits until the items before these numbers have arrived, except in channels that are stalled.

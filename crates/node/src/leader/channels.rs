@@ -1,18 +1,18 @@
 //! While this node leads a group, delivers the items of its [channels](zonemq_queue::channels) to the other groups.
 //!
-//! Each channel has a task of its own, so a group without a majority holds up no other. The state machines recognise
-//! what comes twice, so a task may end at any step, and a former leader does no harm.
+//! The channels are served side by side, so a group without a majority holds up no other. The state machines recognise
+//! what comes twice, so a delivery may end at any step, and a former leader does no harm.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt;
+use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_queue::channels::{Delivery, GroupCommand};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::{GroupNumber, QueueKey};
 use zonemq_queue::message::ContentPlace;
-use zonemq_raft::{Leadership, ProposeError};
+use zonemq_raft::ProposeError;
 use zonemq_world::World;
 
 use super::arrivals::LONGEST_WAIT;
@@ -40,56 +40,35 @@ enum Stalled {
     NoAcknowledgement,
 }
 
-/// Serves the channel from one group to another, until the first one ends.
-pub(crate) async fn deliver<W: World>(
-    node: Arc<NodeState<W>>,
-    from: LeaderService,
-    to: GroupNumber,
-) {
-    let channel = Channel {
-        router: &node.router,
-        from: &from,
-        to,
+/// Serves the channels from one group once the cluster has queue groups, until the group ends.
+pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, from: Arc<LeaderService>) {
+    let (router, from) = (&node.router, &*from);
+    let directory = node.groups.until_directory().await;
+    let others = directory.groups().filter(|to| to.0 != from.group.id().0);
+    let channels: Vec<Channel<'_>> = others.map(|to| Channel { router, from, to }).collect();
+    let lead = || async {
+        let all = join_all(channels.iter().map(Channel::run));
+        tokio::join!(all, find_missing_queues(router, from));
     };
-    while_leading(node.config.id, &from, || channel.run()).await;
+    from.while_leading(node.config.id, lead).await;
 }
 
-/// Lets dead letters leave again once their queue exists again. Runs until the group ends.
-pub(crate) async fn find_missing_queues<W: World>(node: Arc<NodeState<W>>, service: LeaderService) {
-    let search = || async {
-        loop {
-            sleep(SEARCH_PAUSE).await;
-            let missing: Vec<(QueueKey, bool)> = service.group.read(|state| {
-                let missing = state.missing_dead_letter_queues();
-                missing.map(|(key, named)| (key.clone(), named)).collect()
-            });
-            for (queue, is_named) in missing {
-                let question = Command::GetQueueUrl {
-                    queue: queue.clone(),
-                };
-                if !is_named || matches!(node.router.execute(question, None).await, Ok(Ok(_))) {
-                    // If this fails, the queue is still missing at the next search.
-                    let _ = service.maintain(GroupCommand::QueueFound(queue)).await;
-                }
+/// Lets dead letters leave again once their queue exists again.
+async fn find_missing_queues(router: &Router, service: &LeaderService) {
+    loop {
+        sleep(SEARCH_PAUSE).await;
+        let missing: Vec<(QueueKey, bool)> = service.group.read(|state| {
+            let missing = state.missing_dead_letter_queues();
+            missing.map(|(key, named)| (key.clone(), named)).collect()
+        });
+        for (queue, is_named) in missing {
+            let question = Command::GetQueueUrl {
+                queue: queue.clone(),
+            };
+            if !is_named || matches!(router.execute(question, None).await, Ok(Ok(_))) {
+                // If this fails, the queue is still missing at the next search.
+                let _ = service.maintain(GroupCommand::QueueFound(queue)).await;
             }
-        }
-    };
-    while_leading(node.config.id, &service, search).await;
-}
-
-/// Starts `work` whenever this node begins to lead, and cancels it when it stops.
-async fn while_leading<F: Future<Output = ()>>(
-    me: u64,
-    service: &LeaderService,
-    work: impl Fn() -> F,
-) {
-    let mut leadership = service.group.leadership();
-    let leads = |now: &Leadership| now.leader == Some(me);
-    while leadership.wait_for(leads).await.is_ok() {
-        let has_ended = leadership.wait_for(|now| !leads(now)).map(|it| it.is_err());
-        tokio::select! {
-            () = work() => {}
-            has_ended = has_ended => if has_ended { return },
         }
     }
 }

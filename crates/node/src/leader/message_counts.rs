@@ -8,7 +8,7 @@ use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use zonemq_queue::command::{Command, Event, Outcome, Reply};
 use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{ReceivedMessage, SentMessage};
@@ -60,7 +60,7 @@ impl Counters {
 }
 
 /// Messages of one queue while this node led, since its start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Counts {
     /// Acknowledged sends.
     pub(crate) sent: u64,

@@ -16,4 +16,5 @@ pub(crate) mod queue_readings;
 pub(crate) mod request_ids;
 pub(crate) mod rules_upgrade;
 pub(crate) mod service;
+pub(crate) mod tasks;
 pub(crate) mod topic_contracts;

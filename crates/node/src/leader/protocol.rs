@@ -22,6 +22,8 @@ pub(crate) enum LeaderRequest {
     /// Wait until the leader's node has applied this entry of the cluster's own group, and its group goes by that.
     /// Leaders of earlier releases do not know it: with one group, it is sent for `/admin/reset` only.
     CatchUp(u64),
+    /// Execute a command that [spans groups](Command::spans_groups), for a router that has taken care of the others.
+    ExecutePart(Option<Box<AskedBy>>, Box<Request>),
 }
 
 /// A waiting receiver.

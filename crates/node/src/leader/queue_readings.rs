@@ -1,5 +1,6 @@
 //! Reads the state of all queues, and records it every few seconds.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -39,10 +40,8 @@ pub(crate) fn read_queue(leader: &LeaderService, queue: &QueueKey) -> Option<Que
 }
 
 /// The queues of all groups, in the order of their keys.
-pub(crate) fn read_all_queues<'g>(
-    groups: impl Iterator<Item = &'g LeaderService>,
-) -> Vec<QueueReading> {
-    let mut all: Vec<QueueReading> = groups.flat_map(read_queues).collect();
+pub(crate) fn read_all_queues(groups: &[Arc<LeaderService>]) -> Vec<QueueReading> {
+    let mut all: Vec<QueueReading> = groups.iter().flat_map(|it| read_queues(it)).collect();
     all.sort_by(|one, other| one.key.cmp(&other.key));
     all
 }
@@ -74,7 +73,7 @@ fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
 
 /// Records the state of all queues until it is dropped. All nodes do so at the same times, so that the messages that
 /// passed through each of them can be added up.
-pub(crate) async fn keep_history(me: u64, leader: LeaderService) {
+pub(crate) async fn keep_history(me: u64, leader: Arc<LeaderService>) {
     let leadership = leader.group.leadership();
     let step = STEP.as_millis().try_into().unwrap_or(u64::MAX);
     loop {

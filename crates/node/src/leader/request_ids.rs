@@ -33,6 +33,11 @@ impl Session {
         }
     }
 
+    /// A session with the same id: each group knows only its own sessions.
+    pub(crate) fn for_another_group(&self) -> Session {
+        Session::new(self.id.0)
+    }
+
     fn locked(&self) -> MutexGuard<'_, Numbers> {
         // Each critical section leaves the numbers consistent.
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)

@@ -1,9 +1,10 @@
 //! The leader's service: proposes commands, and lets receivers of empty queues wait.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until};
 use zonemq_queue::channels::GroupCommand;
@@ -14,7 +15,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::TopicError;
-use zonemq_raft::{Group, ProposeError};
+use zonemq_raft::{Group, Leadership, ProposeError};
 
 use super::admission::Admission;
 use super::arrivals::Arrivals;
@@ -44,8 +45,6 @@ enum Poll {
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderService {
     pub(crate) group: Arc<Group>,
-    /// Numbers the requests of this node to the group, whichever node leads. With one session for all groups, a request
-    /// that hangs would keep the replies of the others in memory.
     pub(crate) session: Arc<Session>,
     /// `None` for the cluster's own group.
     pub(crate) queue_group: Option<QueueGroup>,
@@ -54,6 +53,8 @@ pub(crate) struct LeaderService {
     /// Wakes the driver of message move tasks.
     pub(crate) move_task_started: Arc<Notify>,
     pub(crate) disk_monitor: DiskMonitor,
+    /// Whether too few voters of this queue group have free space.
+    pub(crate) lacks_disk_space: Arc<AtomicBool>,
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
     pub(crate) admission: Admission,
@@ -74,16 +75,11 @@ impl LeaderService {
             }
             Box::pin(queue_group.prepare(self)).await?;
         }
-        let request = match request {
-            LeaderRequest::Execute(request) => request,
-            LeaderRequest::ExecuteFor(by, mut request) => {
-                if let Err(refusal) = self.allows(&by, &request.command) {
-                    return Ok(LeaderReply::Done(Err(refusal)));
-                }
-                let changes = request.command.changes_queues();
-                request.asked_by = changes.then(|| Box::new(by.for_the_log()));
-                request
-            }
+        let is_part = matches!(request, LeaderRequest::ExecutePart(..));
+        let (by, mut request) = match request {
+            LeaderRequest::Execute(request) => (None, request),
+            LeaderRequest::ExecuteFor(by, request) => (Some(by), request),
+            LeaderRequest::ExecutePart(by, request) => (by, request),
             // Boxed, so that the future of a send is smaller than that of a waiting receiver.
             LeaderRequest::Wait(wait) => return Box::pin(self.wait(*wait)).await,
             LeaderRequest::Check(by, command) => return Box::pin(self.check(by, command)).await,
@@ -92,6 +88,23 @@ impl LeaderService {
                 return Ok(LeaderReply::Applied(self.group.applied_index()));
             }
         };
+        if !is_part && request.command.spans_groups() && self.has_directory().await? {
+            return Ok(LeaderReply::Done(Err(CommandError::NeedsDirectory)));
+        }
+        if let Some(by) = by {
+            if let Err(mut refusal) = self.allows(&by, &request.command) {
+                // Another group has the policy that may allow it.
+                if self
+                    .group
+                    .read(|state| state.is_misdirected(&request.command))
+                {
+                    refusal = CommandError::NeedsDirectory;
+                }
+                return Ok(LeaderReply::Done(Err(refusal)));
+            }
+            let changes = request.command.changes_queues();
+            request.asked_by = changes.then(|| Box::new(by.for_the_log()));
+        }
         let counted = self.message_counters.request(&request.command);
         let reply = self.execute(request).await?;
         if let (Some(counted), LeaderReply::Done(reply)) = (counted, &reply) {
@@ -101,9 +114,44 @@ impl LeaderService {
         Ok(reply)
     }
 
+    /// A new leader knows that only after it has applied the entries of its predecessor.
+    async fn has_directory(&self) -> Result<bool, ProposeError> {
+        self.confirm_leadership().await?;
+        Ok(self.group.read(|state| state.directory().is_in_force()))
+    }
+
+    /// Whether sends are rejected if this node leads. If its own log runs out of space, they are at once.
+    pub(crate) fn refuses_sends(&self) -> bool {
+        match self.queue_group {
+            None => self.disk_monitor.are_sends_refused(true),
+            Some(_) => self.lacks_disk_space.load(Relaxed) || self.disk_monitor.is_log_full(),
+        }
+    }
+
+    /// Starts `work` whenever this node begins to lead, and cancels it when it stops. Returns when the group ends.
+    pub(crate) async fn while_leading<F: Future<Output = ()>>(
+        &self,
+        me: u64,
+        work: impl Fn() -> F,
+    ) {
+        let mut leadership = self.group.leadership();
+        let leads = |now: &Leadership| now.leader == Some(me);
+        while leadership.wait_for(leads).await.is_ok() {
+            let has_ended = leadership.wait_for(|now| !leads(now)).map(|it| it.is_err());
+            tokio::select! {
+                () = work() => {}
+                has_ended = has_ended => if has_ended { return },
+            }
+        }
+    }
+
     /// Wakes receivers and the tasks of channels as batches are applied and as time passes. While this node leads, also
     /// counts messages that queues get from topics and from each other.
-    pub(crate) async fn wake_receivers(self, me: u64, events: mpsc::Receiver<Vec<Event>>) {
+    pub(crate) async fn wake_receivers(
+        self: Arc<Self>,
+        me: u64,
+        events: mpsc::Receiver<Vec<Event>>,
+    ) {
         let leadership = self.group.leadership();
         let count = |events: &[Event]| {
             for event in events {
@@ -169,7 +217,7 @@ impl LeaderService {
     async fn execute(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
         match &request.command {
             Command::SendMessages { .. } | Command::Publish { .. } | Command::Deliver(_)
-                if self.disk_monitor.refuses_sends() =>
+                if self.refuses_sends() =>
             {
                 Ok(LeaderReply::Done(Err(CommandError::StorageFull)))
             }

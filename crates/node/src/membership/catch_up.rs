@@ -13,7 +13,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(5);
 
 /// Replication progress of the other nodes.
 #[derive(Debug, Default)]
-pub(super) struct CatchUp {
+pub(crate) struct CatchUp {
     /// Lengths of this node's log, the latest last.
     log_lengths: VecDeque<(Instant, u64)>,
     /// Since when each node has kept up.
@@ -22,7 +22,7 @@ pub(super) struct CatchUp {
 
 impl CatchUp {
     /// Records the durable index of each node, and the length of the leader's log.
-    pub(super) fn record(&mut self, now: Instant, length: u64, durable: &[(u64, u64)]) {
+    pub(crate) fn record(&mut self, now: Instant, length: u64, durable: &[(u64, u64)]) {
         self.log_lengths.push_back((now, length));
         let is_old = |mark: &(Instant, u64)| now.duration_since(mark.0) >= MAX_LAG;
         while self.log_lengths.get(1).is_some_and(is_old) {
@@ -41,7 +41,7 @@ impl CatchUp {
     }
 
     /// Whether a node has kept up for a while.
-    pub(super) fn has_kept_up(&self, now: Instant, node: u64) -> bool {
+    pub(crate) fn has_kept_up(&self, now: Instant, node: u64) -> bool {
         let since = self.keeps_up_since.get(&node);
         since.is_some_and(|since| now.duration_since(*since) >= STABLE_AFTER)
     }

@@ -22,6 +22,7 @@ use crate::config::Member;
 use crate::console::fan_out::query_node;
 use crate::console::inspection::Inspection;
 use crate::node_state::NodeState;
+use crate::routing::route::Route;
 
 const MEMBERS: &str = "/admin/members";
 /// The same limit as in `zonemq node`.
@@ -73,6 +74,8 @@ struct Accepted {
     voters: BTreeSet<u64>,
     /// Nodes that did not vote before.
     new_voters: Vec<u64>,
+    /// Whether the node's replicas of queue groups move to other nodes.
+    moves_queue_groups: bool,
 }
 
 /// A member. Field names are part of the API.
@@ -94,6 +97,10 @@ struct MemberInfo {
     last_log_index: u64,
     /// State of its replica, if it responds: `whole`, `empty` or `filling`.
     copy: Option<String>,
+    /// The queue groups in which it votes, as their leaders last reported.
+    queue_groups: Vec<u32>,
+    /// Whether a queue group may count on it.
+    is_needed_by_queue_groups: bool,
 }
 
 /// The fields of an overview that are needed here.
@@ -117,6 +124,18 @@ async fn list<W: World>(
 ) -> Json<Vec<MemberInfo>> {
     let seen = query_members(&node).await;
     let members = node.cluster().members();
+    let desired = node.cluster().read(|state| state.members().clone());
+    let queue_groups = |id: u64| {
+        let reports = node
+            .groups
+            .queue_groups()
+            .iter()
+            .filter_map(Route::last_report);
+        reports
+            .filter(|it| it.members.is_voter(id))
+            .map(|it| it.group)
+            .collect()
+    };
     let overviews = seen.iter().filter_map(|(.., overview)| overview.as_ref());
     let last_log_index = overviews.map(|it| it.last_log_index).max().unwrap_or(0);
     let listed = seen
@@ -140,6 +159,8 @@ async fn list<W: World>(
             applied_index: overview.as_ref().map(|it| it.applied_index),
             last_log_index,
             copy: overview.map(|it| it.copy),
+            queue_groups: queue_groups(member.id),
+            is_needed_by_queue_groups: node.groups.may_need(member.id, &desired),
         });
     let mut listed: Vec<MemberInfo> = listed.collect();
     // Nodes that are being removed.
@@ -160,6 +181,8 @@ async fn list<W: World>(
         applied_index: None,
         last_log_index,
         copy: None,
+        queue_groups: queue_groups(id),
+        is_needed_by_queue_groups: node.groups.may_need(id, &desired),
     }));
     Json(listed)
 }
@@ -237,6 +260,7 @@ async fn change<W: World>(
         ChangeRequest::Join(new_node) => return join(&node, new_node).await,
         ChangeRequest::Replace { node } => Change::Replace(node),
         ChangeRequest::Remove { node } => Change::Remove(node),
+        ChangeRequest::Drain { node: id } if node.groups.are_several() => Change::DrainGroups(id),
         ChangeRequest::Drain { node } => Change::Drain(node),
         ChangeRequest::Undrain { node } => Change::Undrain(node),
     };
@@ -393,7 +417,11 @@ async fn apply_change<W: World>(
     if !wanted.is_empty() {
         execute(node, MemberCommand::Change { revision, wanted }).await?;
     }
-    Ok(Accepted { voters, new_voters })
+    Ok(Accepted {
+        voters,
+        new_voters,
+        moves_queue_groups: node.groups.are_several(),
+    })
 }
 
 async fn execute<W: World>(

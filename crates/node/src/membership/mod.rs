@@ -3,10 +3,10 @@
 //! The desired members are part of the replicated state (`queue/src/cluster/members.rs`). `plan` decides on them,
 //! `reconciler` changes Raft's membership accordingly, and `endpoints` serves requests of the operator.
 
-mod catch_up;
+pub(crate) mod catch_up;
 pub(crate) mod endpoints;
 pub(crate) mod member_list;
-mod plan;
+pub(crate) mod plan;
 pub(crate) mod reconciler;
 pub(crate) mod unresponsive;
 pub(crate) mod zone_risk;

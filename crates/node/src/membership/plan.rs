@@ -9,6 +9,11 @@ use super::zone_risk::{ZoneRisk, zone_risk};
 /// Three voters tolerate the loss of one. With this many zones, five are worth it, which tolerate the loss of two.
 const ZONES_FOR_FIVE: usize = 5;
 
+/// The best number of voters for a group in a cluster with this many zones.
+pub(crate) fn voters_for_zones(zones: usize) -> usize {
+    if zones >= ZONES_FOR_FIVE { 5 } else { 3 }
+}
+
 /// A member, as far as the plan depends on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MemberStatus {
@@ -30,6 +35,8 @@ pub(super) enum Change {
     Remove(u64),
     /// Give its vote to another node, so that it can be stopped.
     Drain(u64),
+    /// The same in a cluster with queue groups, where every node may have votes.
+    DrainGroups(u64),
     /// Allow it to vote again.
     Undrain(u64),
 }
@@ -78,7 +85,7 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
     let leaving = match change {
         Change::Grow => None,
         Change::Undrain(id) => return undrain(nodes, id),
-        Change::Replace(id) | Change::Remove(id) | Change::Drain(id) => {
+        Change::Replace(id) | Change::Remove(id) | Change::Drain(id) | Change::DrainGroups(id) => {
             let leaving = nodes.iter().find(|node| node.id == id);
             Some(leaving.ok_or(PlanError::Unknown(id))?)
         }
@@ -164,12 +171,16 @@ fn voters_after(
     eligible: &[&MemberStatus],
 ) -> usize {
     let zones: BTreeSet<&str> = eligible.iter().map(|node| node.zone.as_str()).collect();
-    let best = if zones.len() >= ZONES_FOR_FIVE { 5 } else { 3 };
+    let best = voters_for_zones(zones.len());
     let odd = |count: usize| count - usize::from(count.is_multiple_of(2) && count > 0);
     match change {
         Change::Grow => before.max(odd(best.min(eligible.len()))),
         Change::Remove(_) if loses_vote => odd((before - 1).max(best.min(eligible.len()))),
-        Change::Replace(_) | Change::Drain(_) | Change::Undrain(_) | Change::Remove(_) => before,
+        Change::Replace(_)
+        | Change::Drain(_)
+        | Change::DrainGroups(_)
+        | Change::Undrain(_)
+        | Change::Remove(_) => before,
     }
 }
 
@@ -202,7 +213,7 @@ fn difference(
     let voters: BTreeSet<u64> = after.iter().map(|node| node.id).collect();
     let wanted_of = |node: &MemberStatus| match change {
         Change::Replace(id) | Change::Remove(id) if id == node.id => None,
-        Change::Drain(id) if id == node.id => Some(NodeRole::Drained),
+        Change::Drain(id) | Change::DrainGroups(id) if id == node.id => Some(NodeRole::Drained),
         _ if voters.contains(&node.id) => Some(NodeRole::Voter),
         _ if node.wanted == NodeRole::Drained => Some(NodeRole::Drained),
         _ => Some(NodeRole::Learner),

@@ -77,7 +77,10 @@ impl Reconciler {
         }
         let me = node.config.id;
         // The node stays until the others do not rely on it any more. If it leads, it removes itself from the voters.
-        if members.have_removed(me) && !node.cluster().may_lead() {
+        if members.have_removed(me)
+            && !node.cluster().may_lead()
+            && !node.groups.may_need(me, &members)
+        {
             node.router.peers.note_removal();
             return Round::Idle;
         }
@@ -101,7 +104,7 @@ impl Reconciler {
         for node in self.unresponsive.record(Instant::now(), &silent) {
             tracing::warn!("n{node} does not answer. {}", advice_if_lost(node));
         }
-        match self.take_next_step(node, &desired_members(&members)).await {
+        match self.take_next_step(node, &members).await {
             Round::Idle => self.grow(node, &members).await,
             Round::Changed => Round::Changed,
         }
@@ -137,18 +140,18 @@ impl Reconciler {
     }
 
     /// Takes the next step towards the desired members.
-    async fn take_next_step<W: World>(
-        &mut self,
-        node: &NodeState<W>,
-        wanted: &WantedMembers,
-    ) -> Round {
-        let group = node.cluster();
+    async fn take_next_step<W: World>(&mut self, node: &NodeState<W>, desired: &Members) -> Round {
+        let (group, wanted) = (node.cluster(), &desired_members(desired));
         let now = Instant::now();
         let length = group.status().last_log_index;
         self.catch_up.record(now, length, &group.durable_indexes());
         let members = group.members();
-        let leaving =
-            |node: &u64| members.learners.contains(node) && !wanted.learners.contains(node);
+        // The other nodes refuse a node that was removed here, so its queue groups must have moved first.
+        let leaving = |id: &u64| {
+            members.learners.contains(id)
+                && !wanted.learners.contains(id)
+                && !node.groups.may_need(*id, desired)
+        };
         self.leaving_since.retain(|node, _| leaving(node));
         for node in members.learners.iter().filter(|node| leaving(node)) {
             self.leaving_since.entry(*node).or_insert(now);
@@ -156,7 +159,7 @@ impl Reconciler {
         let has_kept_up = |node| self.catch_up.has_kept_up(now, node);
         let has_stopped = |node| {
             let since = self.leaving_since.get(&node);
-            !group.answers(node) || since.is_some_and(|since| since.elapsed() >= FINISH_TIMEOUT)
+            since.is_some_and(|since| !group.answers(node) || since.elapsed() >= FINISH_TIMEOUT)
         };
         let step = Step::next(node.config.id, &members, wanted, has_kept_up, has_stopped);
         if self.logged_step.as_ref() != Some(&step) {

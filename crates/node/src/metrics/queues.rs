@@ -122,7 +122,7 @@ impl QueueMetrics {
 
     /// Reads the current values of all queues. The named ones have their own series before others.
     pub(super) fn read(&self, groups: &Groups, named: &NamedQueues) {
-        let all = read_all_queues(groups.with_queues())
+        let all = read_all_queues(&groups.with_queues())
             .into_iter()
             .map(|reading| Queue {
                 oldest_seconds: reading.oldest_age_millis.unwrap_or(0) / 1000,
@@ -131,7 +131,7 @@ impl QueueMetrics {
                 moved: reading.moved,
             });
         let mut moved = Counts::default();
-        for counts in groups.with_queues().map(|it| it.message_counters.total()) {
+        for counts in groups.replicas().map(|it| it.message_counters.total()) {
             moved.sent += counts.sent;
             moved.received += counts.received;
             moved.deleted += counts.deleted;

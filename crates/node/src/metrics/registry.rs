@@ -235,9 +235,10 @@ impl Metrics {
         active_faults: usize,
         usage: Option<&Usage>,
     ) -> String {
-        groups.all().for_each(|group| self.read_group(group));
+        self.clear_groups();
+        groups.replicas().for_each(|it| self.read_group(&it.group));
         self.queues.read(groups, named);
-        let waiting: usize = groups.with_queues().map(|it| it.waiters.count()).sum();
+        let waiting: usize = groups.replicas().map(|it| it.waiters.count()).sum();
         self.waiting_receivers.set(gauge_value(waiting as u64));
         let disk = &groups.of_cluster().disk_monitor;
         self.disk_free.set(gauge_value(disk.free_bytes()));
@@ -258,6 +259,25 @@ impl Metrics {
         // Writing to a string cannot fail.
         let _ = encode(&mut text, &self.registry);
         text
+    }
+
+    /// A replica that has moved to another node has no series any more.
+    fn clear_groups(&self) {
+        for family in [
+            &self.is_leader,
+            &self.hears_majority,
+            &self.silent_members,
+            &self.term,
+            &self.last_log_index,
+            &self.committed_index,
+            &self.applied_index,
+            &self.snapshot_index,
+            &self.scrub_passes,
+            &self.scrub_damaged,
+            &self.remembered_replies,
+        ] {
+            family.clear();
+        }
     }
 
     fn read_group(&self, group: &Group) {

@@ -3,6 +3,7 @@
 use futures_util::future::{join_all, try_join_all};
 use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::command::{Command, Reply};
+use zonemq_queue::ids::GroupNumber;
 
 use super::router::{Router, Unavailable};
 use crate::leader::service::LeaderService;
@@ -16,8 +17,8 @@ impl Router {
         limit: u16,
         asked_by: Option<&AskedBy>,
     ) -> Result<Reply, Unavailable> {
-        let ask = |service| self.execute_in(service, command.clone(), asked_by);
-        let pages = try_join_all(self.groups.with_queues().map(ask)).await?;
+        let ask = |route| self.execute_part(route, command, asked_by);
+        let pages = try_join_all(self.groups.routes_to_queues().map(ask)).await?;
         let merged = pages.into_iter().reduce(|all, page| {
             let mut all = all?;
             all.merge_page(page?, limit);
@@ -34,8 +35,13 @@ impl Router {
         if !self.groups.are_several() {
             return Ok(());
         }
-        let index = self.catch_up(self.groups.of_cluster(), 0).await?;
-        let each = self.groups.with_queues().map(|it| self.catch_up(it, index));
+        let index = self
+            .catch_up(self.groups.route(GroupNumber::CLUSTER), 0)
+            .await?;
+        let each = self
+            .groups
+            .routes_to_queues()
+            .map(|it| self.catch_up(it, index));
         join_all(each)
             .await
             .into_iter()
@@ -44,7 +50,8 @@ impl Router {
 
     /// Waits until this node's replica of a group has applied all that was committed before.
     pub(crate) async fn until_current(&self, service: &LeaderService) -> Result<(), Unavailable> {
-        let index = self.catch_up(service, 0).await?;
+        let route = self.groups.route(GroupNumber(service.group.id().0));
+        let index = self.catch_up(route, 0).await?;
         let applied =
             tokio::time::timeout(self.request_timeout, service.group.until_applied(index));
         let is_behind = || Unavailable::because("This node is behind the leader: try again.");

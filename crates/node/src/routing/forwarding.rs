@@ -1,11 +1,15 @@
 //! Forwards requests to the leader, and serves those of other nodes.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
 
 use super::groups::Groups;
+use super::route::Route;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
+use crate::placement::reports::{REPORTS, Reports};
 
 /// The response of the other node. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,13 +41,25 @@ pub(crate) async fn to_leader(
 }
 
 /// Serves forwarded requests until `forwarded` closes.
-pub(crate) async fn serve(groups: Groups, mut forwarded: mpsc::Receiver<ForwardedRequest>) {
+pub(crate) async fn serve(
+    groups: Arc<Groups>,
+    reports: Arc<Reports>,
+    mut forwarded: mpsc::Receiver<ForwardedRequest>,
+) {
     while let Some(ForwardedRequest {
         group,
         request,
         mut reply,
     }) = forwarded.recv().await
     {
+        if group == REPORTS {
+            // A report of a later release may not be understood. The peer then counts as silent.
+            if let Ok(report) = codec::decode(&request) {
+                reports.hear(report);
+            }
+            tokio::spawn(reply.send(codec::encode(&reports.own()).into()));
+            continue;
+        }
         let groups = groups.clone();
         tokio::spawn(async move {
             let answer = tokio::select! {
@@ -57,7 +73,7 @@ pub(crate) async fn serve(groups: Groups, mut forwarded: mpsc::Receiver<Forwarde
 }
 
 async fn answer(groups: &Groups, group: GroupId, request: &[u8]) -> ForwardReply {
-    let Some(leader) = groups.get(group) else {
+    let Some(leader) = groups.get(group).and_then(Route::replica) else {
         let reason = format!("the node has no replica of group {}", group.0);
         return ForwardReply::TryAgain { reason };
     };

@@ -1,110 +1,159 @@
-//! The Raft groups of this node, and which of them holds what.
+//! The Raft groups of the cluster: which of them holds what, and which have a replica on this node.
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 
-use zonemq_queue::command::Command;
-use zonemq_queue::directory::Directory;
+use tokio::sync::watch;
+use zonemq_queue::cluster::members::Members;
+use zonemq_queue::directory::{Directory, MOST_QUEUE_GROUPS};
 use zonemq_queue::ids::{GroupNumber, QueueKey, TopicKey};
 use zonemq_queue::state::State;
-use zonemq_queue::topics::command::{SubscriptionsOf, TopicCommand};
-use zonemq_raft::{Group, GroupId};
+use zonemq_raft::{Group, GroupId, Leadership};
 
+use super::route::Route;
 use crate::leader::service::LeaderService;
 
-/// The groups that each node hosts, the cluster's own first.
-pub(crate) fn hosted(directory: Directory) -> Vec<GroupId> {
-    (0..=directory.queue_groups).map(GroupId).collect()
-}
-
-/// The groups of this node, each with its service. Clones share them.
-#[derive(Clone, Debug)]
+/// The groups of the cluster.
+#[derive(Debug)]
 pub(crate) struct Groups {
-    directory: Directory,
-    /// By number.
-    services: Arc<[LeaderService]>,
+    cluster: Arc<LeaderService>,
+    /// By number, for as many groups as a cluster can have.
+    routes: Vec<Route>,
+    /// The highest number of a group that has had a replica here.
+    last_held: AtomicUsize,
+    /// A copy from the cluster's own group, once it is in force.
+    directory: OnceLock<Directory>,
+    no_directory: Directory,
+    /// The members with the placement of the queue groups. Empty in a cluster that has none.
+    pub(crate) placed: watch::Sender<Arc<Members>>,
+    /// Notifies when a replica of a queue group on this node comes or goes, or has a new leader or new members.
+    pub(crate) news: watch::Sender<()>,
 }
 
 impl Groups {
-    /// Takes a service for each of the [`hosted`] groups, in that order.
-    pub(crate) fn new(directory: Directory, services: Vec<LeaderService>) -> Groups {
-        let ids = services.iter().map(|service| service.group.id());
-        assert!(ids.eq(hosted(directory)), "each hosted group has a service");
-        let services = services.into();
-        Groups {
-            directory,
-            services,
+    /// Also returns where the leaders of the queue groups are published, beginning with group 1.
+    pub(crate) fn new(cluster: Arc<LeaderService>) -> (Groups, Vec<watch::Sender<Leadership>>) {
+        let session = &cluster.session;
+        let own = Route::new(
+            GroupId::CLUSTER,
+            session.clone(),
+            cluster.group.leadership(),
+        );
+        own.set_replica(Some(cluster.clone()));
+        let (mut routes, mut leaders) = (vec![own], Vec::new());
+        for id in (1..=MOST_QUEUE_GROUPS).map(GroupId) {
+            let (leader, leadership) = watch::channel(Leadership::default());
+            routes.push(Route::new(
+                id,
+                Arc::new(session.for_another_group()),
+                leadership,
+            ));
+            leaders.push(leader);
         }
+        let groups = Groups {
+            cluster,
+            routes,
+            last_held: AtomicUsize::new(0),
+            directory: OnceLock::new(),
+            no_directory: Directory::default(),
+            placed: watch::Sender::default(),
+            news: watch::Sender::default(),
+        };
+        (groups, leaders)
     }
 
-    /// The group with the members, access keys, secrets and rules version of the cluster.
+    /// The group with the members, access keys, secrets and rules version of the cluster. Every node has a replica.
     pub(crate) fn cluster(&self) -> &Arc<Group> {
-        &self.services[0].group
+        &self.cluster.group
     }
 
     /// The service of that group.
-    pub(crate) fn of_cluster(&self) -> &LeaderService {
-        &self.services[0]
+    pub(crate) fn of_cluster(&self) -> &Arc<LeaderService> {
+        &self.cluster
     }
 
-    /// Whether there are queue groups.
-    pub(crate) fn are_several(&self) -> bool {
-        self.services.len() > 1
-    }
-
-    /// Clones of the states with queues and topics, for readers that must not block requests. Clones share their pages.
-    pub(crate) fn states(&self) -> Vec<State> {
-        let groups = self.with_queues();
-        groups.map(|it| it.group.read(Clone::clone)).collect()
-    }
-
-    /// The groups that hold queues and topics.
-    pub(crate) fn with_queues(&self) -> impl Iterator<Item = &LeaderService> {
-        self.directory.groups().map(|group| self.numbered(group))
-    }
-
-    /// The group that holds a queue, or would hold it.
-    pub(crate) fn of_queue(&self, queue: &QueueKey) -> &LeaderService {
-        self.numbered(self.directory.group_of_queue(queue))
-    }
-
-    /// The group that holds a topic with its subscriptions, or would hold it.
-    pub(crate) fn of_topic(&self, topic: &TopicKey) -> &LeaderService {
-        self.numbered(self.directory.group_of_topic(topic))
-    }
-
-    /// Takes a number of the directory.
-    fn numbered(&self, group: GroupNumber) -> &LeaderService {
-        &self.services[group.0 as usize]
-    }
-
-    /// The group that executes a command.
-    pub(crate) fn of_command(&self, command: &Command) -> &LeaderService {
-        let topic = match command {
-            Command::Publish { topic, .. } => Some(&**topic),
-            Command::Topic(command) => match &**command {
-                TopicCommand::ListSubscriptions {
-                    of: SubscriptionsOf::Topic(topic),
-                    ..
-                } => Some(topic),
-                other => other.topic(),
-            },
-            Command::Deliver(delivery) => return self.numbered(delivery.to),
-            _ => None,
+    /// The directory, as far as this node knows.
+    pub(crate) fn directory(&self) -> &Directory {
+        let in_force = |state: &State| {
+            Some(state.directory())
+                .filter(|it| it.is_in_force())
+                .cloned()
         };
-        match (command.queue(), topic) {
-            (Some(queue), _) => self.of_queue(queue),
-            (None, Some(topic)) => self.of_topic(topic),
-            (None, None) => self.of_cluster(),
-        }
+        let known = self.directory.get().or_else(|| {
+            let found = self.cluster().read(in_force)?;
+            Some(self.directory.get_or_init(|| found))
+        });
+        known.unwrap_or(&self.no_directory)
     }
 
-    /// The group that a peer has named.
-    pub(crate) fn get(&self, id: GroupId) -> Option<&LeaderService> {
-        self.services.get(id.0 as usize)
+    /// Waits until the directory is in force.
+    pub(crate) async fn until_directory(&self) -> &Directory {
+        let is_in_force = |it: &Arc<Members>| !it.placement().is_empty() && !it.is_founding();
+        // The sender lives as long as `self`.
+        let _ = self.placed.subscribe().wait_for(is_in_force).await;
+        self.directory()
     }
 
-    /// All groups, the cluster's own first.
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<Group>> {
-        self.services.iter().map(|service| &service.group)
+    /// Whether queues are spread over queue groups.
+    pub(crate) fn are_several(&self) -> bool {
+        self.directory().is_in_force()
+    }
+
+    /// The way to a group of the directory.
+    pub(crate) fn route(&self, group: GroupNumber) -> &Route {
+        &self.routes[group.0 as usize]
+    }
+
+    /// The way to a group that a peer has named.
+    pub(crate) fn get(&self, id: GroupId) -> Option<&Route> {
+        self.routes.get(id.0 as usize)
+    }
+
+    /// The ways to the groups that hold queues and topics.
+    pub(crate) fn routes_to_queues(&self) -> impl Iterator<Item = &Route> {
+        self.directory().groups().map(|group| self.route(group))
+    }
+
+    /// The ways to the queue groups that are placed.
+    pub(crate) fn queue_groups(&self) -> &[Route] {
+        &self.routes[1..=self.placed.borrow().placement().len()]
+    }
+
+    /// The way to the group that holds a queue, or would hold it.
+    pub(crate) fn route_to_queue(&self, queue: &QueueKey) -> &Route {
+        self.route(self.directory().group_of_queue(queue))
+    }
+
+    /// The same for a topic with its subscriptions.
+    pub(crate) fn route_to_topic(&self, topic: &TopicKey) -> &Route {
+        self.route(self.directory().group_of_topic(topic))
+    }
+
+    /// The replicas on this node that hold queues and topics.
+    pub(crate) fn with_queues(&self) -> Vec<Arc<LeaderService>> {
+        self.routes_to_queues().filter_map(Route::replica).collect()
+    }
+
+    /// All replicas on this node, that of the cluster's own group first.
+    pub(crate) fn replicas(&self) -> impl Iterator<Item = Arc<LeaderService>> {
+        let held = &self.routes[..=self.last_held.load(Relaxed)];
+        held.iter().filter_map(Route::replica)
+    }
+
+    /// Adds or removes the replica of a queue group.
+    pub(crate) fn set_replica(&self, route: &Route, replica: Option<Arc<LeaderService>>) {
+        route.set_replica(replica);
+        self.last_held.fetch_max(route.id.0 as usize, Relaxed);
+        self.news.send_replace(());
+    }
+
+    /// Whether a queue group may still count on a node. Only its leader can say that it does not.
+    pub(crate) fn may_need(&self, node: u64, members: &Members) -> bool {
+        let is_without = |(voters, route): (&Vec<u64>, &Route)| {
+            let settled_at = route.current_report().and_then(|it| it.settled_at);
+            !voters.contains(&node) && settled_at >= Some(members.revision())
+        };
+        let mut groups = members.placement().iter().zip(&self.routes[1..]);
+        !groups.all(is_without)
     }
 }

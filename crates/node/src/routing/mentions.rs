@@ -7,29 +7,28 @@ use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::QueueKey;
 
+use super::route::Route;
 use super::router::{Router, Unavailable};
-use crate::leader::service::LeaderService;
 
 impl Router {
     /// The error that the command gets because of other groups, if any.
     pub(super) async fn objection(
         &self,
+        home: &Route,
         command: &Command,
         by: Option<&AskedBy>,
     ) -> Result<Option<CommandError>, Unavailable> {
-        let home = self.groups.of_command(command);
         let mentioned = command.mentioned_queues().into_iter();
-        let mut others: Vec<&LeaderService> =
-            mentioned.map(|it| self.groups.of_queue(it)).collect();
-        others.retain(|other| other.group.id() != home.group.id());
+        let mut others: Vec<&Route> = mentioned.map(|it| self.groups.route_to_queue(it)).collect();
+        others.retain(|other| other.id != home.id);
         let is_move = matches!(command, Command::StartMessageMoveTask { .. });
         if others.is_empty() && !is_move {
             return Ok(None);
         }
         // The command's own group comes first: a caller who is denied there learns nothing of other queues.
         let mut has_sources = false;
-        for service in [home].into_iter().chain(others) {
-            match self.check(service, command, by).await? {
+        for route in [home].into_iter().chain(others) {
+            match self.check(route, command, by).await? {
                 Ok(outcome) => has_sources |= names_a_source(&outcome),
                 Err(error) => return self.unless_irrelevant(error, command).await,
             }
@@ -57,14 +56,14 @@ impl Router {
     }
 
     async fn exists(&self, queue: &QueueKey) -> Result<bool, Unavailable> {
-        let (service, queue) = (self.groups.of_queue(queue), queue.clone());
-        let found = self.execute_in(service, Command::GetQueueUrl { queue }, None);
-        Ok(found.await?.is_ok())
+        let (route, queue) = (self.groups.route_to_queue(queue), queue.clone());
+        let question = Command::GetQueueUrl { queue };
+        Ok(self.execute_in(route, &question, None).await?.is_ok())
     }
 
     /// Whether the source of a move task is the dead-letter queue of any queue. Only a no needs all groups.
     async fn has_sources_anywhere(&self, command: &Command) -> Result<bool, Unavailable> {
-        let groups = self.groups.with_queues();
+        let groups = self.groups.routes_to_queues();
         let mut answers: FuturesUnordered<_> =
             groups.map(|it| self.check(it, command, None)).collect();
         let mut found = Ok(false);

@@ -4,4 +4,5 @@ mod all_groups;
 pub(crate) mod forwarding;
 pub(crate) mod groups;
 mod mentions;
+pub(crate) mod route;
 pub(crate) mod router;

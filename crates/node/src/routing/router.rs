@@ -1,30 +1,33 @@
 //! Routes requests to the leader of their group, on this node or one hop away, and retries with the same request id
 //! until the deadline.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use zonemq_planted::{Bug, is_planted};
 use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::cluster::rules::Rules;
-use zonemq_queue::command::{Command, Outcome, Reply};
-use zonemq_queue::ids::QueueKey;
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
+use zonemq_queue::ids::{GroupNumber, QueueKey};
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::Seconds;
-use zonemq_raft::{Group, LogThrottle, Peers};
+use zonemq_raft::{LogThrottle, Peers};
 
 use super::forwarding;
 use super::groups::Groups;
+use super::route::Route;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::request_ids::Ticket;
-use crate::leader::service::LeaderService;
 
 /// SQS's maximum wait time.
 const MAX_WAIT: Duration = Duration::from_secs(20);
 /// Pause between retries, unless leadership changes.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// How long the first queues of a new cluster wait for its queue groups. Then they are created in its own group.
+const FOUNDING_WAIT: Duration = Duration::from_secs(5);
 
 /// There was no reply before the deadline. The request may still take effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -51,7 +54,9 @@ impl Unavailable {
 pub(crate) struct Router {
     pub(crate) me: u64,
     pub(crate) peers: Peers,
-    pub(crate) groups: Groups,
+    pub(crate) groups: Arc<Groups>,
+    /// Whether this node was told to found queue groups.
+    pub(crate) wants_queue_groups: bool,
     pub(crate) bootstrap_barrier: BootstrapBarrier,
     /// Time to find a leader with a majority.
     pub(crate) request_timeout: Duration,
@@ -64,6 +69,7 @@ pub(crate) struct Router {
 /// A request to the leader, before it gets its form for one attempt.
 enum RoutedRequest<'c> {
     Execute(&'c Command, Option<&'c AskedBy>, Ticket),
+    ExecutePart(&'c Command, Option<&'c AskedBy>, Ticket),
     Check(&'c Command, Option<&'c AskedBy>),
     CatchUp(u64),
     Wait {
@@ -83,6 +89,10 @@ impl RoutedRequest<'_> {
                     Some(by) => LeaderRequest::ExecuteFor(Box::new((*by).clone()), request),
                     None => LeaderRequest::Execute(request),
                 }
+            }
+            RoutedRequest::ExecutePart(command, asked_by, ticket) => {
+                let request = ticket.request((*command).clone());
+                LeaderRequest::ExecutePart(asked_by.cloned().map(Box::new), request)
             }
             RoutedRequest::CatchUp(index) => LeaderRequest::CatchUp(*index),
             RoutedRequest::Check(command, asked_by) => LeaderRequest::Check(
@@ -104,9 +114,10 @@ impl RoutedRequest<'_> {
     /// Additional time beyond the request timeout.
     fn extra_time(&self) -> Duration {
         match self {
-            RoutedRequest::Execute(..) | RoutedRequest::Check(..) | RoutedRequest::CatchUp(_) => {
-                Duration::ZERO
-            }
+            RoutedRequest::Execute(..)
+            | RoutedRequest::ExecutePart(..)
+            | RoutedRequest::Check(..)
+            | RoutedRequest::CatchUp(_) => Duration::ZERO,
             RoutedRequest::Wait {
                 wait_time, since, ..
             } => {
@@ -129,36 +140,75 @@ impl Router {
             (by.proven.is_some() || command.changes_queues()) && self.records_callers()
         });
         let asked_by = asked_by.as_deref();
-        if self.groups.are_several() {
-            if let Some(limit) = command.limit_across_groups() {
-                return Box::pin(self.list(&command, limit, asked_by)).await;
-            }
-            if command.changes_queues()
-                && let Some(error) = Box::pin(self.objection(&command, asked_by)).await?
-            {
-                return Ok(Err(error));
-            }
+        if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
+            && self.awaits_queue_groups()
+        {
+            let _ = Box::pin(timeout(FOUNDING_WAIT, self.groups.until_directory())).await;
         }
-        let service = self.groups.of_command(&command);
-        self.execute_in(service, command, asked_by).await
+        loop {
+            let directory = self.groups.directory();
+            let home = command.group(directory);
+            let home = self.groups.route(home.unwrap_or(GroupNumber::CLUSTER));
+            let reply = if directory.is_in_force() && command.spans_groups() {
+                Box::pin(self.execute_across(home, &command, asked_by)).await?
+            } else {
+                self.execute_in(home, &command, asked_by).await?
+            };
+            if directory.is_in_force() || !matches!(reply, Err(CommandError::NeedsDirectory)) {
+                return Ok(reply);
+            }
+            Box::pin(self.until_current(self.groups.of_cluster())).await?;
+        }
     }
 
-    /// Executes a command in this group, whatever it names.
+    /// Whether this is a new cluster that is about to get queue groups.
+    pub(crate) fn awaits_queue_groups(&self) -> bool {
+        self.groups.cluster().read(|state| {
+            state.is_new() && (self.wants_queue_groups || state.members().is_founding())
+        })
+    }
+
+    /// Executes a command in which other groups than its `home` have a say.
+    async fn execute_across(
+        &self,
+        home: &Route,
+        command: &Command,
+        asked_by: Option<&AskedBy>,
+    ) -> Result<Reply, Unavailable> {
+        if let Some(limit) = command.limit_across_groups() {
+            return self.list(command, limit, asked_by).await;
+        }
+        match self.objection(home, command, asked_by).await? {
+            Some(error) => Ok(Err(error)),
+            None => self.execute_part(home, command, asked_by).await,
+        }
+    }
+
+    /// Executes the part of such a command that concerns one group.
+    pub(super) async fn execute_part(
+        &self,
+        route: &Route,
+        command: &Command,
+        asked_by: Option<&AskedBy>,
+    ) -> Result<Reply, Unavailable> {
+        let routed = RoutedRequest::ExecutePart(command, asked_by, route.session.begin());
+        self.until_done(route, &routed).await
+    }
+
+    /// Executes a command that concerns no other group than this one.
     pub(crate) async fn execute_in(
         &self,
-        service: &LeaderService,
-        command: Command,
+        route: &Route,
+        command: &Command,
         asked_by: Option<&AskedBy>,
     ) -> Result<Reply, Unavailable> {
         let since = Instant::now();
-        // Unauthorized receivers are rejected without waiting.
-        let is_allowed = asked_by.is_none_or(|by| service.allows(by, &command).is_ok());
-        let mut waits = is_allowed && should_wait_first(service, &command);
+        let mut waits = should_wait_first(route, command, asked_by);
         if waits {
-            service.admission.admitted().await;
+            self.groups.of_cluster().admission.admitted().await;
         }
         loop {
-            let routed = match &command {
+            let routed = match command {
                 Command::ReceiveMessages {
                     queue, wait_time, ..
                 } if waits => RoutedRequest::Wait {
@@ -166,9 +216,9 @@ impl Router {
                     wait_time: *wait_time,
                     since,
                 },
-                command => RoutedRequest::Execute(command, asked_by, service.session.begin()),
+                command => RoutedRequest::Execute(command, asked_by, route.session.begin()),
             };
-            match self.retry_until_reply(service, &routed).await? {
+            match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
                 LeaderReply::NothingYet => waits = true,
                 LeaderReply::Ready => waits = false,
@@ -180,12 +230,20 @@ impl Router {
     /// Has the leader of a group [check a command](State::check_mentions) and the permissions of its caller.
     pub(super) async fn check(
         &self,
-        service: &LeaderService,
+        route: &Route,
         command: &Command,
         asked_by: Option<&AskedBy>,
     ) -> Result<Reply, Unavailable> {
-        let routed = RoutedRequest::Check(command, asked_by);
-        match self.retry_until_reply(service, &routed).await? {
+        self.until_done(route, &RoutedRequest::Check(command, asked_by))
+            .await
+    }
+
+    async fn until_done(
+        &self,
+        route: &Route,
+        routed: &RoutedRequest<'_>,
+    ) -> Result<Reply, Unavailable> {
+        match self.retry_until_reply(route, routed).await? {
             LeaderReply::Done(reply) => Ok(reply),
             other => Err(Unavailable::unexpected(&other)),
         }
@@ -193,13 +251,9 @@ impl Router {
 
     /// Has the leader of a group [catch up](LeaderRequest::CatchUp) with an entry of the cluster's own group. Returns
     /// the last entry that it has applied in its group.
-    pub(super) async fn catch_up(
-        &self,
-        service: &LeaderService,
-        index: u64,
-    ) -> Result<u64, Unavailable> {
+    pub(super) async fn catch_up(&self, route: &Route, index: u64) -> Result<u64, Unavailable> {
         match self
-            .retry_until_reply(service, &RoutedRequest::CatchUp(index))
+            .retry_until_reply(route, &RoutedRequest::CatchUp(index))
             .await?
         {
             LeaderReply::Applied(index) => Ok(index),
@@ -240,18 +294,18 @@ impl Router {
     /// Retries until there is a reply.
     async fn retry_until_reply(
         &self,
-        service: &LeaderService,
+        route: &Route,
         routed: &RoutedRequest<'_>,
     ) -> Result<LeaderReply, Unavailable> {
         let deadline = Instant::now() + self.request_timeout + routed.extra_time();
-        let mut leadership = service.group.leadership();
+        let mut leadership = route.leadership.clone();
         let mut last_error = None;
         loop {
             let leader = leadership.borrow_and_update().leader;
             tokio::select! {
                 // A request is nearly always woken by its reply, and then polls nothing else.
                 biased;
-                result = self.attempt(service, leader, routed) => match result {
+                result = self.attempt(route, leader, routed) => match result {
                     Ok(reply) => return Ok(reply),
                     Err(reason) => {
                         tracing::debug!(%reason, "an attempt failed");
@@ -264,12 +318,12 @@ impl Router {
                 () = self.stopped(), if matches!(routed, RoutedRequest::Wait { .. }) => {
                     return Ok(LeaderReply::Done(Ok(Outcome::Received(Vec::new()))));
                 }
-                () = sleep_until(deadline) => return Err(self.unavailable(&service.group, leader, last_error)),
+                () = sleep_until(deadline) => return Err(self.unavailable(route, leader, last_error)),
             }
             tokio::select! {
                 Ok(()) = leadership.changed() => {}
                 () = sleep(RETRY_PAUSE) => {}
-                () = sleep_until(deadline) => return Err(self.unavailable(&service.group, leader, last_error)),
+                () = sleep_until(deadline) => return Err(self.unavailable(route, leader, last_error)),
             }
         }
     }
@@ -282,14 +336,14 @@ impl Router {
 
     async fn attempt(
         &self,
-        service: &LeaderService,
+        route: &Route,
         leader: Option<u64>,
         routed: &RoutedRequest<'_>,
     ) -> Result<LeaderReply, String> {
         let with_new_id = match routed {
-            RoutedRequest::Execute(command, by, _) if is_planted(Bug::RetryUnderANewId) => Some(
-                RoutedRequest::Execute(command, *by, service.session.begin()),
-            ),
+            RoutedRequest::Execute(command, by, _) if is_planted(Bug::RetryUnderANewId) => {
+                Some(RoutedRequest::Execute(command, *by, route.session.begin()))
+            }
             _ => None,
         };
         let request = || with_new_id.as_ref().unwrap_or(routed).request();
@@ -297,14 +351,15 @@ impl Router {
             // There is no leader to try. The caller waits for a change of leadership.
             None => std::future::pending().await,
             Some(node) if node == self.me => {
-                let served = service.serve(request()).await;
+                let replica = route.replica().ok_or("this node has no replica any more")?;
+                let served = replica.serve(request()).await;
                 served.map_err(|error| error.to_string())
             }
             Some(node) => {
                 Box::pin(forwarding::to_leader(
                     &self.peers,
                     node,
-                    service.group.id(),
+                    route.id,
                     &request(),
                 ))
                 .await
@@ -314,23 +369,33 @@ impl Router {
 
     fn unavailable(
         &self,
-        group: &Group,
+        route: &Route,
         leader: Option<u64>,
         last_error: Option<String>,
     ) -> Unavailable {
-        let voters = group.members().all_voters().len();
+        let (voters, nodes) = match route.id.0.checked_sub(1) {
+            None => (
+                self.groups.cluster().members().all_voters().len(),
+                "the cluster's nodes".to_owned(),
+            ),
+            Some(at) => {
+                let placed = self.groups.placed.borrow();
+                let voters = placed.placement().get(at as usize).map_or(0, Vec::len);
+                (voters, format!("the nodes of queue group {}", route.id.0))
+            }
+        };
         let majority = voters / 2 + 1;
         let seconds = self.request_timeout.as_secs_f64();
         let reason = match leader {
             None => format!(
-                "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of {voters}) of the cluster's nodes. The request was not acknowledged; it may be sent again.",
+                "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of {voters}) of {nodes}. The request was not acknowledged; it may be sent again.",
                 self.me
             ),
             Some(leader) => {
                 let why =
                     last_error.map_or_else(String::new, |why| format!(" The last try: {why}."));
                 format!(
-                    "The leader (n{leader}) could not make the request durable on a majority ({majority} of {voters}) of the cluster's nodes within {seconds} s.{why} The request was not acknowledged, but may still take effect."
+                    "The leader (n{leader}) could not make the request durable on a majority ({majority} of {voters}) of {nodes} within {seconds} s.{why} The request was not acknowledged, but may still take effect."
                 )
             }
         };
@@ -345,17 +410,21 @@ impl Router {
 }
 
 /// Whether a receiver should wait before its first attempt: it allows waiting, and no message is known here.
-fn should_wait_first(service: &LeaderService, command: &Command) -> bool {
-    match command {
-        Command::ReceiveMessages {
-            queue,
-            wait_time: Some(Seconds(1..)),
-            attempt_id: None,
-            ..
-        } => match service.readiness(queue) {
-            Readiness::Empty | Readiness::At(_) => true,
-            Readiness::Now | Readiness::NoQueue => false,
-        },
-        _ => false,
-    }
+/// Unauthorized receivers are rejected without waiting.
+fn should_wait_first(route: &Route, command: &Command, asked_by: Option<&AskedBy>) -> bool {
+    let Command::ReceiveMessages {
+        queue,
+        wait_time: Some(Seconds(1..)),
+        attempt_id: None,
+        ..
+    } = command
+    else {
+        return false;
+    };
+    route.replica().is_some_and(|replica| {
+        matches!(
+            replica.readiness(queue),
+            Readiness::Empty | Readiness::At(_)
+        ) && asked_by.is_none_or(|by| replica.allows(by, command).is_ok())
+    })
 }

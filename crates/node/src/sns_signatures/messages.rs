@@ -1,12 +1,15 @@
 //! Signs messages of topics for their receivers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
-use zonemq_queue::command::Notified;
+use tokio::time::Instant;
+use zonemq_queue::command::{Command, Notified, Outcome};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::state::State;
 use zonemq_queue::topics::Topic;
+use zonemq_queue::topics::command::{TopicCommand, TopicOutcome};
 use zonemq_sqs::shared::{Signature, SignatureVersion, Signatures, notification_to_sign};
 use zonemq_world::World;
 
@@ -18,6 +21,8 @@ use crate::node_state::NodeState;
 
 /// Name of the key among the shared secrets.
 const KEY_NAME: &str = "the key that signs messages of topics";
+/// How long a node goes by the signature version that a leader has told it.
+const VERSION_LASTS: Duration = Duration::from_secs(1);
 
 impl<W: World> NodeState<W> {
     /// Signatures of received messages.
@@ -39,11 +44,7 @@ impl<W: World> NodeState<W> {
     /// Signs a text with the topic's signature version; `None` if the cluster has no key.
     pub(crate) async fn sign(&self, topic: &TopicKey, text: String) -> Option<Signature> {
         let key = self.signing_key().await?;
-        let version = |state: &State| {
-            let topic = state.topics().get(topic);
-            SignatureVersion::of(topic.and_then(Topic::signature_version))
-        };
-        let version = self.groups.of_topic(topic).group.read(version);
+        let version = self.signature_version(topic).await;
         let signature = self.signer.cache.entry(version, &text);
         let signature = signature
             .get_or_try_init(async || {
@@ -58,6 +59,37 @@ impl<W: World> NodeState<W> {
             text: signature.ok()?.clone(),
             certificate: path_of(key),
         })
+    }
+
+    /// A node without a replica of the topic asks its leader, and keeps the answer for a moment.
+    async fn signature_version(&self, topic: &TopicKey) -> SignatureVersion {
+        if let Some(replica) = self.groups.route_to_topic(topic).replica() {
+            return replica.group.read(|state| {
+                SignatureVersion::of(state.topics().get(topic).and_then(Topic::signature_version))
+            });
+        }
+        let mut known = self.signer.versions.lock().await;
+        known.retain(|_, (at, _)| at.elapsed() < VERSION_LASTS);
+        if let Some((_, version)) = known.get(topic) {
+            return *version;
+        }
+        drop(known);
+        let describe = TopicCommand::Describe {
+            topic: topic.clone(),
+        };
+        let reply = self
+            .router
+            .execute(Command::Topic(Box::new(describe)), None)
+            .await;
+        let mut version = SignatureVersion::of(None);
+        if let Ok(Ok(Outcome::Topic(outcome))) = reply
+            && let TopicOutcome::Described { attributes, .. } = *outcome
+        {
+            version = SignatureVersion::of(attributes.get("SignatureVersion").map(String::as_str));
+        }
+        let mut known = self.signer.versions.lock().await;
+        known.insert(topic.clone(), (Instant::now(), version));
+        version
     }
 
     pub(super) async fn signing_key(&self) -> Option<&Arc<SigningKey>> {

@@ -1,8 +1,12 @@
 //! Signing key and recent signatures of a node.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::{Mutex, OnceCell, Semaphore};
+use tokio::time::Instant;
+use zonemq_queue::ids::TopicKey;
+use zonemq_sqs::shared::SignatureVersion;
 
 use super::key::SigningKey;
 use super::signature_cache::SignatureCache;
@@ -17,6 +21,8 @@ pub(crate) struct Signer {
     pub(super) key: OnceCell<Arc<SigningKey>>,
     pub(super) cache: SignatureCache,
     pub(super) permits: Semaphore,
+    /// The signature versions of topics of which this node has no replica, and when they were asked for.
+    pub(super) versions: Mutex<BTreeMap<TopicKey, (Instant, SignatureVersion)>>,
 }
 
 impl Default for Signer {
@@ -25,6 +31,7 @@ impl Default for Signer {
             key: OnceCell::new(),
             cache: SignatureCache::default(),
             permits: Semaphore::new(MAX_CONCURRENT),
+            versions: Mutex::default(),
         }
     }
 }

@@ -43,6 +43,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Worker<W: World> {
     node: Arc<NodeState<W>>,
+    /// The group of the topic, which also holds the queue of this subscription.
+    service: Arc<LeaderService>,
     topic: TopicKey,
     subscription: SubscriptionId,
     links: Links,
@@ -89,6 +91,7 @@ impl RefusalKind {
 impl<W: World> Worker<W> {
     pub(super) fn new(
         node: Arc<NodeState<W>>,
+        service: Arc<LeaderService>,
         host: Arc<Host>,
         subscriber: &Subscriber,
     ) -> Worker<W> {
@@ -102,12 +105,7 @@ impl<W: World> Worker<W> {
             called_at.map(str::to_owned)
         };
         let public_url = config.public_url.clone();
-        let endpoint = public_url.or_else(|| {
-            node.groups
-                .of_topic(&subscriber.topic)
-                .group
-                .read(called_at)
-        });
+        let endpoint = public_url.or_else(|| service.group.read(called_at));
         // For subscriptions that were created by an earlier release.
         let own = || Some(format!("{scheme}://{}", config.own()?.api));
         let links = Links {
@@ -118,6 +116,7 @@ impl<W: World> Worker<W> {
             topic: subscriber.topic.clone(),
             subscription: subscriber.id,
             node,
+            service,
             links,
             host,
         }
@@ -162,13 +161,8 @@ impl<W: World> Worker<W> {
         while deliveries.join_next().await.is_some() {}
     }
 
-    /// The group of the topic, which also holds the queue of this subscription.
-    fn service(&self) -> &LeaderService {
-        self.node.groups.of_topic(&self.topic)
-    }
-
     fn settings(&self) -> Option<DeliverySettings> {
-        self.service().group.read(|state| {
+        self.service.group.read(|state| {
             let subscriber = state.topics().subscriber(&self.topic, self.subscription)?;
             let server = subscriber.web_server.clone()?;
             let own = server.delivery_policy.as_deref();
@@ -199,7 +193,7 @@ impl<W: World> Worker<W> {
         let confirmation = Confirmation::of_end(&ended, server.token, id, now, &self.links);
         let own = server.delivery_policy.as_deref();
         let policy = self
-            .service()
+            .service
             .group
             .read(|state| DeliveryPolicy::of(self.topic_policy(state), own));
         let what = "was not told that its subscription has ended";
@@ -243,7 +237,7 @@ impl<W: World> Worker<W> {
         let reply = self
             .node
             .router
-            .execute_in(self.service(), command, None)
+            .execute_in(self.node.groups.route_to_topic(&self.topic), &command, None)
             .await?;
         Ok(reply.ok())
     }
@@ -293,7 +287,7 @@ impl<W: World> Worker<W> {
                 waited_millis: 0,
             };
             let wait = LeaderRequest::Wait(Box::new(receiver));
-            match self.service().serve(wait).await {
+            match self.service.serve(wait).await {
                 Ok(LeaderReply::Ready) => return,
                 Ok(_) => {}
                 // This worker ends soon.

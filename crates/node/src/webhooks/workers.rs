@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::select_all;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
@@ -12,12 +11,13 @@ use zonemq_queue::ids::{SubscriptionId, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::endpoint::Confirmation;
-use zonemq_raft::{Group, Leadership};
+use zonemq_raft::Leadership;
 use zonemq_world::World;
 
 use super::hosts::Hosts;
 use super::tls::Tls;
 use super::worker::Worker;
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// Pause between checks for new subscriptions.
@@ -26,10 +26,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// By subscription and confirmation state: each new subscription of a server needs a new confirmation.
 type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>;
 
-/// Runs until a group ends.
+/// Runs until the cluster's own group ends.
 pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
-    let groups = node.groups.with_queues();
-    let mut leaderships: Vec<_> = groups.map(|it| it.group.leadership()).collect();
+    let (mut leadership, mut news) = (node.cluster().leadership(), node.groups.news.subscribe());
     let tls = Arc::new(Tls::default());
     loop {
         let hosts = Hosts::new(node.config.open_files, tls.clone());
@@ -39,29 +38,35 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
         while led(&node).next().is_some() {
             update_workers(&node, &hosts, &mut workers, &mut tasks);
             hosts.clean_up();
-            if let Ok(false) = timeout(PAUSE, any_change(&mut leaderships)).await {
+            if let Ok(false) = timeout(PAUSE, any_change(&mut leadership, &mut news)).await {
                 return;
             }
             // Finished workers.
             while tasks.try_join_next().is_some() {}
         }
         drop((tasks, hosts));
-        if !any_change(&mut leaderships).await {
+        if !any_change(&mut leadership, &mut news).await {
             return;
         }
     }
 }
 
-/// The groups with topics that this node leads.
-fn led<W: World>(node: &NodeState<W>) -> impl Iterator<Item = &Arc<Group>> {
-    let groups = node.groups.with_queues().map(|service| &service.group);
-    groups.filter(|group| group.leadership().borrow().leader == Some(node.config.id))
+/// The groups that this node leads.
+fn led<W: World>(node: &NodeState<W>) -> impl Iterator<Item = Arc<LeaderService>> {
+    let replicas = node.groups.replicas();
+    replicas.filter(|it| it.group.leadership().borrow().leader == Some(node.config.id))
 }
 
-/// Waits for a change of any leader. Returns `false` if a group has ended.
-async fn any_change(leaderships: &mut [watch::Receiver<Leadership>]) -> bool {
-    let changes = leaderships.iter_mut().map(|it| Box::pin(it.changed()));
-    select_all(changes).await.0.is_ok()
+/// Waits for a change of any leader. Returns `false` if the cluster's own group has ended.
+async fn any_change(
+    leadership: &mut watch::Receiver<Leadership>,
+    news: &mut watch::Receiver<()>,
+) -> bool {
+    tokio::select! {
+        biased;
+        changed = leadership.changed() => changed.is_ok(),
+        changed = news.changed() => changed.is_ok(),
+    }
 }
 
 /// Starts workers for new subscriptions, and stops those of deleted ones.
@@ -71,12 +76,15 @@ fn update_workers<W: World>(
     workers: &mut Workers,
     tasks: &mut JoinSet<()>,
 ) {
-    let mut subscribers: Vec<Subscriber> = Vec::new();
-    for group in led(node) {
-        group.read(|state| subscribers.extend(state.topics().webhooks()));
+    let mut subscribers: Vec<(Arc<LeaderService>, Subscriber)> = Vec::new();
+    for service in led(node) {
+        let of_group = |it| (service.clone(), it);
+        service
+            .group
+            .read(|state| subscribers.extend(state.topics().webhooks().map(of_group)));
     }
     let mut before = std::mem::take(workers);
-    for subscriber in subscribers {
+    for (service, subscriber) in subscribers {
         let Some(server) = &subscriber.web_server else {
             continue;
         };
@@ -90,7 +98,7 @@ fn update_workers<W: World>(
                     task.abort();
                 }
                 let host = hosts.of(&server.url);
-                let worker = Worker::new(node.clone(), host, &subscriber);
+                let worker = Worker::new(node.clone(), service, host, &subscriber);
                 workers.insert(
                     key,
                     (server.confirmation.clone(), tasks.spawn(worker.run())),
@@ -101,11 +109,11 @@ fn update_workers<W: World>(
     for ((topic, id), (_, task)) in before {
         task.abort();
         let ended = |state: &State| state.topics().ended(&topic, id);
-        let ended = led(node).find_map(|group| group.read(ended));
-        if let Some(ended) = ended
+        let ended = led(node).find_map(|service| Some((service.group.read(ended)?, service)));
+        if let Some((ended, service)) = ended
             && let Some(server) = &ended.web_server
         {
-            let worker = Worker::new(node.clone(), hosts.of(&server.url), &ended);
+            let worker = Worker::new(node.clone(), service, hosts.of(&server.url), &ended);
             tasks.spawn(worker.notify_end(ended));
         }
     }

@@ -18,7 +18,7 @@ use zonemq_signature::{Signature, UnixSeconds};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Clock, World};
 
-const DIRECTORY: Directory = Directory { queue_groups: 12 };
+const QUEUE_GROUPS: u32 = 12;
 const ACCOUNT: &str = "000000000000";
 const REGION: &str = "us-east-1";
 
@@ -35,15 +35,13 @@ impl Cluster {
         for (one, other) in apart {
             assert_ne!(group_of(one), group_of(other), "{one}, {other}");
         }
-        let cluster = loop {
+        loop {
             match Cluster::on_free_ports().await {
                 // Another test has taken a port in the meantime.
                 Err(StartError::Listen { .. }) => {}
-                started => break started.expect("new nodes"),
+                started => return started.expect("new nodes").until_founded().await,
             }
-        };
-        cluster.spread_leaders().await;
-        cluster
+        }
     }
 
     async fn on_free_ports() -> Result<Cluster, StartError> {
@@ -63,30 +61,20 @@ impl Cluster {
         })
     }
 
-    async fn spread_leaders(&self) {
-        for (number, wanted) in (0..=DIRECTORY.queue_groups as usize).zip((1..=3).cycle()) {
-            let replica = |node: u64| {
-                let node = &self.nodes[usize::try_from(node).unwrap() - 1];
-                node.groups().nth(number).unwrap()
-            };
-            let mut leadership = replica(wanted).leadership();
-            loop {
-                let leader = leadership.wait_for(|now| now.leader.is_some()).await;
-                match leader.map(|now| now.leader).unwrap() {
-                    Some(leader) if leader != wanted => {
-                        replica(leader).hand_over_to(|node| node == wanted).await;
-                        tokio::task::yield_now().await;
-                    }
-                    _ => break,
-                }
-            }
+    async fn until_founded(self) -> Cluster {
+        for node in &self.nodes {
+            let group = node.groups().swap_remove(0);
+            group
+                .wait_for(|_| group.read(|state| state.directory().is_in_force()))
+                .await;
         }
+        self
     }
 
     /// Stops all replicas of the group that holds this name.
     pub(crate) async fn stop_group_of(&self, name: &str) {
         for node in &self.nodes {
-            node.groups().nth(group_of(name)).unwrap().stop().await;
+            node.groups()[group_of(name)].stop().await;
         }
     }
 
@@ -105,6 +93,16 @@ impl Cluster {
             .header("x-amz-target", format!("AmazonSQS.{action}"));
         let text = self.signed(request, "sqs", input.to_string()).await?;
         Ok(serde_json::from_str(&text).unwrap_or_default())
+    }
+
+    /// The status of the response to a request without a signature.
+    pub(crate) async fn unsigned(&self) -> u16 {
+        let request = self
+            .client
+            .post(format!("http://{}/", self.api))
+            .body("Action=ListQueues");
+        let request = request.header("content-type", "application/x-www-form-urlencoded");
+        request.send().await.unwrap().status().as_u16()
     }
 
     /// The XML of the response to an SNS request, or that of its error.
@@ -163,7 +161,7 @@ pub(crate) fn topic_arn(name: &str) -> String {
 
 fn group_of(name: &str) -> usize {
     let queue = QueueKey::of_arn(&queue_arn(name)).unwrap();
-    DIRECTORY.group_of_queue(&queue).0 as usize
+    Directory::new(QUEUE_GROUPS).group_of_queue(&queue).0 as usize
 }
 
 fn cluster_key() -> ClusterKey {
@@ -180,7 +178,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
     });
     let [api, peers] = addresses[usize::try_from(id).unwrap() - 1];
     NodeConfig {
-        queue_groups: DIRECTORY.queue_groups,
+        queue_groups: QUEUE_GROUPS,
         cluster: "test".to_owned(),
         id,
         zone: format!("zone-{id}"),
@@ -203,7 +201,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         request_timeout: Duration::from_secs(10),
         account: ACCOUNT.to_owned(),
         region: REGION.to_owned(),
-        authentication: Authentication::On,
+        authentication: Authentication::AsFounded { asks: true },
         cluster_keys: vec![cluster_key()],
         body_encryption: BodyEncryption::On,
         clock_command: ClockCommand::FromHere,

@@ -214,3 +214,10 @@ async fn a_group_without_a_leader_holds_up_no_other_and_makes_lists_fail() {
     assert_refused(listed, "ServiceUnavailable");
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_that_asks_for_signatures_still_does_once_it_has_queue_groups() {
+    let cluster = Cluster::start(&[]).await;
+    assert_eq!(cluster.unsigned().await, 403);
+    cluster.stop().await;
+}

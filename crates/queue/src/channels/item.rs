@@ -7,11 +7,16 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{MoveTaskId, QueueId, QueueKey};
 use crate::message::ContentPlace;
 use crate::messages::Removed;
+use crate::time::Millis;
 use crate::topics::published::{Published, Recipient};
 
 /// A message on its way to another group. Its content stays in the log of the sending group until it has arrived.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Item(pub(crate) Kind);
+pub struct Item {
+    pub(crate) kind: Kind,
+    /// The stamp of the entry that appended it.
+    pub(super) appended_at: Millis,
+}
 
 /// New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -36,18 +41,18 @@ pub(crate) struct Transfer {
 impl Item {
     /// Where the content is stored in the log of the sending group.
     pub(crate) fn content(&self) -> ContentPlace {
-        match &self.0 {
+        match &self.kind {
             Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => transfer.message.content(),
             Kind::Published(published, _) => published.content,
         }
     }
 
     pub(super) fn is_published(&self) -> bool {
-        matches!(self.0, Kind::Published(..))
+        matches!(self.kind, Kind::Published(..))
     }
 
     pub(super) fn move_task(&self) -> Option<MoveTaskId> {
-        match self.0 {
+        match self.kind {
             Kind::Moved(_, task) => task,
             Kind::DeadLetter(_) | Kind::Published(..) => None,
         }
@@ -55,7 +60,7 @@ impl Item {
 
     /// The number of queues that it is for.
     pub(super) fn recipients(&self) -> usize {
-        match &self.0 {
+        match &self.kind {
             Kind::DeadLetter(_) | Kind::Moved(..) => 1,
             Kind::Published(_, recipients) => recipients.len(),
         }
@@ -63,14 +68,14 @@ impl Item {
 
     /// An upper estimate of the encoded size, without the content.
     pub(super) fn encoded_bytes(&self) -> usize {
-        match &self.0 {
+        match &self.kind {
             Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => {
                 let names = transfer.from.encoded_bytes() + transfer.to.encoded_bytes();
-                32 + names + transfer.message.encoded_bytes()
+                48 + names + transfer.message.encoded_bytes()
             }
             Kind::Published(published, recipients) => {
                 let recipients = recipients.iter().map(|it| 24 + it.queue.encoded_bytes());
-                published.encoded_bytes() + recipients.sum::<usize>()
+                16 + published.encoded_bytes() + recipients.sum::<usize>()
             }
         }
     }

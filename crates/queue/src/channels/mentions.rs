@@ -11,6 +11,13 @@ use crate::topics::command::{SubscriptionChange, TopicCommand};
 use crate::topics::endpoint::Endpoint;
 
 impl Command {
+    /// Whether other groups than its own may have a say in the command.
+    pub fn spans_groups(&self) -> bool {
+        self.limit_across_groups().is_some()
+            || matches!(self, Command::StartMessageMoveTask { .. })
+            || !self.mentioned_queues().is_empty()
+    }
+
     /// The queues to which the command will let messages go.
     pub fn mentioned_queues(&self) -> Vec<&QueueKey> {
         match self {

@@ -27,6 +27,9 @@ pub enum GroupCommand {
     /// Advances the clock as far as that of the cluster's own group was advanced in all, in milliseconds. A repetition
     /// adds nothing.
     FollowClock(u64),
+    /// In the cluster's own group, once all [placed](crate::cluster::members::Members::placement) groups are founded:
+    /// puts the directory into force. Ignored after the first time.
+    BeginDirectory,
 }
 
 impl GroupCommand {
@@ -36,6 +39,7 @@ impl GroupCommand {
             GroupCommand::Acknowledge(_) => "Acknowledge",
             GroupCommand::QueueFound(_) => "QueueFound",
             GroupCommand::FollowClock(_) => "FollowClock",
+            GroupCommand::BeginDirectory => "BeginDirectory",
         }
     }
 }

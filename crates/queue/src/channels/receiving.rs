@@ -30,7 +30,13 @@ impl State {
         let mut end = delivery.first;
         for (item, content) in &delivery.items {
             let logged = content.as_ref().and_then(|_| logged.next());
-            if end >= channel.next || is_planted(Bug::ChannelRepeats) {
+            let is_later = item.appended_at > channel.latest;
+            if end >= channel.next || is_later || is_planted(Bug::ChannelRepeats) {
+                if end < channel.next {
+                    channel.refused.retain(|refusal| refusal.item < end);
+                }
+                channel.next = end.saturating_add(1);
+                channel.latest = channel.latest.max(item.appended_at);
                 let refused = match logged {
                     Some(logged) => self.take_item(item, *logged, &mut fan_out, context),
                     None => (0..item.recipients()).collect(),
@@ -43,7 +49,6 @@ impl State {
             }
             end = end.saturating_add(1);
         }
-        channel.next = channel.next.max(end);
         let refused = channel.refused.iter().take_while(|it| it.item < end);
         let refused = refused.copied().collect();
         self.channels.incoming.insert(delivery.from, channel);
@@ -62,7 +67,7 @@ impl State {
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> Vec<usize> {
-        let added = match &item.0 {
+        let added = match &item.kind {
             Kind::DeadLetter(transfer) => {
                 let letter = [transfer.message.clone().stored_at(logged.content)];
                 self.add_dead_letters(&transfer.from, &transfer.to, letter, context)

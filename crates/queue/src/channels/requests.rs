@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use zonemq_planted::{Bug, is_planted};
+
 use super::protocol::GroupCommand;
 use crate::command::{Command, Event, Outcome, Sending};
 use crate::directory::Directory;
@@ -16,10 +18,12 @@ impl State {
         context: &mut Context<'_>,
     ) -> Outcome<ContentPlace> {
         match command {
-            GroupCommand::SetDirectory { .. } if self.channels.are_used() => {}
+            GroupCommand::SetDirectory { .. } | GroupCommand::BeginDirectory
+                if self.channels.are_used() => {}
+            GroupCommand::BeginDirectory => self.begin_directory(),
             GroupCommand::SetDirectory { group, directory } => {
                 self.channels.group = *group;
-                self.channels.directory = *directory;
+                self.channels.directory = directory.clone();
             }
             GroupCommand::Acknowledge(answer) => self.acknowledge(answer, context),
             GroupCommand::QueueFound(queue) => self.channels.note_found(queue),
@@ -31,9 +35,27 @@ impl State {
         Outcome::Done
     }
 
+    /// Names in use stay here. So do those of recently deleted queues, which cannot be created again yet.
+    fn begin_directory(&mut self) {
+        let Some(queue_groups) = self.members.finish_founding() else {
+            return;
+        };
+        let queues = self.catalog.names_in_use().filter(|it| !it.is_outbox());
+        let topics = self.topics.iter().map(|(topic, _)| topic);
+        self.channels.directory = Directory::with_residents(queue_groups, queues, topics);
+    }
+
     /// The directory, as far as this group has been told.
-    pub fn directory(&self) -> Directory {
-        self.channels.directory
+    pub fn directory(&self) -> &Directory {
+        &self.channels.directory
+    }
+
+    /// Whether a command was sent here although another group must execute it.
+    pub fn is_misdirected(&self, command: &Command) -> bool {
+        let home = || command.group(self.directory());
+        self.channels.are_used()
+            && home().is_some_and(|home| home != self.channels.group)
+            && !is_planted(Bug::DirectoryDisagrees)
     }
 
     /// Whether a queue of this name belongs to this group.

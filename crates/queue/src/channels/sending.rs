@@ -19,8 +19,11 @@ const DELIVERY_BYTES: usize = 1 << 20;
 
 impl State {
     /// Appends an item to a channel, whether or not it is full.
-    pub(crate) fn send_item(&mut self, to: GroupNumber, item: Kind, context: &mut Context<'_>) {
-        let end = self.channels.append(to, Arc::new(Item(item)));
+    pub(crate) fn send_item(&mut self, to: GroupNumber, kind: Kind, context: &mut Context<'_>) {
+        let appended_at = self.clock.wall();
+        let end = self
+            .channels
+            .append(to, Arc::new(Item { kind, appended_at }));
         context.events.push(Event::Appended { to, end });
     }
 
@@ -73,7 +76,7 @@ impl State {
                 let found = answer.refused.binary_search(&Refusal { item, recipient });
                 found.is_ok()
             };
-            match &item.0 {
+            match &item.kind {
                 Kind::DeadLetter(transfer) if is_refused(0) => {
                     self.put_back(transfer, context);
                     self.channels.missing.insert(QueueKey::clone(&transfer.to));

@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 use zonemq_planted::{Bug, is_planted};
 
 use crate::command::outcome::Outcome;
+use crate::directory::MOST_QUEUE_GROUPS;
 use crate::message::ContentPlace;
 
-/// The limit for nodes. Each has a full copy of the data, so more nodes make the cluster slower, not safer.
+/// The limit for nodes. Each has a copy of the cluster's own group, whose leader serves them all.
 pub const MOST_MEMBERS: usize = 32;
 /// How many removed nodes are reported. Older ones are rejected without being told that they were removed.
 const MOST_REMOVED: usize = 1000;
@@ -47,6 +48,9 @@ pub struct Member {
     pub disk: Option<u128>,
 }
 
+/// The nodes that should vote in each queue group, beginning with group 1. The first node of a group should lead it.
+pub type Placement = Vec<Vec<u64>>;
+
 /// Commands about the nodes of the cluster. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(
@@ -79,6 +83,12 @@ pub enum MemberCommand {
         /// New roles by node id. `None` removes the node for good.
         wanted: Vec<(u64, Option<NodeRole>)>,
     },
+    /// Sets the [placement](Members::placement). The first one decides the number of queue groups. Since rules 9.
+    Place {
+        /// The [revision](Members::revision) on which it is based. It fails if there is a newer one.
+        revision: u64,
+        placement: Placement,
+    },
 }
 
 impl MemberCommand {
@@ -88,6 +98,7 @@ impl MemberCommand {
             MemberCommand::Join { .. } => "JoinMember",
             MemberCommand::Move { .. } => "MoveMember",
             MemberCommand::Change { .. } => "ChangeMembers",
+            MemberCommand::Place { .. } => "PlaceGroups",
         }
     }
 }
@@ -110,6 +121,14 @@ pub enum MemberError {
     /// No voter would be left.
     #[error("no voter would be left")]
     NoVoter,
+    /// The voters of queue groups must stay the same until all of these are founded.
+    #[error(
+        "the queue groups are being founded, which needs all nodes: start those that are down, and try again"
+    )]
+    Founding,
+    /// The placement changes the number of groups, or leaves one without known voters.
+    #[error("the placement of the queue groups is invalid")]
+    InvalidPlacement,
 }
 
 /// All nodes of the cluster. Empty until the initial nodes are recorded; until then, only Raft's own membership is
@@ -120,13 +139,23 @@ pub struct Members {
     /// The highest id that was ever assigned.
     last_id: u64,
     revision: u64,
+    placement: Placement,
+    /// Whether the queue groups are placed, and the directory is not in force yet.
+    is_founding: bool,
 }
 
 /// A part of a snapshot. New variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum MembersPart {
-    Head { last_id: u64, revision: u64 },
+    Head {
+        last_id: u64,
+        revision: u64,
+    },
     Member(u64, Member),
+    Placement {
+        placement: Placement,
+        is_founding: bool,
+    },
 }
 
 impl MembersPart {
@@ -134,6 +163,7 @@ impl MembersPart {
     pub(crate) fn size_bytes(&self) -> usize {
         match self {
             MembersPart::Head { .. } => 32,
+            MembersPart::Placement { placement, .. } => 16 + 9 * MOST_MEMBERS * placement.len(),
             MembersPart::Member(_, Member { place, .. }) => {
                 64 + place.zone.len() + place.api.len() + place.peer.len()
             }
@@ -145,6 +175,22 @@ impl Members {
     /// All nodes by id.
     pub fn nodes(&self) -> &BTreeMap<u64, Member> {
         &self.nodes
+    }
+
+    /// Empty in a cluster without queue groups.
+    pub fn placement(&self) -> &Placement {
+        &self.placement
+    }
+
+    /// Whether queue groups are placed, but hold no queues yet.
+    pub fn is_founding(&self) -> bool {
+        self.is_founding
+    }
+
+    /// Returns the number of queue groups, unless there are none.
+    pub(crate) fn finish_founding(&mut self) -> Option<u32> {
+        std::mem::take(&mut self.is_founding).then(|| self.revision += 1)?;
+        u32::try_from(self.placement.len()).ok()
     }
 
     /// The number of changes so far.
@@ -190,6 +236,10 @@ impl Members {
                 }
             }
             MemberCommand::Change { revision, wanted } => self.change(*revision, wanted)?,
+            MemberCommand::Place {
+                revision,
+                placement,
+            } => self.place(*revision, placement)?,
         }
         Ok(Outcome::Done)
     }
@@ -246,9 +296,7 @@ impl Members {
         revision: u64,
         wanted: &[(u64, Option<NodeRole>)],
     ) -> Result<(), MemberError> {
-        if revision != self.revision {
-            return Err(MemberError::ChangedMeanwhile);
-        }
+        self.check_unchanged(revision)?;
         let mut nodes = self.nodes.clone();
         for (node, wanted) in wanted {
             let member = nodes.get_mut(node).ok_or(MemberError::Unknown(*node))?;
@@ -265,6 +313,34 @@ impl Members {
         Ok(())
     }
 
+    fn place(&mut self, revision: u64, placement: &Placement) -> Result<(), MemberError> {
+        self.check_unchanged(revision)?;
+        let has_valid_length = match self.placement.len() {
+            0 => (1..=MOST_QUEUE_GROUPS as usize).contains(&placement.len()),
+            groups => placement.len() == groups,
+        };
+        let are_known = |voters: &Vec<u64>| {
+            !voters.is_empty() && voters.iter().all(|node| self.nodes.contains_key(node))
+        };
+        if !has_valid_length || !placement.iter().all(are_known) {
+            return Err(MemberError::InvalidPlacement);
+        }
+        self.is_founding = self.placement.is_empty();
+        self.placement.clone_from(placement);
+        self.revision += 1;
+        Ok(())
+    }
+
+    fn check_unchanged(&self, revision: u64) -> Result<(), MemberError> {
+        if revision != self.revision {
+            Err(MemberError::ChangedMeanwhile)
+        } else if self.is_founding {
+            Err(MemberError::Founding)
+        } else {
+            Ok(())
+        }
+    }
+
     /// For snapshots, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = MembersPart> + Send {
         let head = self.are_known().then_some(MembersPart::Head {
@@ -272,8 +348,13 @@ impl Members {
             revision: self.revision,
         });
         let nodes = self.nodes.into_iter();
+        let placement = (!self.placement.is_empty()).then_some(MembersPart::Placement {
+            placement: self.placement,
+            is_founding: self.is_founding,
+        });
         head.into_iter()
             .chain(nodes.map(|(node, member)| MembersPart::Member(node, member)))
+            .chain(placement)
     }
 
     /// Restores the next part. `None` if it is inconsistent.
@@ -286,6 +367,13 @@ impl Members {
             MembersPart::Member(node, member) => {
                 let before = self.nodes.insert(node, member);
                 before.is_none().then_some(())
+            }
+            MembersPart::Placement {
+                placement,
+                is_founding,
+            } => {
+                (self.placement, self.is_founding) = (placement, is_founding);
+                Some(())
             }
         }
     }

@@ -14,7 +14,8 @@
 //! | 6 | secrets of the cluster, encrypted message bodies, and policies of access keys; a publish can have separate texts for HTTP endpoints, which can also restore an ended subscription | the same |
 //! | 7 | nodes can join and leave | the same |
 //! | 8 | content-based deduplication uses the SHA-256 of the plaintext body, whether or not the body is encrypted, and clusters of releases without encryption begin to encrypt bodies; a new delay of a FIFO queue applies to messages that are already delayed; filter policies treat missing and empty values as SNS does; links that are sent to HTTP endpoints use the URL at which the client reached the service, and an ended subscription gets a new token; ConfirmSubscription checks the topic and supports `AuthenticateOnUnsubscribe`; contracts may add optional properties to their definitions; CancelMessageMoveTask distinguishes a deleted queue from an unknown task; policies have more condition keys, and existing policies are marked, since they are evaluated with the old keys as well; single dead letters can be returned | the same |
-//! | 9, only in the simulator's build | message keys have gaps | |
+//! | 9 | a cluster can get queue groups | the same |
+//! | 10, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,7 @@ use zonemq_planted::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules of the released build.
-const RELEASED: u16 = 8;
+const RELEASED: u16 = 9;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -119,6 +120,11 @@ impl Rules {
     /// Whether policies are evaluated with [all condition keys](crate::cluster::legacy_policies).
     pub fn know_all_condition_keys(self) -> bool {
         self.0 >= 8
+    }
+
+    /// Whether the cluster can get [queue groups](crate::directory).
+    pub fn know_queue_groups(self) -> bool {
+        self.0 >= 9
     }
 
     /// Whether message keys have gaps, which is only visible when states are compared.

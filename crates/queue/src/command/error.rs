@@ -126,6 +126,9 @@ pub enum CommandError {
     /// Publish: too many messages wait for the group of a subscribed queue.
     #[error("too many messages wait for a subscribed queue, whose group does not take them")]
     ChannelFull,
+    /// The node that sent the command does not know yet that there are queue groups. It catches up and tries again.
+    #[error("the request was routed without the directory of queue groups")]
+    NeedsDirectory,
 }
 
 /// Why a KMS key cannot be used. New variants go at the end.

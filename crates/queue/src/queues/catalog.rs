@@ -124,6 +124,12 @@ impl Catalog {
         self.queues.iter().map(|(key, queue)| (key, queue.as_ref()))
     }
 
+    /// The keys of all queues, and of those that were deleted recently.
+    pub(crate) fn names_in_use(&self) -> impl Iterator<Item = &QueueKey> {
+        let deleted = self.deleted.iter().map(|(key, _)| key);
+        self.iter().map(|(key, _)| key).chain(deleted)
+    }
+
     pub(crate) fn create(
         &mut self,
         now: Millis,

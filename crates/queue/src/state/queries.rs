@@ -83,9 +83,9 @@ impl State {
         self.clock.advanced_millis()
     }
 
-    /// Whether no queue was ever created. Such a cluster need not support a downgrade.
+    /// Whether no queue was ever created, and no other group can have one. Such a cluster need not support a downgrade.
     pub fn is_new(&self) -> bool {
-        self.catalog.is_new()
+        self.catalog.is_new() && !self.channels.are_used()
     }
 
     /// The number of messages in a queue: visible, delayed and in flight.

@@ -331,7 +331,7 @@ impl Subscriber {
 }
 
 /// A topic with its subscriptions.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicDetails {
     /// Account, region and name.
     pub key: TopicKey,

@@ -22,13 +22,14 @@ pub(crate) struct Groups {
 impl Groups {
     /// A new cluster. Without queue groups, it has one group.
     pub(crate) fn new(rules: Rules, queue_groups: u32) -> Groups {
-        let directory = Directory { queue_groups };
+        let directory = Directory::new(queue_groups);
         let by_number = directory.groups().map(|group| (group, Logged::by(rules)));
         let mut groups = Groups {
-            directory,
+            directory: directory.clone(),
             by_number: by_number.collect(),
         };
         for group in directory.groups() {
+            let directory = directory.clone();
             let command = GroupCommand::SetDirectory { group, directory };
             let command = Command::Group(Box::new(command));
             groups.apply(group, Millis(0), (0, 0), command).0.unwrap();
@@ -38,13 +39,9 @@ impl Groups {
 
     /// The group that executes a command of a client, or a delivery.
     pub(crate) fn home_of(&self, command: &Command) -> GroupNumber {
-        match (command, command.queue()) {
-            (Command::Deliver(delivery), _) => delivery.to,
-            (Command::Publish { topic, .. }, _) => self.directory.group_of_topic(topic),
-            (Command::Topic(command), _) => self.directory.group_of_topic(command.topic().unwrap()),
-            (_, Some(queue)) => self.directory.group_of_queue(queue),
-            (_, None) => GroupNumber::CLUSTER,
-        }
+        let home = command.group(&self.directory);
+        let of_queue = || Some(self.directory.group_of_queue(command.queue()?));
+        home.or_else(of_queue).unwrap_or(GroupNumber::CLUSTER)
     }
 
     /// Applies a batch with one request.

@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_wal::{GroupId, WalFailed};
+use zonemq_world::{Chance, World};
 
 use crate::bootstrap::cluster_id::OwnClusterId;
 use crate::bootstrap::data_status::{self, DataStatus};
@@ -20,6 +21,7 @@ use crate::codec;
 use crate::elections::timing::CANDIDATE_GRACE;
 use crate::elections::vote_guard::Completeness;
 use crate::elections::voter::Voter;
+use crate::group_config::GroupConfig;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{LogId, NodeId};
@@ -49,18 +51,39 @@ enum Next {
 
 /// The search for a cluster, of one node.
 pub(crate) struct Discovery {
-    pub(crate) peers: Peers,
-    pub(crate) group: GroupId,
-    pub(crate) me: NodeId,
-    pub(crate) voters: BTreeSet<NodeId>,
+    peers: Peers,
+    group: GroupId,
+    me: NodeId,
+    voters: BTreeSet<NodeId>,
     /// Whether this node was started with `--bootstrap`.
-    pub(crate) bootstrap: bool,
+    bootstrap: bool,
     /// The id of the cluster that this node would bootstrap.
-    pub(crate) cluster_id: ClusterId,
-    pub(crate) voter: Voter,
+    cluster_id: ClusterId,
+    voter: Voter,
 }
 
 impl Discovery {
+    pub(crate) fn new<W: World>(
+        world: &W,
+        config: &GroupConfig,
+        peers: &Peers,
+        voter: &Voter,
+    ) -> Discovery {
+        Discovery {
+            peers: peers.clone(),
+            group: config.group,
+            me: config.me,
+            voters: config.voters.clone(),
+            bootstrap: config.bootstrap,
+            cluster_id: match config.group {
+                GroupId::CLUSTER => world.chance().next_u128(),
+                // Only one node ever founds a queue group. With a fixed id, it can continue after losing its disk.
+                _ => 0,
+            },
+            voter: voter.clone(),
+        }
+    }
+
     /// Runs a search whenever the disk is found to be empty or rolled back.
     pub(crate) async fn run(self) {
         let guard = &self.voter.guard;
@@ -85,7 +108,8 @@ impl Discovery {
         let mut tell_at = Instant::now() + tell_after;
         let is_empty = self.voter.guard.completeness() == Completeness::Empty;
         let bootstrap = self.bootstrap && is_empty;
-        if bootstrap && self.others().next().is_none() && self.can_be_called() {
+        let is_cluster = self.group == GroupId::CLUSTER;
+        if is_cluster && bootstrap && self.others().next().is_none() && self.can_be_called() {
             // This node may have lost its disk after other nodes had joined: give them time to call.
             sleep(CALLED_WITHIN).await;
         }
@@ -99,6 +123,10 @@ impl Discovery {
         loop {
             let answers = self.ask().await;
             match next(self.me, bootstrap, cluster_id, &answers) {
+                Next::CatchUp(until) if is_empty && !is_cluster => {
+                    tracing::info!(group = self.group.0, "receiving a copy of a queue group");
+                    return self.voter.guard.set_missing(until).await;
+                }
                 Next::CatchUp(until) => {
                     tracing::warn!(
                         group = self.group.0,
@@ -114,7 +142,7 @@ impl Discovery {
                     let own = &self.own_cluster_id();
                     own.begin(cluster_id);
                     // If another node has called in the meantime, ask it first.
-                    let has_asked_all = self.peers.nodes().len() == answers.len();
+                    let has_asked_all = !is_cluster || self.peers.nodes().len() == answers.len();
                     if has_asked_all && self.all_take_part(cluster_id).await {
                         self.bootstrap().await;
                         return Ok(());
@@ -158,7 +186,12 @@ impl Discovery {
         let asked = nodes.map(|node| async move {
             (node, data_status::ask(&self.peers, node, self.group).await)
         });
-        join_all(asked).await.into_iter().collect()
+        let mut answers: Answers = join_all(asked).await.into_iter().collect();
+        if self.group != GroupId::CLUSTER && self.bootstrap {
+            // Nodes without a replica give no answer, and the founder needs none.
+            answers.retain(|node, held| held.is_some() || self.voters.contains(node));
+        }
+        answers
     }
 
     /// Has all other nodes note the cluster id. Returns `false` if one of them does not.
@@ -177,7 +210,10 @@ impl Discovery {
 
     async fn bootstrap(&self) {
         match self.voter.raft.initialize(self.voters.clone()).await {
-            Ok(()) => tracing::info!(group = self.group.0, "bootstrapped the cluster"),
+            Ok(()) if self.group == GroupId::CLUSTER => {
+                tracing::info!(group = 0, "bootstrapped the cluster");
+            }
+            Ok(()) => tracing::info!(group = self.group.0, "founded a queue group"),
             Err(error) => tracing::error!(%error, "the cluster cannot be bootstrapped"),
         }
         // openraft holds the first election by itself.
@@ -207,7 +243,10 @@ impl Discovery {
             )
         });
         let copies = |held: &Option<DataStatus>| matches!(held, Some(DataStatus::LearnerLog(_)));
-        let advice = if answers.values().any(copies) {
+        let advice = if self.group != GroupId::CLUSTER {
+            "this node waits until the other replicas of this queue group have a leader; if they or their data are \
+             lost for good, `zonemq recover` accepts the loss"
+        } else if answers.values().any(copies) {
             "a node without a vote has a copy of the data: if no voter has more, `zonemq recover --copy` lets this \
              node continue from it"
         } else if answers.is_empty() {

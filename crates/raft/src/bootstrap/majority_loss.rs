@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
-use zonemq_wal::WalFailed;
+use zonemq_wal::{GroupId, WalFailed};
 
 use crate::bootstrap::data_status::{self, DataStatus};
 use crate::elections::vote_guard::Completeness;
@@ -36,6 +36,11 @@ pub enum RecoveryError {
     /// That node is a learner, which cannot lead or vote.
     #[error("n{0} has a copy, but no vote: `zonemq recover --copy` lets a voter continue from it")]
     NoVote(NodeId),
+    /// No running node has data of this queue group.
+    #[error(
+        "no running node has data of queue group {0}: start one that has, or restore one from a backup"
+    )]
+    NoReplica(u32),
     /// The log cannot be written any more.
     #[error(transparent)]
     Log(#[from] WalFailed),
@@ -43,7 +48,7 @@ pub enum RecoveryError {
 
 impl Group {
     /// Accepts the loss of everything that node `from` does not have. `from` may be this node. From now on this node
-    /// votes for `from`, and for nodes with as much data.
+    /// votes for `from`, and for nodes with as much data. If `from` has no data of a queue group, the longest log counts.
     pub async fn recover_from(&self, from: NodeId) -> Result<(), RecoveryError> {
         let guard = &self.service().guard;
         if matches!(
@@ -52,7 +57,7 @@ impl Group {
         ) {
             return Err(RecoveryError::Whole);
         }
-        if from != self.me() {
+        if from != self.me() && self.id() == GroupId::CLUSTER {
             let connected = async {
                 while data_status::ask(self.peers(), from, self.id())
                     .await
@@ -75,6 +80,7 @@ impl Group {
         if let Some((leader, _)) = led {
             return Err(RecoveryError::Led(*leader));
         }
+        let from = self.source(from, &answers)?;
         let missing_until = if from == self.me() {
             // No node relies on more than this log has.
             self.service()
@@ -87,10 +93,29 @@ impl Group {
             last_of(from, answer.and_then(|(_, held)| held))?
         };
         tracing::warn!(
+            group = self.id().0,
             from,
             "an operator accepts the loss of all data that this node does not have"
         );
         Ok(guard.set_missing(missing_until).await?)
+    }
+
+    /// The node whose data counts.
+    fn source(
+        &self,
+        named: NodeId,
+        answers: &[(NodeId, Option<DataStatus>)],
+    ) -> Result<NodeId, RecoveryError> {
+        if self.id() == GroupId::CLUSTER {
+            return Ok(named);
+        }
+        let others = answers.iter();
+        let others = others.map(|(node, held)| (*node, last_of(*node, *held).ok().flatten()));
+        let logs = others.chain([(self.me(), self.service().log.last())]);
+        let logs = logs.filter(|(_, last)| last.is_some());
+        let best = logs.max_by_key(|(node, last)| (*node == named, *last, *node));
+        let best = best.map(|(node, _)| node);
+        best.ok_or(RecoveryError::NoReplica(self.id().0))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The note that a node keeps in its log about its copy of a group, beside votes and entries.
 
 use serde::{Deserialize, Serialize};
-use zonemq_wal::{GroupId, Record};
+use zonemq_wal::{GroupId, Record, RecoveredGroup};
 
 use crate::codec;
 use crate::types::LogId;
@@ -21,9 +21,18 @@ pub(crate) enum Note {
     Bootstrapping(ClusterId),
     /// This node has taken part in the bootstrap of this cluster. If it has no log, no entry has reached it yet.
     Bootstrapped(ClusterId),
+    /// This node has given up its replica of a queue group. Nothing that it has stored of the group counts.
+    Vacated,
 }
 
 impl Note {
+    /// Whether this is the latest note of a log.
+    pub(crate) fn is_in(self, log: &RecoveredGroup) -> bool {
+        log.note
+            .as_ref()
+            .is_some_and(|note| codec::decode(note).ok() == Some(self))
+    }
+
     pub(crate) fn record(self, group: GroupId) -> Record {
         Record::Note {
             group,

@@ -22,6 +22,11 @@ pub enum PromoteError {
     /// Other nodes had more data than this.
     #[error("the copy is damaged or incomplete: run `zonemq check-store` for details")]
     Damaged,
+    /// The folder's replicas of queue groups have voted under its own id.
+    #[error(
+        "a cluster with queue groups cannot continue from a copy: restore backups of its voters instead"
+    )]
+    QueueGroups,
     /// The log cannot be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
@@ -35,17 +40,20 @@ pub enum PromoteError {
 pub async fn promote_copy<W: World>(
     world: &W,
     log: Options,
-    group: GroupId,
     stored: &StoredGroup,
     voter: NodeId,
 ) -> Result<(), PromoteError> {
     if !stored.problems.is_empty() {
         return Err(PromoteError::Damaged);
     }
+    if stored.queue_groups > 0 {
+        return Err(PromoteError::QueueGroups);
+    }
     let (term, _) = stored.vote.ok_or(PromoteError::Empty)?;
     let vote = Vote::new(term + TERMS_PASSED_OVER, voter);
     let payload = codec::encode(&vote).into();
     let (wal, _) = Wal::open(world, log).await?;
+    let group = GroupId::CLUSTER;
     let vote = Record::Vote { group, payload };
     let written = wal.append_durably(vec![vote, rollback_detection::begin_anew(world)]);
     let written = written.await;

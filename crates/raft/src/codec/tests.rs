@@ -3,6 +3,7 @@
 
 mod access_keys;
 mod members;
+mod queue_groups;
 mod topics;
 
 use std::collections::BTreeMap;

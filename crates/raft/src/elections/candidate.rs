@@ -229,7 +229,12 @@ impl Candidate {
         service: Service,
         request: &VoteRequest,
     ) -> (NodeId, Option<VoteResponse>) {
-        message_trace::about_vote(&self.peers.me.recorder, node, service, request);
+        message_trace::about_vote(
+            self.peers.me.recorder_of(self.group),
+            node,
+            service,
+            request,
+        );
         let message = codec::encode(request).into();
         let reply = self.peers.call(node, service, self.group, message).await;
         let response = reply.ok().and_then(|reply| codec::decode(&reply).ok());

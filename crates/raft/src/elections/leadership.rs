@@ -3,6 +3,7 @@
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
 use zonemq_recording::{Recorder, What};
+use zonemq_wal::GroupId;
 
 use crate::raft::Raft;
 use crate::role::Role;
@@ -20,6 +21,7 @@ pub struct Leadership {
 /// Reduces openraft's metrics to changes of leadership, and records the roles of this node.
 pub(crate) async fn tell_leadership(
     raft: Raft,
+    group: GroupId,
     told: watch::Sender<Leadership>,
     recorder: Recorder,
 ) {
@@ -41,7 +43,8 @@ pub(crate) async fn tell_leadership(
         told.send_if_modified(|known| {
             let changed = *known != now;
             if changed && let Some(leader) = now.leader {
-                tracing::info!(node = leader, term = now.term, "leads");
+                let group = (group != GroupId::CLUSTER).then_some(group.0);
+                tracing::info!(node = leader, term = now.term, group, "leads");
             }
             *known = now;
             changed

@@ -8,6 +8,7 @@
 //! also lost its votes, so it might follow a leader that was replaced long ago.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Mutex, watch};
@@ -48,7 +49,8 @@ pub(crate) struct VoteGuard {
     disk_times: DiskTimes,
     /// The cluster id in the note. Locked while a note is written.
     cluster_id: Arc<Mutex<Option<ClusterId>>>,
-    group: GroupId,
+    is_closed: Arc<AtomicBool>,
+    pub(crate) group: GroupId,
     wal: Wal,
 }
 
@@ -80,18 +82,21 @@ impl VoteGuard {
         let (missing_until, cluster_id) = match note {
             Some(Note::MissingUntil(until)) => (Some(until), None),
             Some(Note::Bootstrapping(id) | Note::Bootstrapped(id)) => (None, Some(id)),
-            Some(Note::Complete) | None => (None, None),
+            Some(Note::Complete | Note::Vacated) | None => (None, None),
         };
         let completeness = match (missing_until.max(missing), note) {
             // The votes of this node are lost, so it has to ask the peers again, whatever its note says.
             _ if is_empty && !matches!(note, Some(Note::Bootstrapped(_))) => Completeness::Empty,
+            (_, Some(Note::Vacated)) => Completeness::Empty,
             (Some(until), _) => Completeness::MissingUntil(until),
             (None, _) => Completeness::Unknown,
         };
+        disk_times.add_group(group);
         let guard = VoteGuard {
             completeness: Arc::new(watch::Sender::new(completeness)),
             disk_times,
             cluster_id: Arc::new(Mutex::new(cluster_id)),
+            is_closed: Arc::default(),
             group,
             wal,
         };
@@ -216,6 +221,9 @@ impl VoteGuard {
     /// Notes durably that entries up to this one are missing, or that nothing is missing.
     pub(crate) async fn set_missing(&self, until: Option<LogId>) -> Result<(), WalFailed> {
         let _noting = self.cluster_id.lock().await;
+        if self.is_closed.load(Relaxed) {
+            return Ok(());
+        }
         let (note, completeness) = match until {
             Some(until) => (Note::MissingUntil(until), Completeness::MissingUntil(until)),
             None => (Note::Complete, Completeness::Complete),
@@ -229,6 +237,12 @@ impl VoteGuard {
         }
         self.completeness.send_replace(completeness);
         Ok(())
+    }
+
+    /// Writes no further note about missing entries, because the replica is given up.
+    pub(crate) async fn close(&self) {
+        let _noting = self.cluster_id.lock().await;
+        self.is_closed.store(true, Relaxed);
     }
 
     async fn note(&self, note: Note) -> Result<(), WalFailed> {

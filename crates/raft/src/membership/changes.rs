@@ -109,6 +109,14 @@ impl Step {
 }
 
 impl Group {
+    /// The members, unless a change of them is not committed yet.
+    pub fn committed_members(&self) -> Option<GroupMembers> {
+        let metrics = self.raft().server_metrics();
+        let now = metrics.borrow_watched();
+        let is_committed = now.membership_config == now.committed_membership_config;
+        is_committed.then(|| GroupMembers::of(&now.membership_config))
+    }
+
     /// Executes a step if this node leads.
     pub async fn take_step(&self, step: Step) -> Result<(), ChangeError> {
         match step {

@@ -6,3 +6,4 @@
 pub(crate) mod changes;
 pub(crate) mod members;
 pub(crate) mod tracking;
+pub(crate) mod vacating;

@@ -167,10 +167,11 @@ impl ConsistencyCheck {
     /// Resolves with the reason when this replica must stop.
     pub(crate) async fn failed(&self) -> String {
         let mut verdict = self.verdict.clone();
-        match verdict.wait_for(Option::is_some).await {
-            Ok(reason) => reason.clone().unwrap_or_default(),
+        let found = verdict.wait_for(Option::is_some).await;
+        match found.ok().and_then(|reason| reason.clone()) {
+            Some(reason) => reason,
             // The group has ended, which is reported elsewhere.
-            Err(_) => std::future::pending().await,
+            None => std::future::pending().await,
         }
     }
 }

@@ -159,6 +159,17 @@ impl DiskTimes {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Adds a group that starts now. A rollback from which the node has not recovered yet counts for it.
+    pub(crate) fn add_group(&self, group: GroupId) {
+        let mut affected = self.affected();
+        affected.entry(group).or_insert(self.is_rolled_back());
+    }
+
+    /// Removes a group whose replica has [recovered](DiskTimes::recover) for the last time.
+    pub(crate) fn remove_group(&self, group: GroupId) {
+        self.affected().remove(&group);
+    }
+
     /// The latest disk time of a peer, which is sent to it in each greeting.
     pub(crate) fn heard(&self, peer: NodeId) -> Option<DiskTime> {
         self.notes().heard.get(&peer).copied()
@@ -252,7 +263,9 @@ impl DiskTimes {
         self.write(records, |notes, now| {
             let mut affected = self.affected();
             affected.insert(group, !is_latest());
-            is_last = affected.values().all(|is_affected| !is_affected);
+            // A new replica of a queue group does not show that the whole disk is new.
+            let is_disk_affected = forgotten > 0 || group == GroupId::CLUSTER;
+            is_last = is_disk_affected && affected.values().all(|is_affected| !is_affected);
             if is_last {
                 notes.recovered_at = notes.next(now).max(forgotten + 1);
                 notes.told.clear();

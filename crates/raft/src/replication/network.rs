@@ -164,12 +164,12 @@ impl PeerClient {
     }
 
     fn describe_append(&self, request: &AppendRequest) {
-        let recorder = &self.peers.me.recorder;
+        let recorder = self.peers.me.recorder_of(self.group);
         message_trace::about_append(recorder, self.target, self.appends, request);
     }
 
     fn describe_vote(&self, service: Service, request: &VoteRequest) {
-        let recorder = &self.peers.me.recorder;
+        let recorder = self.peers.me.recorder_of(self.group);
         message_trace::about_vote(recorder, self.target, service, request);
     }
 
@@ -218,11 +218,11 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                 let answer = self.heartbeat(first).await?;
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
-            if self.peers.are_entries_paused(self.target) {
+            if self.peers.are_entries_paused(self.target, self.group) {
                 let answer = self.probe(first, &option).await?;
                 if answer.is_ok() {
                     // openraft tries again, and decides whether a snapshot is needed by then.
-                    let resumed = self.peers.until_entries_resume(self.target);
+                    let resumed = self.peers.until_entries_resume(self.target, self.group);
                     let _ = timeout(PAUSE_CHECK, resumed).await;
                 }
                 return Ok(stream::iter([Ok(answer)]).boxed());
@@ -236,7 +236,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             let requests = async move {
                 let mut next = Some(first);
                 while let Some(request) = next {
-                    if client.peers.are_entries_paused(target) {
+                    if client.peers.are_entries_paused(target, client.group) {
                         return Err(has_no_space(target));
                     }
                     client.describe_append(&request);

@@ -20,6 +20,9 @@ const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
 /// openraft keeps the latest entries of a group for followers that are slightly behind, however old they are. They are
 /// purged once this many full segments follow theirs.
 const KEPT_SEGMENTS: u64 = 4;
+/// When a group has left, the others may be alone in sparse segments. They need a round for their snapshots, one to purge
+/// their entries, and one to copy what is live.
+const ROUNDS_AFTER_A_MOVE: u8 = 3;
 
 /// A group in the schedule.
 pub(crate) struct Scheduled {
@@ -37,11 +40,15 @@ pub(crate) struct Scheduled {
 pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiver<Scheduled>) {
     let mut groups: Vec<Scheduled> = Vec::new();
     let mut checks = interval(SNAPSHOT_CHECK);
-    let mut last = Instant::now();
+    let (mut last, mut rounds_owed) = (Instant::now(), 0);
     loop {
         checks.tick().await;
         groups.extend(std::iter::from_fn(|| new.try_recv().ok()));
+        let before = groups.len();
         groups.retain(|group| group.raft.metrics().borrow_watched().running_state.is_ok());
+        if groups.len() < before {
+            rounds_owed = ROUNDS_AFTER_A_MOVE;
+        }
         let mut since_last = SinceLast {
             time: last.elapsed(),
             ..SinceLast::default()
@@ -53,7 +60,9 @@ pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiv
             since_last.messages_now += applied::read(&group.applied, State::messages);
             lacks_members |= group.lacks_members();
         }
-        if is_due(since_last, log_bytes) || lacks_members {
+        let is_owed = rounds_owed > 0 && since_last.time >= PAUSE;
+        if is_due(since_last, log_bytes) || lacks_members || is_owed {
+            rounds_owed -= u8::from(rounds_owed > 0);
             last = Instant::now();
             for group in &mut groups {
                 group.take_turn(&wal).await;

@@ -100,12 +100,12 @@ pub(crate) async fn send(
     };
     let out_of_turn = || RpcError::OutOfTurn(target);
     let bytes = snapshot_file.info.length;
-    until_it_fits(peers, target, bytes).await?;
+    until_it_fits(peers, target, group, bytes).await?;
     let (sender, mut receiver) = peers.open(target, Service::Snapshot, group)?;
     sender.send(codec::encode(&header).into()).await?;
     let resume = receiver.next().await?.ok_or_else(out_of_turn)?;
     let resume: Resume = codec::decode(&resume)?;
-    if peers.are_entries_paused(target) {
+    if peers.are_entries_paused(target, group) {
         // This repeats until there is a snapshot that fits, so it is not worth a log line each time.
         tracing::debug!(target, bytes, ?resume, "offering a snapshot");
     } else {
@@ -116,7 +116,7 @@ pub(crate) async fn send(
     let mut parts = Parts::new(snapshot_file, log.clone(), resume);
     let mut last = log.last();
     while let Some(part) = parts.next().await? {
-        until_it_fits(peers, target, parts.contents_bytes()).await?;
+        until_it_fits(peers, target, group, parts.contents_bytes()).await?;
         let bytes = part.len();
         sender.send(part.into()).await?;
         let before = std::mem::replace(&mut last, log.last());
@@ -133,11 +133,16 @@ pub(crate) async fn send(
 
 /// Checks that a snapshot with this many bytes may be sent to a node whose disk may be full. If not, waits for free
 /// space before it returns the error: a later snapshot may be smaller.
-async fn until_it_fits(peers: &Peers, target: NodeId, bytes: u64) -> Result<(), SendError> {
-    if bytes <= FITS_A_FULL_DISK || !peers.are_entries_paused(target) {
+async fn until_it_fits(
+    peers: &Peers,
+    target: NodeId,
+    group: GroupId,
+    bytes: u64,
+) -> Result<(), SendError> {
+    if bytes <= FITS_A_FULL_DISK || !peers.are_entries_paused(target, group) {
         return Ok(());
     }
-    let resumed = timeout(NO_SPACE_PAUSE, peers.until_entries_resume(target)).await;
+    let resumed = timeout(NO_SPACE_PAUSE, peers.until_entries_resume(target, group)).await;
     resumed.map_err(|_| SendError::NoSpace(target))
 }
 

@@ -10,6 +10,7 @@ use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Progress, RecoveredGroup};
 use zonemq_world::World;
 
+use crate::bootstrap::note::Note;
 use crate::clock::queue_time::QueueTime;
 use crate::codec::DecodeError;
 use crate::elections::vote_guard::{VoteGuard, VoteGuardError};
@@ -20,13 +21,14 @@ use crate::repair::content_repair::ContentRepair;
 use crate::replication::applied::{Applied, AppliedBytes};
 use crate::replication::state_machine::{Replica, StateMachine, Watchers};
 use crate::snapshots::fetch;
-use crate::snapshots::file::{NewerRules, SnapshotError};
+use crate::snapshots::file::{AppliedState, NewerRules, SnapshotError, SnapshotFile};
 use crate::snapshots::store::{Loaded, SnapshotStore};
 use crate::snapshots::transfer::SnapshotReceiver;
 use crate::storage::compaction::Compactor;
 use crate::storage::log_store::LogStore;
 use crate::storage::message_bodies::MessageBodies;
 use crate::transport::peers::Peers;
+use crate::types::NodeId;
 
 /// Why the stored data cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -88,7 +90,12 @@ impl GroupStore {
             progress,
         } = owner;
         let (wal, peers, background) = (&host.wal, &host.peers, &host.background);
-        let log = LogStore::new(group, wal.clone(), &recovered, peers.me.recorder.clone())?;
+        let log = LogStore::new(
+            group,
+            wal.clone(),
+            &recovered,
+            peers.me.recorder_of(group).clone(),
+        )?;
         let disk_times = peers.me.disk_times.clone();
         let guard = VoteGuard::find(group, wal.clone(), &recovered, log.last(), disk_times).await?;
         let snapshot_store = SnapshotStore::open(world, group, snapshots, background);
@@ -100,22 +107,9 @@ impl GroupStore {
             latest: Mutex::default(),
             begun: watch::Sender::new(0),
         });
-        let (latest, applied) = match usable(snapshot_store.load(progress).await, &log, knows) {
-            Ok(found) => found.map_or_else(Default::default, |loaded| {
-                (Some(loaded.snapshot_file), loaded.applied)
-            }),
-            Err(error @ (SnapshotError::Disk(_) | SnapshotError::NewerRules(_))) => {
-                return Err(error.into());
-            }
-            Err(error) if others.is_empty() => return Err(error.into()),
-            Err(problem) => {
-                tracing::error!(%problem, "the snapshot cannot be used: fetching one from the peers");
-                let (purged, last) = (log.purged_index(), log.last().map(|last| last.index));
-                let fetched = fetch::fetch(peers, &others, &snapshot_receiver, purged, last);
-                let (snapshot_file, applied) = fetched.await.map_err(SnapshotError::from)?;
-                (Some(snapshot_file), applied)
-            }
-        };
+        let loaded = usable(snapshot_store.load(progress).await, &log, knows);
+        let (latest, applied) =
+            loaded_or_fetched(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;
         if group == GroupId::CLUSTER {
             announce_cluster_id(peers, &applied.state, &log, &guard).await;
         }
@@ -155,7 +149,7 @@ impl GroupStore {
                 consistency_check: consistency_check.clone(),
                 applied_bytes: applied_bytes.clone(),
                 time: time.clone(),
-                recorder: peers.me.recorder.clone(),
+                recorder: peers.me.recorder_of(group).clone(),
             },
             events,
             background.drop.clone(),
@@ -177,6 +171,31 @@ impl GroupStore {
             stopped_by,
         })
     }
+}
+
+/// The snapshot with which the group starts, if any, and its state.
+async fn loaded_or_fetched(
+    loaded: Result<Option<Loaded>, SnapshotError>,
+    recovered: &RecoveredGroup,
+    log: &LogStore,
+    peers: &Peers,
+    others: &[NodeId],
+    receiver: &SnapshotReceiver,
+) -> Result<(Option<SnapshotFile>, AppliedState), SnapshotError> {
+    let (at_least, contents_through) = match loaded {
+        // Whatever is left of a replica that was given up lacks its message bodies.
+        _ if Note::Vacated.is_in(recovered) => (log.purged_index().map(|purged| purged + 1), None),
+        Ok(None) => return Ok(Default::default()),
+        Ok(Some(loaded)) => return Ok((Some(loaded.snapshot_file), loaded.applied)),
+        Err(error @ (SnapshotError::Disk(_) | SnapshotError::NewerRules(_))) => return Err(error),
+        Err(error) if others.is_empty() => return Err(error),
+        Err(problem) => {
+            tracing::error!(%problem, "the snapshot cannot be used: fetching one from the peers");
+            (log.purged_index(), log.last().map(|last| last.index))
+        }
+    };
+    let (file, applied) = fetch::fetch(peers, others, receiver, at_least, contents_through).await?;
+    Ok((Some(file), applied))
 }
 
 /// Sets the id that this node sends in its greetings, if it has data of a cluster.

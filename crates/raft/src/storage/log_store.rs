@@ -109,6 +109,11 @@ impl LogStore {
         self.locked().vote_took
     }
 
+    /// The latest durable vote.
+    pub(crate) fn vote(&self) -> Option<Vote> {
+        self.locked().vote
+    }
+
     /// The last entry.
     pub(crate) fn last(&self) -> Option<LogId> {
         self.locked().last

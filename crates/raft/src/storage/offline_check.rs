@@ -29,6 +29,8 @@ pub struct StoredGroup {
     pub entries: Option<(u64, u64)>,
     /// The nodes of the cluster and their addresses, after all stored entries are applied.
     pub members: Vec<(NodeId, NodeAddresses)>,
+    /// The number of queue groups of the cluster, if this is its own group.
+    pub queue_groups: usize,
     /// The queues and their number of messages, after all stored entries are applied.
     pub queues: Vec<(QueueKey, u64)>,
     /// The size of all message bodies.
@@ -118,6 +120,7 @@ impl StoredGroup {
         let members = applied.state.members().nodes().iter();
         let members = members.map(|(id, member)| (*id, member.place.clone()));
         stored.members = members.collect();
+        stored.queue_groups = applied.state.members().placement().len();
         let queues = applied.state.queues().map(|(key, described)| {
             let messages = described.visible + described.in_flight + described.delayed;
             (key.clone(), messages)

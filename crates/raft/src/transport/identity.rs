@@ -1,11 +1,13 @@
 //! The identity of a node towards its peers.
 
 use zonemq_recording::Recorder;
+use zonemq_wal::GroupId;
 use zonemq_world::Address;
 
 use crate::bootstrap::cluster_id::OwnClusterId;
 use crate::repair::rollback_detection::DiskTimes;
 use crate::transport::link_security::{LinkKey, LinkKeyError, LinkSecurity};
+use crate::transport::message_trace;
 use crate::types::NodeId;
 
 /// Identifies one process of a node. Random.
@@ -30,6 +32,11 @@ pub struct NodeIdentity {
 }
 
 impl NodeIdentity {
+    /// Where the events of a group are recorded.
+    pub(crate) fn recorder_of(&self, group: GroupId) -> &Recorder {
+        message_trace::recorder_of(group, &self.recorder)
+    }
+
     /// Creates the identity of a node, with the keys for connections to its peers, the preferred one first.
     pub fn new(
         cluster: &str,

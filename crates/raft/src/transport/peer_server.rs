@@ -13,7 +13,7 @@ use tokio::task::{AbortHandle, JoinSet, yield_now};
 use tokio::time::timeout;
 use zonemq_world::{Listener, Network, World};
 
-use crate::group::Group;
+use crate::host::Host;
 use crate::log_throttle::LogThrottle;
 use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent};
 use crate::transport::handshake::{Greeting, GreetingError};
@@ -52,24 +52,20 @@ impl ServerContext {
 }
 
 impl PeerServer {
-    /// Serves `groups` on `listener`, with a limit on the number of connections. Forwarded client requests are sent to
+    /// Serves the groups of `host` on `listener`, with a limit on the number of connections. Forwarded client requests are sent to
     /// `forwarded`, and requests for views to `inspections`. If there are too many connections, the oldest one that has
     /// not sent a greeting is closed, so that peers always get through.
     pub fn start<W: World>(
         listener: <W::Network as Network>::Listener,
-        peers: Peers,
-        groups: &[&Group],
+        host: &Host,
         forwarded: mpsc::Sender<ForwardedRequest>,
         inspections: mpsc::Sender<ForwardedRequest>,
         most_connections: usize,
     ) -> PeerServer {
-        let groups = groups
-            .iter()
-            .map(|group| (group.id(), group.service().clone()));
         let server = Arc::new(ServerContext {
-            peers,
+            peers: host.peers.clone(),
             services: Arc::new(Services {
-                groups: groups.collect(),
+                groups: host.served.clone(),
                 forwarded,
                 inspections,
             }),

@@ -50,8 +50,8 @@ type RunsAt = dyn Fn(Address) -> BoxFuture<'static, Option<Incarnation>> + Send 
 struct Peer {
     addresses: watch::Sender<PeerAddresses>,
     clients: BTreeMap<TrafficClass, Arc<RpcClient>>,
-    /// Whether sending entries to it is paused.
-    is_paused: watch::Sender<bool>,
+    /// The groups that send no entries to it.
+    paused: watch::Sender<BTreeSet<GroupId>>,
 }
 
 impl Peer {
@@ -149,7 +149,7 @@ impl Peers {
         Ok(Peer {
             addresses,
             clients,
-            is_paused: watch::Sender::default(),
+            paused: watch::Sender::default(),
         })
     }
 
@@ -278,31 +278,36 @@ impl Peers {
         drop(exchanges);
     }
 
-    /// Pauses entries to exactly these nodes, because their disks are full. They still get heartbeats and small
-    /// snapshots: their free space is kept for votes, and for a snapshot that tells them what was deleted.
-    pub fn pause_entries_to(&self, nodes: &BTreeSet<NodeId>) {
+    /// Pauses the entries of a group to exactly these nodes, because their disks are full. They still get heartbeats and
+    /// small snapshots: their free space is kept for votes, and for a snapshot that tells them what was deleted.
+    pub fn pause_entries_to(&self, nodes: &BTreeSet<NodeId>, group: GroupId) {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         for (node, peer) in known.iter() {
-            let is_paused = nodes.contains(node);
-            peer.is_paused
-                .send_if_modified(|now| std::mem::replace(now, is_paused) != is_paused);
+            peer.paused.send_if_modified(|paused| {
+                if nodes.contains(node) {
+                    paused.insert(group)
+                } else {
+                    paused.remove(&group)
+                }
+            });
         }
     }
 
-    fn pause_of(&self, node: NodeId) -> Option<watch::Receiver<bool>> {
+    fn pauses_of(&self, node: NodeId) -> Option<watch::Receiver<BTreeSet<GroupId>>> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        known.get(&node).map(|peer| peer.is_paused.subscribe())
+        known.get(&node).map(|peer| peer.paused.subscribe())
     }
 
-    /// Whether entries to this node are paused.
-    pub(crate) fn are_entries_paused(&self, node: NodeId) -> bool {
-        self.pause_of(node).is_some_and(|pause| *pause.borrow())
+    /// Whether the entries of a group to this node are paused.
+    pub(crate) fn are_entries_paused(&self, node: NodeId, group: GroupId) -> bool {
+        self.pauses_of(node)
+            .is_some_and(|paused| paused.borrow().contains(&group))
     }
 
-    /// Resolves when entries to this node are no longer paused, or when it was removed.
-    pub(crate) async fn until_entries_resume(&self, node: NodeId) {
-        if let Some(mut pause) = self.pause_of(node) {
-            let _ = pause.wait_for(|is_paused| !is_paused).await;
+    /// Resolves when they are no longer paused, or when the node was removed.
+    pub(crate) async fn until_entries_resume(&self, node: NodeId, group: GroupId) {
+        if let Some(mut paused) = self.pauses_of(node) {
+            let _ = paused.wait_for(|paused| !paused.contains(&group)).await;
         }
     }
 

@@ -106,14 +106,14 @@ impl RpcClient {
             rpc_id: self.register(ReplySink::Call(reply)),
             is_over: false,
         };
-        self.note(MessageStep::Ask, service, (call.rpc_id, 0));
+        self.note(MessageStep::Ask, service, group, (call.rpc_id, 0));
         self.send(call.rpc_id, FrameContent::Call(service, group, message))
             .await?;
         let answer = replied.await;
         call.is_over = true;
         match answer {
             Ok(FrameContent::Reply(message)) => {
-                self.note(MessageStep::Answered, service, (call.rpc_id, 0));
+                self.note(MessageStep::Answered, service, group, (call.rpc_id, 0));
                 Ok(message)
             }
             Ok(FrameContent::Reset(reason)) => Err(self.refused(&reason)),
@@ -122,8 +122,9 @@ impl RpcClient {
         }
     }
 
-    fn note(&self, step: MessageStep, service: Service, number: (u64, u32)) {
-        message_trace::note(&self.recorder, step, self.node, service, number);
+    fn note(&self, step: MessageStep, service: Service, group: GroupId, number: (u64, u32)) {
+        let recorder = message_trace::recorder_of(group, &self.recorder);
+        message_trace::note(recorder, step, self.node, service, number);
     }
 
     fn register(&self, replies: ReplySink) -> u64 {
@@ -146,6 +147,7 @@ impl RpcClient {
         let rpc_id = self.register(ReplySink::Stream(replies));
         let receiver = StreamReceiver {
             service,
+            group,
             rpc_id,
             client: self.clone(),
             replies: receiver,
@@ -160,6 +162,7 @@ impl RpcClient {
             Ok(()) => Ok((
                 StreamSender {
                     service,
+                    group,
                     rpc_id,
                     sent: AtomicU32::new(0),
                     client: self.clone(),
@@ -208,6 +211,7 @@ impl Drop for OpenCall<'_> {
 #[derive(Debug)]
 pub(crate) struct StreamSender {
     service: Service,
+    group: GroupId,
     rpc_id: u64,
     /// The number of messages until now.
     sent: AtomicU32,
@@ -227,7 +231,8 @@ impl StreamSender {
 
     async fn say(&self, message: FrameContent) -> Result<(), RpcError> {
         let number = (self.rpc_id, self.sent.fetch_add(1, Ordering::Relaxed));
-        self.client.note(MessageStep::Ask, self.service, number);
+        self.client
+            .note(MessageStep::Ask, self.service, self.group, number);
         self.client.send(self.rpc_id, message).await
     }
 
@@ -240,6 +245,7 @@ impl StreamSender {
 #[derive(Debug)]
 pub(crate) struct StreamReceiver {
     service: Service,
+    group: GroupId,
     rpc_id: u64,
     client: RpcClient,
     replies: mpsc::Receiver<FrameContent>,
@@ -257,7 +263,7 @@ impl StreamReceiver {
                 let number = (self.rpc_id, self.received);
                 self.received = self.received.wrapping_add(1);
                 self.client
-                    .note(MessageStep::Answered, self.service, number);
+                    .note(MessageStep::Answered, self.service, self.group, number);
                 Ok(Some(message))
             }
             Some(FrameContent::End) => {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -67,10 +67,25 @@ impl Drop for ReplyTo {
     }
 }
 
+/// The groups that run on this node. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ServedGroups(Arc<RwLock<BTreeMap<GroupId, Arc<GroupService>>>>);
+
+impl ServedGroups {
+    /// Begins or stops to serve a group.
+    pub(crate) fn set(&self, group: GroupId, service: Option<GroupService>) {
+        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        match service {
+            Some(service) => all.insert(group, Arc::new(service)),
+            None => all.remove(&group),
+        };
+    }
+}
+
 /// The handlers for the RPCs of all connections.
 #[derive(Debug)]
 pub(crate) struct Services {
-    pub(crate) groups: BTreeMap<GroupId, GroupService>,
+    pub(crate) groups: ServedGroups,
     pub(crate) forwarded: mpsc::Sender<ForwardedRequest>,
     pub(crate) inspections: mpsc::Sender<ForwardedRequest>,
 }
@@ -88,8 +103,9 @@ impl Services {
         Ok(Bytes::new())
     }
 
-    fn group(&self, group: GroupId) -> Result<&GroupService, Refusal> {
-        let known = self.groups.get(&group);
+    fn group(&self, group: GroupId) -> Result<Arc<GroupService>, Refusal> {
+        let all = self.groups.0.read().unwrap_or_else(PoisonError::into_inner);
+        let known = all.get(&group).cloned();
         known.ok_or_else(|| format!("there is no group {} here", group.0))
     }
 }
@@ -104,6 +120,7 @@ enum RunningRpc {
     /// A stream, which accepts messages until the peer ends its side.
     Stream {
         service: Service,
+        group: GroupId,
         messages: Option<mpsc::Sender<Bytes>>,
         /// The number of messages until now.
         received: u32,
@@ -169,8 +186,8 @@ impl RunningRpcs {
         group: GroupId,
         message: Bytes,
     ) {
-        self.note_request(service, (rpc_id, 0));
-        let responder = self.responder(rpc_id, service);
+        self.note_request(service, group, (rpc_id, 0));
+        let responder = self.responder(rpc_id, service, group);
         match service {
             // Waits while many requests are being forwarded, which slows the peer's clients down.
             Service::Forward => {
@@ -202,18 +219,19 @@ impl RunningRpcs {
         }
     }
 
-    fn note_request(&self, service: Service, number: (u64, u32)) {
+    fn note_request(&self, service: Service, group: GroupId, number: (u64, u32)) {
         let step = MessageStep::Asked;
-        message_trace::note(&self.recorder, step, self.peer, service, number);
+        let recorder = message_trace::recorder_of(group, &self.recorder);
+        message_trace::note(recorder, step, self.peer, service, number);
     }
 
-    fn responder(&self, rpc_id: u64, service: Service) -> Responder {
+    fn responder(&self, rpc_id: u64, service: Service, group: GroupId) -> Responder {
         Responder {
             node: self.peer,
             service,
             rpc_id,
             sent: AtomicU32::new(0),
-            recorder: self.recorder.clone(),
+            recorder: message_trace::recorder_of(group, &self.recorder).clone(),
             frames: self.frames.clone(),
         }
     }
@@ -254,7 +272,7 @@ impl RunningRpcs {
     /// Starts a stream.
     pub(crate) fn open(&mut self, rpc_id: u64, service: Service, group: GroupId) {
         let (messages, incoming) = mpsc::channel(WAITING_MESSAGES);
-        let responder = self.responder(rpc_id, service);
+        let responder = self.responder(rpc_id, service, group);
         let rpc = RequestStream {
             responder,
             incoming,
@@ -268,6 +286,7 @@ impl RunningRpcs {
         });
         let rpc = RunningRpc::Stream {
             service,
+            group,
             messages: Some(messages),
             received: 0,
             task,
@@ -279,15 +298,16 @@ impl RunningRpcs {
     pub(crate) async fn message(&mut self, rpc_id: u64, message: Bytes) {
         if let Some(RunningRpc::Stream {
             service,
+            group,
             messages: Some(messages),
             received,
             ..
         }) = self.by_number.get_mut(&rpc_id)
         {
-            let (service, number) = (*service, (rpc_id, *received));
+            let (service, group, number) = (*service, *group, (rpc_id, *received));
             *received = received.wrapping_add(1);
             let messages = messages.clone();
-            self.note_request(service, number);
+            self.note_request(service, group, number);
             // The handler may have ended the stream already.
             let _ = messages.send(message).await;
         }
@@ -324,7 +344,7 @@ mod tests {
     ) {
         let (forwarded, passed_on) = mpsc::channel(1);
         let services = Services {
-            groups: BTreeMap::new(),
+            groups: ServedGroups::default(),
             inspections: forwarded.clone(),
             forwarded,
         };
@@ -391,7 +411,7 @@ mod tests {
         let (inspections, _not_taken) = mpsc::channel(1);
         let (forwarded, mut passed_on) = mpsc::channel(1);
         let services = Services {
-            groups: BTreeMap::new(),
+            groups: ServedGroups::default(),
             forwarded,
             inspections,
         };

@@ -148,14 +148,8 @@ async fn start_with_groups(
             reply.send(answer.into()).await;
         }
     });
-    let server = PeerServer::start::<RealWorld>(
-        listener,
-        peers.clone(),
-        &started.iter().collect::<Vec<_>>(),
-        forwarded,
-        inspections,
-        MAX_CONNECTIONS,
-    );
+    let server =
+        PeerServer::start::<RealWorld>(listener, &host, forwarded, inspections, MAX_CONNECTIONS);
     TestNode {
         group: started.remove(0),
         more_groups: started,

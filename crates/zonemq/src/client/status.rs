@@ -1,6 +1,7 @@
 //! The status of all nodes, which are asked in parallel, and advice that follows from it.
 
 mod disks;
+pub(crate) mod queue_groups;
 
 use reqwest::Client;
 use serde::{Deserialize, Serialize};
@@ -12,12 +13,15 @@ use crate::local::cluster::{Cluster, DataFolder};
 use crate::terminal::style::WITHOUT_MAJORITY;
 
 pub(crate) use disks::DiskSpace;
+use queue_groups::QueueGroup;
 
 /// The output of `zonemq status --json`, which is a stable format.
 #[derive(Debug, Serialize)]
 pub(crate) struct ClusterStatus {
     pub(crate) cluster: String,
     pub(crate) nodes: Vec<NodeStatus>,
+    /// Empty unless the cluster has queue groups. The nodes then show its own group.
+    pub(crate) queue_groups: Vec<QueueGroup>,
 }
 
 /// One node, with the status that it reports if it responds.
@@ -73,6 +77,8 @@ struct Answer {
     refuses_sends: Option<bool>,
     #[serde(default)]
     members: Vec<Member>,
+    #[serde(default)]
+    queue_groups: Vec<QueueGroup>,
 }
 
 /// A member, as a node reports it.
@@ -108,10 +114,11 @@ pub(crate) async fn ask_all(client: &Client, view: &View) -> anyhow::Result<Clus
         asked.push((node, answer));
     }
     let mut nodes = Vec::new();
-    let mut told = Vec::new();
+    let (mut told, mut groups) = (Vec::new(), Vec::new());
     for (node, answer) in asked {
         let mut answer = answer.await?;
         told.push((answer.term, std::mem::take(&mut answer.members)));
+        groups.push(std::mem::take(&mut answer.queue_groups));
         nodes.push(NodeStatus::new(node, answer));
     }
     // The node in the latest term has the latest member list.
@@ -124,6 +131,7 @@ pub(crate) async fn ask_all(client: &Client, view: &View) -> anyhow::Result<Clus
     Ok(ClusterStatus {
         cluster: view.cluster.clone(),
         nodes,
+        queue_groups: queue_groups::merged(groups.into_iter()),
     })
 }
 
@@ -172,9 +180,14 @@ impl ClusterStatus {
             let answer = voters.filter(|node| node.role.is_some()).count();
             let needed = all / 2 + 1;
             let is_lost = answer < needed;
+            let impossible = if self.queue_groups.is_empty() {
+                "no message can be sent or received"
+            } else {
+                "members, access keys and queues from before the queue groups are unavailable"
+            };
             return Vec::from_iter(is_lost.then(|| {
                 format!(
-                    "Only {answer} of {all} voters respond: no message can be sent or received until {needed} \
+                    "Only {answer} of {all} voters respond: {impossible} until {needed} \
                      do. If their data is permanently lost, use `zonemq recover`."
                 )
             }));
@@ -333,6 +346,7 @@ mod tests {
     fn a_voter_that_is_away_is_told_of_with_the_command_that_replaces_it() {
         let mut status = ClusterStatus {
             cluster: String::new(),
+            queue_groups: Vec::new(),
             nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
         };
         status.nodes[0].role = Some("leader".to_owned());
@@ -374,6 +388,7 @@ mod tests {
             });
             let status = ClusterStatus {
                 cluster: String::new(),
+                queue_groups: Vec::new(),
                 nodes: nodes.collect(),
             };
             status.rules_advice().expect("they answer")
@@ -387,6 +402,7 @@ mod tests {
     fn where_nobody_founds_a_cluster_the_flag_for_it_is_named() {
         let status = ClusterStatus {
             cluster: String::new(),
+            queue_groups: Vec::new(),
             nodes: vec![node(1, "empty", 0), node(2, "empty", 0)],
         };
         let [told] = &status.temporary_problems()[..] else {
@@ -399,6 +415,7 @@ mod tests {
     fn a_node_that_is_behind_or_is_filled_has_not_failed() {
         let status = ClusterStatus {
             cluster: String::new(),
+            queue_groups: Vec::new(),
             nodes: vec![
                 node(1, "whole", 90),
                 node(2, "whole", 70),

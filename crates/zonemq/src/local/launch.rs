@@ -80,6 +80,9 @@ pub(crate) fn start(
         ])
         .args(["--scrub-pause", &cluster.service.scrub_pause.to_string()])
         .args(["--threads", &threads_per_node().to_string()]);
+    if let Some(groups) = cluster.service.queue_groups {
+        command.args(["--queue-groups", &groups.to_string()]);
+    }
     if let Some(auth) = cluster.service.auth {
         command.args(["--auth", auth.as_str()]);
     }

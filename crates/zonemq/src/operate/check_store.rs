@@ -142,17 +142,29 @@ fn print_contents(stored: &Stored) {
             place.peer
         );
     }
-    let messages = group.queues.iter().map(|(_, messages)| messages).sum();
+    if group.queue_groups > 0 {
+        let held: Vec<String> = stored.queue_groups.keys().map(u32::to_string).collect();
+        let held = if held.len() == group.queue_groups {
+            "all".to_owned()
+        } else {
+            format!("only [{}]: other nodes have the rest", held.join(", "))
+        };
+        print_line!("  groups    of {} queue groups, {held}", group.queue_groups);
+    }
+    let mut queues: Vec<_> = stored.groups().flat_map(|it| &it.queues).collect();
+    queues.sort();
+    let messages = queues.iter().map(|(_, messages)| messages).sum();
+    let bytes = stored.groups().map(|it| it.content_bytes).sum();
     print_line!(
         "  messages  {}, {}",
         HumanCount(messages),
-        HumanBytes(group.content_bytes)
+        HumanBytes(bytes)
     );
-    if group.queues.is_empty() {
+    if queues.is_empty() {
         return;
     }
     let mut table = table::with_header(["queue", "region", "account", "messages"]);
-    for (queue, messages) in &group.queues {
+    for (queue, messages) in queues {
         table.add_row([
             queue.name.clone(),
             queue.region.clone(),
@@ -173,7 +185,13 @@ fn print_verdict(stored: &Stored) -> bool {
         format!("log/{file} is damaged at byte {}", damage.offset)
     });
     let problems = stored.group.problems.iter().map(ToString::to_string);
-    let problems: Vec<String> = damaged.chain(problems).collect();
+    let of_queue_groups = stored.queue_groups.iter().flat_map(|(number, group)| {
+        group
+            .problems
+            .iter()
+            .map(move |problem| format!("queue group {number}: {problem}"))
+    });
+    let problems: Vec<String> = damaged.chain(problems).chain(of_queue_groups).collect();
     if problems.is_empty() {
         print_line!("  intact: all data is as it was written\n");
         return true;

@@ -97,6 +97,10 @@ struct Listed {
     last_log_index: u64,
     /// `whole`, `empty` or `filling`. Older releases do not report it.
     copy: Option<String>,
+    #[serde(default)]
+    queue_groups: Vec<u32>,
+    #[serde(default)]
+    is_needed_by_queue_groups: bool,
 }
 
 /// The response to a new node.
@@ -110,6 +114,8 @@ struct Joined {
 struct Accepted {
     voters: Vec<u64>,
     new_voters: Vec<u64>,
+    #[serde(default)]
+    moves_queue_groups: bool,
 }
 
 pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
@@ -192,6 +198,9 @@ fn prediction(change: Change, node: u64, accepted: &Accepted) -> String {
         ),
     };
     let after = match change {
+        Change::Drain if accepted.moves_queue_groups => {
+            format!("The queue groups of n{node} move to other nodes. You can then stop it.")
+        }
         Change::Drain => format!("You can then stop n{node}, which keeps its data."),
         Change::Undrain => format!("n{node} can vote again when a vote is free."),
         Change::Replace | Change::Remove => {
@@ -264,12 +273,19 @@ async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Failure> {
 
 async fn add(zone: String, data: DataArgs) -> Result<(), Failure> {
     let node = start_another(zone, &data).await?;
+    let listed = parsed(&ask_at(PATH, &OperatorArgs::of_local(&data), None).await?)?;
+    let has_groups = listed.iter().any(|it| it.is_needed_by_queue_groups);
     print_line!(
-        "{} is running in zone {} at http://{}, and is receiving a copy of all data. `zonemq member status{}` \
+        "{} is running in zone {} at http://{}, and is receiving a copy of {}. `zonemq member status{}` \
          shows its progress.",
         node.name(),
         node.zone,
         node.api,
+        if has_groups {
+            "its share of the data"
+        } else {
+            "all data"
+        },
         data.as_option()
     );
     Ok(())
@@ -319,7 +335,11 @@ impl Listed {
             "learner" | "drained" => Some("learner"),
             _ => None,
         };
-        self.now.as_deref() == wanted
+        self.now.as_deref() == wanted && !self.is_draining()
+    }
+
+    fn is_draining(&self) -> bool {
+        self.wanted == "drained" && self.is_needed_by_queue_groups
     }
 
     fn is_empty(&self) -> bool {
@@ -331,6 +351,12 @@ impl Listed {
         match (self.now.as_deref(), self.wanted.as_str()) {
             (Some("voter"), "voter") if self.is_empty() => "will vote once it has data".to_owned(),
             (Some("voter"), "voter") => "votes".to_owned(),
+            (Some("learner"), "drained") if self.is_draining() => {
+                "gives up its queue groups".to_owned()
+            }
+            (Some("learner"), "learner") if self.is_needed_by_queue_groups => {
+                "holds queue groups".to_owned()
+            }
             (Some("learner"), "learner") => "has all data, and can vote".to_owned(),
             (Some("learner"), "drained") => "drained: can be stopped".to_owned(),
             (Some("learner"), "voter") => "will vote once it keeps up".to_owned(),
@@ -357,15 +383,25 @@ impl Listed {
 }
 
 fn render_table(listed: &[Listed]) -> String {
-    let mut table = table::with_header(["node", "zone", "API address", "standing", "copy"]);
+    let has_groups = listed.iter().any(|it| !it.queue_groups.is_empty());
+    let header = ["node", "zone", "API address", "standing", "copy"].into_iter();
+    let header: Vec<_> = header.chain(has_groups.then_some("queue groups")).collect();
+    let mut table = table::with_header(header);
     for member in listed {
-        table.add_row([
+        let groups: Vec<String> = member.queue_groups.iter().map(u32::to_string).collect();
+        let cells = [
             format!("n{}", member.id),
             member.zone.clone(),
             member.api.clone(),
             member.state(),
             member.share(),
-        ]);
+        ];
+        table.add_row(
+            cells
+                .into_iter()
+                .chain(has_groups.then(|| groups.join(", ")))
+                .collect::<Vec<_>>(),
+        );
     }
     let silent = listed.iter().filter(|it| !it.answers);
     let advice = silent.filter_map(|it| match (it.now.as_deref()?, it.wanted.as_str()) {
@@ -396,6 +432,8 @@ mod tests {
             applied_index,
             last_log_index: 200,
             copy: applied_index.map(|_| "whole".to_owned()),
+            queue_groups: Vec::new(),
+            is_needed_by_queue_groups: false,
         }
     }
 

@@ -2,7 +2,9 @@
 
 use clap::Args;
 use comfy_table::Table;
+use zonemq_node::prediction::names;
 
+use crate::client::status::queue_groups::{QueueGroup, nodes_for_a_backup};
 use crate::client::status::{ClusterStatus, ask_all};
 use crate::client::view::View;
 use crate::failure::Failure;
@@ -28,6 +30,15 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         print_line!("{text}");
     } else {
         print_line!("{}", styled(&table(&status).to_string()));
+        if !status.queue_groups.is_empty() {
+            print_line!("{}", table_of_groups(&status.queue_groups));
+            if let Some(nodes) = nodes_for_a_backup(&status.queue_groups) {
+                print_line!(
+                    "A backup of {} has all queue groups, up to date.",
+                    names(&nodes)
+                );
+            }
+        }
         for node in &status.nodes {
             if let (Some(false), Some(term)) = (node.hears_majority, node.term) {
                 print_line!(
@@ -79,6 +90,33 @@ fn table(status: &ClusterStatus) -> Table {
             node.release.clone().unwrap_or_else(|| "-".to_owned()),
             node.pid
                 .map_or_else(|| "-".to_owned(), |pid| pid.to_string()),
+        ]);
+    }
+    table
+}
+
+fn table_of_groups(groups: &[QueueGroup]) -> Table {
+    let mut table = table::with_header([
+        "queue group",
+        "leader",
+        "voters",
+        "term",
+        "committed",
+        "messages",
+        "state",
+    ]);
+    for group in groups {
+        let voters: Vec<String> = group.members().iter().map(|id| format!("n{id}")).collect();
+        table.add_row([
+            group.group.to_string(),
+            group
+                .leader
+                .map_or_else(|| "-".to_owned(), |id| format!("n{id}")),
+            voters.join(" "),
+            group.term.to_string(),
+            group.committed_index.to_string(),
+            group.messages.to_string(),
+            group.state(),
         ]);
     }
     table

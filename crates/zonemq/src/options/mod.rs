@@ -8,8 +8,10 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use clap::builder::RangedI64ValueParser;
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
+use zonemq_node::MOST_QUEUE_GROUPS;
 
 /// Headings under which `--help` groups options.
 pub(crate) mod heading {
@@ -200,6 +202,11 @@ impl TryFrom<String> for DurationArg {
     fn try_from(text: String) -> Result<Self, String> {
         text.parse()
     }
+}
+
+/// Parses a number of queue groups.
+pub(crate) fn queue_groups() -> RangedI64ValueParser<u32> {
+    (1..=i64::from(MOST_QUEUE_GROUPS)).into()
 }
 
 /// Parses the name of a node: `n1` or `1`.

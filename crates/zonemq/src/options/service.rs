@@ -4,7 +4,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use zonemq_node::NodeConfig;
 
-use crate::options::heading::{NETWORK, SECURITY, SQS};
+use crate::options::heading::{CLUSTER, NETWORK, SECURITY, SQS};
 use crate::options::topics::TopicArgs;
 use crate::options::{Auth, DurationArg, Switch, Tls, account};
 
@@ -29,6 +29,17 @@ pub(crate) struct ServiceArgs {
     )]
     #[serde(default = "ServiceArgs::default_scrub_pause")]
     pub(crate) scrub_pause: DurationArg,
+    /// Spread queues and topics over this many Raft groups, so that more nodes hold more messages: one for each node
+    /// that you expect, for example 6. This cannot be changed or undone. Existing queues stay where they are
+    #[arg(
+        help_heading = CLUSTER,
+        long,
+        value_name = "COUNT",
+        value_parser = super::queue_groups(),
+        env = "ZONEMQ_QUEUE_GROUPS"
+    )]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) queue_groups: Option<u32>,
     /// Enforce the 60 seconds that AWS requires after DeleteQueue and between two PurgeQueue requests [default: on
     /// for `node`, off for `up`]
     #[arg(help_heading = SQS, long, value_name = "ON|OFF", env = "ZONEMQ_AWS_COOLDOWNS")]

@@ -240,7 +240,7 @@ fn config(
             })
             .collect(),
         bootstrap: args.is_founder(),
-        queue_groups: 0,
+        queue_groups: args.service.queue_groups.unwrap_or(0),
         request_timeout: args.service.request_timeout.0,
         account: args.service.account.clone(),
         region: args.service.region.clone(),

@@ -48,6 +48,7 @@ mod tests {
     fn a_full_disk_is_named_with_what_follows_from_it() {
         let mut status = ClusterStatus {
             cluster: String::new(),
+            queue_groups: Vec::new(),
             nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
         };
         status.nodes[0].role = Some("leader".to_owned());

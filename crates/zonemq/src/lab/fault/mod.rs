@@ -145,6 +145,12 @@ async fn change(command: &FaultCommand, flags: &ChangeFlags) -> Result<(), Failu
     );
     if !flags.json {
         print_expected(&plan.words, &prediction);
+        if before.has_queue_groups {
+            print_line!(
+                "This is about the cluster's own group. Each queue group has its own leader and voters: see `zonemq \
+                 status`."
+            );
+        }
     }
     let (done, observation) = if flags.dry_run {
         (Outcome::default(), None)

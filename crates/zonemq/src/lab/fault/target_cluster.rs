@@ -44,6 +44,7 @@ enum Access {
 pub(super) struct ClusterState {
     pub(super) picture: Picture,
     pub(super) term: Option<u64>,
+    pub(super) has_queue_groups: bool,
     /// Active faults by their numbers.
     pub(super) active: BTreeMap<u64, ActiveFault>,
     /// Why a node rejects faults.
@@ -181,6 +182,7 @@ impl TargetCluster {
         });
         let led = status.nodes.iter().find(|node| Some(node.id) == leader);
         Ok(ClusterState {
+            has_queue_groups: !status.queue_groups.is_empty(),
             term: led.and_then(|node| node.term),
             picture: Picture {
                 nodes: nodes.collect(),

@@ -72,6 +72,12 @@ impl Classroom {
             )));
         }
         let status = self.status().await?;
+        if !status.queue_groups.is_empty() {
+            return Err(Failure::Usage(
+                "lessons show one Raft group, and this cluster has queue groups: start another one with --data"
+                    .to_owned(),
+            ));
+        }
         if status.nodes.iter().any(|node| node.role.is_none())
             || !fault::active(&self.data).await?.is_empty()
         {

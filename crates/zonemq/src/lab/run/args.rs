@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
+use crate::options::queue_groups;
+
 pub(crate) const DEFAULT_SEED: u64 = 1;
 
 /// Options of `zonemq run`.
@@ -41,6 +43,10 @@ pub(crate) struct RunArgs {
     /// temporary cluster]
     #[arg(long, value_name = "FOLDER")]
     pub(crate) data: Option<PathBuf>,
+    /// Spread the queues over this many Raft groups. Targets such as `leader`, and the report, then refer to the
+    /// cluster's own group
+    #[arg(long, value_name = "COUNT", value_parser = queue_groups(), conflicts_with = "data")]
+    pub(crate) queue_groups: Option<u32>,
 }
 
 impl RunArgs {
@@ -56,6 +62,7 @@ impl RunArgs {
             print: false,
             json: true,
             data: None,
+            queue_groups: None,
         }
     }
 

@@ -132,7 +132,7 @@ async fn on_processes(
         test_cluster
     } else {
         supported::check_targets(&scenario, &scenario.cluster.places())?;
-        TestCluster::build(scenario.cluster, stop).await?
+        TestCluster::build(scenario.cluster, args.queue_groups, stop).await?
     };
     let seed = args.seed();
     let names = names(&test_cluster);

@@ -28,6 +28,7 @@ pub(super) struct Seen {
     pub(super) left_out: usize,
     /// The highest active rules version.
     rules: u16,
+    has_queue_groups: bool,
 }
 
 /// The fields of `/admin/status` that a report shows.
@@ -39,6 +40,8 @@ struct Answer {
     committed_index: Option<u64>,
     applied_index: Option<u64>,
     rules: u16,
+    #[serde(default)]
+    queue_groups: Vec<serde::de::IgnoredAny>,
 }
 
 /// Polls all nodes until it is dropped.
@@ -142,6 +145,10 @@ impl Look {
             seen.rules = answer.rules;
             let number = answer.rules;
             self.recorder.note(What::Rules { number });
+        }
+        if !answer.queue_groups.is_empty() && !seen.has_queue_groups {
+            seen.has_queue_groups = true;
+            self.recorder.note(What::QueueGroups);
         }
         if seen.progress.len() < MAX_PROGRESS {
             seen.progress.push(Progress {

@@ -83,6 +83,9 @@ fn command(args: &RunArgs, report: Option<&Path>) -> Result<Command, Failure> {
     if let Some(seconds) = args.seconds {
         command.args(["--seconds", &seconds.to_string()]);
     }
+    if let Some(count) = args.queue_groups {
+        command.args(["--queue-groups", &count.to_string()]);
+    }
     if let Some(report) = report {
         command.arg("--report").arg(report);
     }

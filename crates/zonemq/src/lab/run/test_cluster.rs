@@ -24,8 +24,14 @@ pub(super) struct TestCluster {
 
 impl TestCluster {
     /// Starts a temporary cluster on free ports. If this fails or is interrupted, the cluster is removed.
-    pub(super) async fn build(size: Size, stop: &mut StopSignal) -> Result<TestCluster, Failure> {
-        let (own, cluster) = TemporaryCluster::start(arguments(size), stop).await?;
+    pub(super) async fn build(
+        size: Size,
+        queue_groups: Option<u32>,
+        stop: &mut StopSignal,
+    ) -> Result<TestCluster, Failure> {
+        let groups = queue_groups.map(|count| format!("--queue-groups={count}"));
+        let (own, cluster) =
+            TemporaryCluster::start(arguments(size).into_iter().chain(groups), stop).await?;
         let data = own.data().to_owned();
         Ok(TestCluster {
             folder: DataFolder::at(&data)?,

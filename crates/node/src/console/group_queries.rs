@@ -1,0 +1,168 @@
+//! Asks the nodes that hold queue groups what operators want to know of them. `peer_queries.rs` answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use futures_util::future::join_all;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::time::timeout;
+use zonemq_queue::ids::{MessageId, QueueKey};
+use zonemq_raft::GroupId;
+use zonemq_world::World;
+
+use super::queue_query::{PeekQuery, QueueQuery};
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+use crate::routing::route::Route;
+
+/// Queries are sent to this group id, which no group has.
+pub(super) const GROUP_QUERIES: GroupId = GroupId(u32::MAX);
+
+/// The replicas for which a node answers.
+pub(crate) type Replicas = Vec<Arc<LeaderService>>;
+
+/// What is asked of some groups, sent as JSON together with their numbers.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum GroupQuery {
+    Overview,
+    Queues(QueueQuery),
+    QueuesNamed(String),
+    Peek(QueueKey, PeekQuery),
+    MessageKeys(QueueKey, BTreeSet<MessageId>),
+    Message(MessageId),
+    Body(MessageId),
+    Topics,
+    Recipients(Value),
+    Catalog,
+    Correlation(String),
+    Policy(Value),
+    /// The keys of all queues and topics that exist now.
+    Names,
+}
+
+impl GroupQuery {
+    /// Whether a leader knows more than other replicas: it counts the traffic.
+    fn is_for_leaders(&self) -> bool {
+        matches!(
+            self,
+            GroupQuery::Overview | GroupQuery::Queues(_) | GroupQuery::Topics
+        )
+    }
+
+    fn timeout(&self) -> Duration {
+        match self {
+            // It is part of the answer to another node, which waits for a second.
+            GroupQuery::Overview => Duration::from_millis(300),
+            GroupQuery::Queues(_) | GroupQuery::Topics | GroupQuery::QueuesNamed(_) => {
+                Duration::from_secs(2)
+            }
+            _ => Duration::from_secs(10),
+        }
+    }
+
+    /// The answer for one group. `here` gives it if this node is the one to ask.
+    pub(crate) async fn ask<W: World, T: DeserializeOwned, F: Future<Output = T>>(
+        &self,
+        node: &NodeState<W>,
+        route: &Route,
+        here: impl Fn(Arc<LeaderService>) -> F,
+    ) -> Result<T, Unanswered> {
+        match route.replica() {
+            Some(replica) => Ok(here(replica).await),
+            None => {
+                self.ask_node(node, self.holder(node, route), &[route])
+                    .await
+            }
+        }
+    }
+
+    /// The answers that together cover all groups with queues, one of each node that was asked.
+    pub(crate) async fn ask_all<W: World, T: DeserializeOwned, F: Future<Output = T>>(
+        &self,
+        node: &NodeState<W>,
+        here: impl Fn(Replicas) -> F,
+    ) -> Vec<Result<T, Unanswered>> {
+        let mut by_holder: BTreeMap<Option<u64>, Vec<&Route>> = BTreeMap::new();
+        for route in node.groups.routes_to_queues() {
+            by_holder
+                .entry(self.holder(node, route))
+                .or_default()
+                .push(route);
+        }
+        let mut asked = Vec::new();
+        for (holder, routes) in by_holder {
+            let here = &here;
+            asked.push(async move {
+                let other = holder.filter(|holder| *holder != node.config.id);
+                let unanswered = match self.ask_node(node, other, &routes).await {
+                    Ok(answer) => return Ok(answer),
+                    Err(unanswered) => unanswered,
+                };
+                let replicas: Option<Replicas> = routes.into_iter().map(Route::replica).collect();
+                Ok(here(replicas.ok_or(unanswered)?).await)
+            });
+        }
+        join_all(asked).await
+    }
+
+    /// The node to ask about a group.
+    fn holder<W: World>(&self, node: &NodeState<W>, route: &Route) -> Option<u64> {
+        let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
+        let leader = route.leader().filter(|_| has_leader);
+        let here = route.replica().map(|_| node.config.id);
+        let any_voter = || {
+            let (report, running) = (route.last_report()?, node.reports.disks());
+            report
+                .members
+                .all_voters()
+                .into_iter()
+                .find(|it| running.contains_key(it))
+        };
+        let asks_leader = self.is_for_leaders() && node.groups.are_several();
+        if asks_leader {
+            leader.or(here)
+        } else {
+            here.or(leader)
+        }
+        .or_else(any_voter)
+    }
+
+    async fn ask_node<W: World, T: DeserializeOwned>(
+        &self,
+        node: &NodeState<W>,
+        holder: Option<u64>,
+        routes: &[&Route],
+    ) -> Result<T, Unanswered> {
+        let groups: Vec<u32> = routes.iter().map(|route| route.id.0).collect();
+        let answer = async {
+            let (holder, request) = (holder?, serde_json::to_vec(&(&groups, self)).ok()?);
+            let asked = node
+                .router
+                .peers
+                .inspect(holder, GROUP_QUERIES, request.into());
+            serde_json::from_slice(&timeout(self.timeout(), asked).await.ok()?.ok()?).ok()
+        };
+        let answer = answer.await;
+        answer.ok_or_else(|| Unanswered(groups.first().copied().unwrap_or(0)))
+    }
+}
+
+/// No node has answered for this group.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("no node with a replica of queue group {0} answers: see `zonemq status`")]
+pub(crate) struct Unanswered(u32);
+
+impl From<Unanswered> for (StatusCode, String) {
+    fn from(unanswered: Unanswered) -> Self {
+        (StatusCode::SERVICE_UNAVAILABLE, format!("{unanswered}\n"))
+    }
+}
+
+/// All answers, unless one is missing.
+pub(crate) fn complete<T>(answers: Vec<Result<T, Unanswered>>) -> Result<Vec<T>, Unanswered> {
+    answers.into_iter().collect()
+}

@@ -1,0 +1,84 @@
+//! Answers the queries of other nodes: about this node (`fan_out.rs`), and about its queue groups (`group_queries.rs`).
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use zonemq_raft::{ForwardedRequest, GroupId};
+use zonemq_world::World;
+
+use super::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
+use super::{dead_letters, fan_out, message_trace, overview, peek, queue_key, queue_list};
+use crate::admin::{access_keys, reset};
+use crate::event_catalog::{correlation, endpoints, topics};
+use crate::node_state::NodeState;
+
+/// Further queries about queue groups are not answered.
+const MAX_GROUP_QUERIES: usize = 32;
+
+/// Serves queries until `queries` closes. Those about this node are answered one after the other.
+pub(crate) async fn serve<W: World>(
+    node: Arc<NodeState<W>>,
+    mut queries: mpsc::Receiver<ForwardedRequest>,
+) {
+    let mut running = JoinSet::new();
+    while let Some(ForwardedRequest {
+        group,
+        request,
+        reply,
+    }) = queries.recv().await
+    {
+        while running.try_join_next().is_some() {}
+        let node = node.clone();
+        // An unknown query is not answered: the exchange ends, and the peer reports it.
+        let answering = async move {
+            let answer = match group {
+                GROUP_QUERIES => of_groups(&node, &request).await,
+                _ => fan_out::answer_to_peer(&node, &request).await,
+            };
+            if let Some(answer) = answer {
+                reply.send(answer.into()).await;
+            }
+        };
+        if group != GROUP_QUERIES {
+            answering.await;
+        } else if running.len() < MAX_GROUP_QUERIES {
+            running.spawn(answering);
+        }
+    }
+}
+
+async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<String> {
+    let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
+    let replica = |group| node.groups.get(GroupId(group))?.replica();
+    let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
+    let one = all.first()?.clone();
+    match query {
+        GroupQuery::Overview => json(&overview::queues_in(&all)),
+        GroupQuery::Queues(query) => json(&queue_list::part_in(node, &all, &query)),
+        GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&all, &name)),
+        GroupQuery::Peek(queue, query) => json(&peek::peek_in(node, one, &queue, &query).await),
+        GroupQuery::MessageKeys(queue, ids) => {
+            json(&dead_letters::keys_in(node, one, queue, ids).await)
+        }
+        GroupQuery::Message(id) => json(&message_trace::message_in(node, all, id).await),
+        GroupQuery::Body(id) => json(&message_trace::body_in(node, all, id).await),
+        GroupQuery::Topics => json(&topics::topics_in(&all)),
+        GroupQuery::Recipients(message) => json(&topics::recipients_in(
+            &one,
+            serde_json::from_value(message).ok()?,
+        )),
+        GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
+        GroupQuery::Correlation(id) => json(&correlation::story_in(node, all, id).await),
+        GroupQuery::Policy(question) => json(&access_keys::explain_in(
+            &one,
+            serde_json::from_value(question).ok()?,
+        )),
+        GroupQuery::Names => json(&reset::names_in(node, all).await),
+    }
+}
+
+fn json(answer: &impl Serialize) -> Option<String> {
+    serde_json::to_string(answer).ok()
+}

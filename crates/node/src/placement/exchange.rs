@@ -1,0 +1,56 @@
+//! Sends the [report](super::reports) of this node to all others: regularly, and at once when there is news.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tokio::time::sleep;
+use zonemq_raft::codec;
+use zonemq_world::World;
+
+use super::reports::REPORTS;
+use crate::disk_space::monitor::DiskSpace;
+use crate::node_state::NodeState;
+
+/// News that comes together is reported together.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(5);
+
+/// Runs until the node stops.
+pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
+    let (mut news, mut placed) = (node.groups.news.subscribe(), node.groups.placed.subscribe());
+    loop {
+        news.mark_unchanged();
+        placed.mark_unchanged();
+        let own = node.reports.own();
+        let encoded = Bytes::from(codec::encode(&own));
+        node.reports.hear(own);
+        let mut others = node.member_list.replicas(&node.cluster().members());
+        others.remove(&node.config.id);
+        let tell_all = async {
+            join_all(
+                others
+                    .iter()
+                    .map(|other| tell(&node, *other, encoded.clone())),
+            )
+            .await;
+            std::future::pending::<()>().await;
+        };
+        // A disk that is nearly full is reported more often.
+        let pause = DiskSpace::pause(node.disk_monitor.disk());
+        // A slow peer holds up nothing: it sends its own report anyway.
+        tokio::select! {
+            () = tell_all => {}
+            () = sleep(pause) => {}
+            _ = news.changed() => sleep(SHORTEST_PAUSE).await,
+            _ = placed.changed() => {}
+        }
+    }
+}
+
+async fn tell<W: World>(node: &NodeState<W>, other: u64, report: Bytes) {
+    let answer = node.router.peers.forward(other, REPORTS, report).await;
+    if let Some(report) = answer.ok().and_then(|it| codec::decode(&it).ok()) {
+        node.reports.hear(report);
+    }
+}

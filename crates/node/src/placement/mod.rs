@@ -1,0 +1,14 @@
+//! Placement: which nodes hold and lead each queue group. `queue-groups.md` describes it.
+//!
+//! The cluster's own group stores the wanted placement (`planner`, `plan`). The leader of each queue group moves it
+//! there (`moves`), and reports to all nodes (`reports`, `exchange`). Each node starts and gives up its replicas
+//! accordingly (`replicas`). In a cluster without queue groups, only the planner runs.
+
+mod exchange;
+mod moves;
+mod plan;
+pub(crate) mod planner;
+pub(crate) mod recovery;
+pub(crate) mod replicas;
+pub(crate) mod reports;
+pub(crate) mod status;

@@ -1,0 +1,127 @@
+//! While this node leads a queue group, moves its replicas to the nodes of the placement, and then hands leadership
+//! to the first of them. If the leader fails, its successor continues from Raft's membership.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use zonemq_planted::{Bug, is_planted};
+use zonemq_queue::cluster::members::Members;
+use zonemq_raft::{Group, Step, WantedMembers};
+use zonemq_world::World;
+
+use super::plan::next_voters;
+use super::reports::wanted_voters;
+use crate::leader::service::LeaderService;
+use crate::membership::catch_up::CatchUp;
+use crate::node_state::NodeState;
+
+/// The pause between two checks while something is to be done.
+const PAUSE: Duration = Duration::from_millis(250);
+/// Each transfer of leadership interrupts clients, so a node that comes and goes gets it no more often than this.
+const HAND_OVER_PAUSE: Duration = Duration::from_secs(30);
+
+/// Runs until the group ends.
+pub(super) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderService>) {
+    let mover = Mover {
+        node: &node,
+        group: &service.group,
+        handed_over: Mutex::default(),
+    };
+    service.while_leading(node.config.id, || mover.lead()).await;
+}
+
+struct Mover<'m, W: World> {
+    node: &'m NodeState<W>,
+    group: &'m Group,
+    handed_over: Mutex<Option<Instant>>,
+}
+
+impl<W: World> Mover<'_, W> {
+    async fn lead(&self) {
+        let (node, group) = (self.node, self.group);
+        let mut placed = node.groups.placed.subscribe();
+        let mut catch_up = CatchUp::default();
+        loop {
+            let members = placed.borrow_and_update().clone();
+            let mut durable = group.durable_indexes();
+            durable.retain(|(id, _)| node.reports.is_ready_to_lead(*id, group.id()));
+            catch_up.record(Instant::now(), group.status().last_log_index, &durable);
+            let keeps_up = |id| catch_up.has_kept_up(Instant::now(), id);
+            let first = wanted_voters(&members, group.id()).first().copied();
+            match first.map(|first| (first, self.next_step(&members, keeps_up))) {
+                Some((first, Step::Settled)) if first != node.config.id => {
+                    if keeps_up(first) && self.may_hand_over() {
+                        group.hand_over_to(|id| id == first).await;
+                    }
+                }
+                None | Some((_, Step::Settled)) => {
+                    catch_up = CatchUp::default();
+                    // The sender lives as long as the node.
+                    let _ = placed.changed().await;
+                    continue;
+                }
+                Some((_, Step::WaitFor(_))) => {}
+                Some((_, step)) => self.take(step, members.revision()).await,
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    fn next_step(&self, members: &Members, keeps_up: impl Fn(u64) -> bool) -> Step {
+        let (me, now) = (self.node.config.id, self.group.members());
+        let placed: BTreeSet<u64> = wanted_voters(members, self.group.id())
+            .iter()
+            .copied()
+            .collect();
+        let zone_of = |id| Some(members.nodes().get(&id)?.place.zone.as_str());
+        let is_silent = |id| id != me && !self.group.answers(id);
+        let mut voters = next_voters(&now.all_voters(), &placed, zone_of, is_silent);
+        if is_planted(Bug::RemovedBeforeAdded) && !placed.is_superset(&now.all_voters()) {
+            voters.retain(|id| now.is_voter(*id));
+        }
+        let learners = placed.difference(&voters).copied().collect();
+        // A node serves its clients without a replica, so it has nothing to finish.
+        Step::next(
+            me,
+            &now,
+            &WantedMembers { voters, learners },
+            keeps_up,
+            |_| true,
+        )
+    }
+
+    /// Takes a step that follows from this revision of the placement, unless there is a later one: this node's copy of
+    /// the cluster's own group may be old.
+    async fn take(&self, step: Step, revision: u64) {
+        let (node, id) = (self.node, self.group.id().0);
+        if !matches!(step, Step::EndJoint(_)) {
+            let is_current = node
+                .router
+                .until_current(node.groups.of_cluster())
+                .await
+                .is_ok();
+            if !is_current || node.cluster().read(|state| state.members().revision()) != revision {
+                return;
+            }
+        }
+        tracing::info!(group = id, ?step, "moving a queue group");
+        if let Err(error) = self.group.take_step(step).await {
+            tracing::warn!(group = id, %error, "a move of a queue group failed, and will be retried");
+        }
+        node.groups.news.send_replace(());
+    }
+
+    fn may_hand_over(&self) -> bool {
+        let mut last = self
+            .handed_over
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let is_due = last.is_none_or(|at| at.elapsed() >= HAND_OVER_PAUSE);
+        if is_due {
+            *last = Some(Instant::now());
+        }
+        is_due
+    }
+}

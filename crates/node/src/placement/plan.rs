@@ -1,0 +1,273 @@
+//! Decides which nodes hold each queue group, and which of them leads it. Pure, so that tests cover every case.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use zonemq_queue::cluster::members::Placement;
+
+/// A node that may hold replicas.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Candidate<'m> {
+    pub(super) id: u64,
+    pub(super) zone: &'m str,
+    /// Whether it runs and has disk space. Otherwise it keeps its replicas, and gets more only if no other node can.
+    pub(super) is_ready: bool,
+}
+
+/// Changes a placement as little as is needed. Afterwards each group has this many voters, in as many zones as
+/// possible, and replicas and leaders are spread evenly. An empty list of voters is a new group.
+pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -> Placement {
+    let mut plan = Plan {
+        groups: before.clone(),
+        nodes,
+    };
+    for group in &mut plan.groups {
+        group.retain(|id| nodes.iter().any(|node| node.id == *id));
+        group.truncate(voters);
+    }
+    for group in 0..plan.groups.len() {
+        while plan.groups[group].len() < voters
+            && let Some(node) = plan.best_addition(group)
+        {
+            plan.groups[group].push(node);
+        }
+    }
+    // Each change makes zones less crowded, or else loads more even, so both loops end.
+    while let Some((group, at, node)) = plan.better_replica() {
+        plan.groups[group][at] = node;
+    }
+    while let Some(chain) = nodes.iter().find_map(|node| plan.relief_of(node.id)) {
+        for (group, at) in chain {
+            plan.groups[group].swap(0, at);
+        }
+    }
+    plan.groups
+}
+
+/// The voters after the next move from `now` towards `wanted`. One voter is exchanged at a time, so the others stay
+/// a majority. Voters that `is_urgent` names go first.
+pub(super) fn next_voters<'z>(
+    now: &BTreeSet<u64>,
+    wanted: &BTreeSet<u64>,
+    zone_of: impl Fn(u64) -> Option<&'z str>,
+    is_urgent: impl Fn(u64) -> bool,
+) -> BTreeSet<u64> {
+    let surplus = now.difference(wanted).copied();
+    let Some(leaving) = surplus.min_by_key(|node| !is_urgent(*node)) else {
+        return wanted.clone();
+    };
+    let mut next = now.clone();
+    next.remove(&leaving);
+    let crowd = |node: &u64| {
+        next.iter()
+            .filter(|it| zone_of(**it) == zone_of(*node))
+            .count()
+    };
+    match wanted.difference(now).copied().min_by_key(crowd) {
+        Some(coming) => next.into_iter().chain([coming]).collect(),
+        None => wanted.clone(),
+    }
+}
+
+struct Plan<'p> {
+    groups: Placement,
+    nodes: &'p [Candidate<'p>],
+}
+
+impl Plan<'_> {
+    fn replicas_on(&self, node: u64) -> usize {
+        self.groups.iter().filter(|it| it.contains(&node)).count()
+    }
+
+    fn led_by(&self, node: u64) -> usize {
+        let leaders = self.groups.iter().filter_map(|it| it.first());
+        leaders.filter(|it| **it == node).count()
+    }
+
+    /// The voters of a group in a zone, without one node.
+    fn crowd(&self, group: usize, zone: &str, without: u64) -> usize {
+        let others = self.inside(group).filter(|it| it.id != without);
+        others.filter(|it| it.zone == zone).count()
+    }
+
+    fn inside(&self, group: usize) -> impl Iterator<Item = &Candidate<'_>> {
+        let voters = self.groups[group].iter();
+        voters.filter_map(|id| self.nodes.iter().find(|node| node.id == *id))
+    }
+
+    fn outside(&self, group: usize) -> impl Iterator<Item = &Candidate<'_>> {
+        let nodes = self.nodes.iter();
+        nodes.filter(move |node| !self.groups[group].contains(&node.id))
+    }
+
+    fn best_addition(&self, group: usize) -> Option<u64> {
+        let best = self.outside(group).min_by_key(|node| {
+            let crowd = self.crowd(group, node.zone, node.id);
+            (crowd, !node.is_ready, self.replicas_on(node.id))
+        });
+        best.map(|node| node.id)
+    }
+
+    /// The move that helps most: a group, the position of a voter in it, and the node that replaces it.
+    fn better_replica(&self) -> Option<(usize, usize, u64)> {
+        let loads: Vec<(u64, usize)> = self
+            .nodes
+            .iter()
+            .map(|it| (it.id, self.replicas_on(it.id)))
+            .collect();
+        let load = |id: u64| loads.iter().find(|it| it.0 == id).map_or(0, |it| it.1);
+        let mut best = None;
+        for group in 0..self.groups.len() {
+            for (at, from) in self.inside(group).enumerate() {
+                for to in self.outside(group).filter(|node| node.is_ready) {
+                    let crowd = |node: &Candidate<'_>| self.crowd(group, node.zone, from.id);
+                    let Some(safer) = crowd(from).checked_sub(crowd(to)) else {
+                        continue;
+                    };
+                    let gain = (safer, load(from.id).saturating_sub(load(to.id) + 1));
+                    if gain > best.map_or((0, 0), |(gain, _)| gain) {
+                        best = Some((gain, (group, at, to.id)));
+                    }
+                }
+            }
+        }
+        best.map(|(_, change)| change)
+    }
+
+    /// The shortest chain of transfers by which a node leads one group less, and one that leads far fewer gets one
+    /// more. Each transfer is a group, and the position of its next leader.
+    fn relief_of(&self, busy: u64) -> Option<Vec<(usize, usize)>> {
+        let most = self.led_by(busy).checked_sub(2)?;
+        let (mut reached, mut chains) =
+            (BTreeSet::from([busy]), VecDeque::from([(busy, Vec::new())]));
+        while let Some((node, chain)) = chains.pop_front() {
+            if self.led_by(node) <= most {
+                return Some(chain);
+            }
+            let led = self
+                .groups
+                .iter()
+                .enumerate()
+                .filter(|(_, it)| it.first() == Some(&node));
+            for (group, voters) in led {
+                for (at, next) in voters
+                    .iter()
+                    .enumerate()
+                    .filter(|(_, it)| reached.insert(**it))
+                {
+                    chains.push_back((*next, [&chain[..], &[(group, at)]].concat()));
+                }
+            }
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ZONES: [&str; 3] = ["a", "b", "c"];
+
+    fn zone(id: u64) -> &'static str {
+        ZONES[usize::try_from((id - 1) % 3).unwrap()]
+    }
+
+    fn nodes(ids: impl IntoIterator<Item = u64>) -> Vec<Candidate<'static>> {
+        let candidate = |id| Candidate {
+            id,
+            zone: zone(id),
+            is_ready: true,
+        };
+        ids.into_iter().map(candidate).collect()
+    }
+
+    fn found(groups: usize, nodes: &[Candidate<'_>]) -> Placement {
+        plan(&vec![Vec::new(); groups], nodes, 3)
+    }
+
+    /// The fewest and the most that a node has of what `count` counts.
+    fn spread(nodes: &[Candidate<'_>], count: impl Fn(u64) -> usize) -> (usize, usize) {
+        let counts = || nodes.iter().map(|node| count(node.id));
+        (counts().min().unwrap(), counts().max().unwrap())
+    }
+
+    fn moves(before: &Placement, after: &Placement) -> usize {
+        let new =
+            |(old, new): (&Vec<u64>, &Vec<u64>)| new.iter().filter(|it| !old.contains(it)).count();
+        before.iter().zip(after).map(new).sum()
+    }
+
+    #[test]
+    fn each_group_has_all_zones_and_each_node_its_share_of_replicas_and_leaders() {
+        for (groups, count) in [(6, 3), (6, 6), (9, 9), (18, 9), (64, 30), (7, 12)] {
+            let nodes = nodes(1..=count);
+            let groups = found(groups, &nodes);
+            for voters in &groups {
+                let zones: BTreeSet<&str> = voters.iter().copied().map(zone).collect();
+                assert_eq!((voters.len(), zones.len()), (3, 3));
+            }
+            let placed = Plan {
+                groups,
+                nodes: &nodes,
+            };
+            for (least, most) in [
+                spread(&nodes, |id| placed.replicas_on(id)),
+                spread(&nodes, |id| placed.led_by(id)),
+            ] {
+                assert!(most <= least + 1, "{:?}", placed.groups);
+            }
+            assert_eq!(plan(&placed.groups, &nodes, 3), placed.groups);
+        }
+    }
+
+    #[test]
+    fn a_new_node_takes_its_share_from_its_zone_and_nothing_else_moves() {
+        let before = found(6, &nodes(1..=3));
+        let after = plan(&before, &nodes(1..=4), 3);
+        assert_eq!(moves(&before, &after), 3);
+        assert!(after.iter().all(|it| it.contains(&1) != it.contains(&4)));
+        let after = plan(&found(4, &nodes(1..=3)), &nodes(1..=4), 3);
+        let leaders: BTreeSet<u64> = after.iter().map(|voters| voters[0]).collect();
+        assert_eq!(leaders.len(), 4);
+    }
+
+    #[test]
+    fn only_the_replicas_of_a_removed_node_move() {
+        let before = found(6, &nodes(1..=6));
+        let after = plan(&before, &nodes(2..=6), 3);
+        assert_eq!(moves(&before, &after), 3);
+        assert!(after.iter().all(|it| it.contains(&4) && !it.contains(&1)));
+    }
+
+    #[test]
+    fn a_node_that_is_down_keeps_its_replicas_and_gets_no_more() {
+        let mut nodes = nodes(1..=7);
+        let before = found(6, &nodes[..6]);
+        (nodes[1].is_ready, nodes[6].is_ready) = (false, false);
+        assert_eq!(plan(&before, &nodes, 3), before);
+    }
+
+    #[test]
+    fn groups_spread_to_a_new_zone_even_if_that_makes_the_load_uneven() {
+        let before = found(4, &nodes([1, 2, 4, 5]));
+        let after = plan(&before, &nodes(1..=5), 3);
+        assert!(after.iter().all(|voters| voters.contains(&3)));
+    }
+
+    #[test]
+    fn voters_change_one_at_a_time_within_their_zone_and_a_silent_one_first() {
+        let next = |now: &[u64], wanted: &[u64]| {
+            let [now, wanted] = [now, wanted].map(|it| it.iter().copied().collect());
+            Vec::from_iter(next_voters(
+                &now,
+                &wanted,
+                |id| Some(zone(id)),
+                |id| id == 2,
+            ))
+        };
+        assert_eq!(next(&[1, 2, 3], &[4, 5, 6]), [1, 3, 5]);
+        assert_eq!(next(&[1, 3, 5], &[4, 5, 6]), [3, 4, 5]);
+        assert_eq!(next(&[1], &[1, 2, 3]), [1, 2, 3]);
+        assert_eq!(next(&[1, 2, 3, 4, 5], &[1, 2, 3]), [1, 2, 3]);
+    }
+}

@@ -1,0 +1,146 @@
+//! Follows the placement in the cluster's own group, and changes it: founds the queue groups, and moves them when nodes
+//! come and go.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::sleep;
+use zonemq_queue::channels::GroupCommand;
+use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole, Placement};
+use zonemq_queue::command::Command;
+use zonemq_raft::LogThrottle;
+use zonemq_world::World;
+
+use super::plan::{Candidate, plan};
+use crate::console::fan_out::query_node;
+use crate::console::inspection::Inspection;
+use crate::membership::plan::voters_for_zones;
+use crate::node_state::NodeState;
+
+/// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
+const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+/// The longest pause while the clients of a new cluster wait for its queue groups.
+const FOUNDING_PAUSE: Duration = Duration::from_millis(50);
+
+/// Runs until the node stops.
+pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+    let [shortest, longest] = PAUSES;
+    let (mut pause, warnings) = (shortest, LogThrottle::default());
+    loop {
+        let members = node.cluster().read(|state| state.members().clone());
+        if publish(&node, &members) {
+            pause = shortest;
+        }
+        if let Some(command) = next(&node, &members, &warnings).await {
+            // The directory ends the time in which a new cluster decides whether it requires signatures.
+            let authenticator = &node.authenticator;
+            if authenticator.record_requirement(&node.router).await.is_ok() {
+                // If this fails, the next round decides again.
+                let _ = node.router.execute(command, None).await;
+            }
+        }
+        sleep(pause).await;
+        let is_urgent = members.is_founding() || node.router.awaits_queue_groups();
+        pause = (pause * 2).min(if is_urgent { FOUNDING_PAUSE } else { longest });
+    }
+}
+
+/// Passes a new placement on to the other parts. Returns whether there is one.
+fn publish<W: World>(node: &NodeState<W>, members: &Members) -> bool {
+    let (groups, wanted) = (members.placement().len(), node.config.queue_groups as usize);
+    let before = node.groups.placed.borrow().revision();
+    if groups == 0 || before == members.revision() {
+        return false;
+    }
+    if before == 0 && wanted > 0 && wanted != groups {
+        tracing::warn!(
+            "the cluster has {groups} queue groups, and their number cannot change: --queue-groups {wanted} has no \
+             effect"
+        );
+    }
+    // A leader may add any of them at once.
+    node.update_members(members);
+    node.groups.placed.send_replace(Arc::new(members.clone()));
+    true
+}
+
+/// The next command for the cluster's own group, if any.
+async fn next<W: World>(
+    node: &NodeState<W>,
+    members: &Members,
+    warnings: &LogThrottle,
+) -> Option<Command> {
+    let placement = if members.placement().is_empty() {
+        first_placement(node, members, warnings).await?
+    } else if node.cluster().led_term().is_none() {
+        return None;
+    } else if members.is_founding() {
+        let mut groups = node.groups.queue_groups().iter();
+        let are_founded = groups.all(|route| route.last_report().is_some());
+        return are_founded.then(|| Command::Group(Box::new(GroupCommand::BeginDirectory)));
+    } else {
+        let is_ready = |id| node.reports.is_ready_for_replicas(id);
+        let placement = placed(members.placement(), members, is_ready);
+        (placement != *members.placement()).then_some(placement)?
+    };
+    let revision = members.revision();
+    let command = MemberCommand::Place {
+        revision,
+        placement,
+    };
+    Some(Command::Member(Box::new(command)))
+}
+
+/// The placement with which the queue groups are founded, if this node was told to, and all nodes can take part.
+async fn first_placement<W: World>(
+    node: &NodeState<W>,
+    members: &Members,
+    warnings: &LogThrottle,
+) -> Option<Placement> {
+    let groups = node.config.queue_groups as usize;
+    let rules = node.cluster().read(|state| state.cluster().rules);
+    if groups == 0 || !rules.know_queue_groups() || !members.are_known() {
+        return None;
+    }
+    let all = node.member_list.current();
+    let asked = all
+        .iter()
+        .map(|it| query_node(node, it, &Inspection::Status));
+    let answers = join_all(asked).await;
+    if let Some((silent, _)) = all.iter().zip(answers).find(|(_, answer)| answer.is_err()) {
+        let why = format!(
+            "queue groups are founded once all nodes run: n{} does not answer",
+            silent.id
+        );
+        if warnings.admits(&why) {
+            tracing::warn!("{why}");
+        }
+        return None;
+    }
+    Some(placed(&vec![Vec::new(); groups], members, |_| true))
+}
+
+/// A queue group has as many voters as its zones justify, but no more than the cluster's own group.
+fn placed(before: &Placement, members: &Members, is_ready: impl Fn(u64) -> bool) -> Placement {
+    let all = members.nodes();
+    let voters = all
+        .values()
+        .filter(|it| it.wanted == NodeRole::Voter)
+        .count();
+    // Without three copies, each further node with data would be one more that must not fail.
+    let eligible = all.iter().filter(|(_, it)| match it.wanted {
+        NodeRole::Voter => true,
+        NodeRole::Learner => voters >= 3,
+        NodeRole::Drained => false,
+    });
+    let nodes = eligible.map(|(id, member)| Candidate {
+        id: *id,
+        zone: &member.place.zone,
+        is_ready: is_ready(*id),
+    });
+    let nodes: Vec<Candidate<'_>> = nodes.collect();
+    let zones: BTreeSet<&str> = nodes.iter().map(|node| node.zone).collect();
+    plan(before, &nodes, voters.min(voters_for_zones(zones.len())))
+}

@@ -1,0 +1,245 @@
+//! Starts the replicas of queue groups that belong on this node, and gives up those that have moved elsewhere.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::interval;
+use zonemq_queue::cluster::members::Members;
+use zonemq_queue::command::Event;
+use zonemq_queue::ids::GroupNumber;
+use zonemq_raft::{Ended, Group, GroupError, GroupId, Host, Leadership, is_replica};
+use zonemq_wal::RecoveredGroup;
+use zonemq_world::World;
+
+use super::reports::wanted_voters;
+use super::{exchange, moves, recovery};
+use crate::disk_space::queue_groups as disk_space;
+use crate::leader::tasks::{self, WAITING_EVENTS};
+use crate::node_state::NodeState;
+use crate::routing::route::Route;
+
+/// How often a replica that was given up lets go of segments that have filled since.
+const RELEASE_PAUSE: Duration = Duration::from_secs(5);
+
+/// What is needed to start the replicas of a node.
+pub(crate) struct Replicas {
+    pub(crate) host: Arc<Host>,
+    /// What the log had when it was opened.
+    pub(crate) stored: BTreeMap<GroupId, RecoveredGroup>,
+    /// Where the leader of each group is published, beginning with group 1.
+    pub(crate) leaders: Vec<watch::Sender<Leadership>>,
+    /// Gets the reason if a replica has ended, so that the node must stop.
+    pub(crate) ended: watch::Sender<Option<Ended>>,
+}
+
+impl Replicas {
+    /// Runs until the node stops. Stored replicas start at once, even if the cluster's own group has no leader.
+    pub(crate) async fn run<W: World>(mut self, node: Arc<NodeState<W>>) {
+        let mut placed = node.groups.placed.subscribe();
+        let mut leaders = (1..).map(GroupId).zip(self.leaders).peekable();
+        let is_stored = |(id, _): &(GroupId, _)| self.stored.contains_key(id);
+        let stored = leaders
+            .clone()
+            .filter(is_stored)
+            .map(|(id, _)| id.0 as usize);
+        let stored = stored.max().unwrap_or(0);
+        let mut tasks = JoinSet::new();
+        loop {
+            let groups = placed.borrow_and_update().placement().len().max(stored);
+            if groups > 0 && tasks.is_empty() {
+                tasks.spawn(exchange::run(node.clone()));
+            }
+            while let Some((id, leader)) = leaders.next_if(|(id, _)| id.0 as usize <= groups) {
+                let keeper = Keeper {
+                    node: node.clone(),
+                    host: self.host.clone(),
+                    id,
+                    leader,
+                };
+                let (log, ended) = (
+                    self.stored.remove(&id).unwrap_or_default(),
+                    self.ended.clone(),
+                );
+                tasks.spawn(async move { drop(ended.send_replace(Some(keeper.run(log).await))) });
+            }
+            // The sender lives as long as the node.
+            let _ = placed.changed().await;
+        }
+    }
+}
+
+/// Looks after one queue group on this node.
+struct Keeper<W: World> {
+    node: Arc<NodeState<W>>,
+    host: Arc<Host>,
+    id: GroupId,
+    leader: watch::Sender<Leadership>,
+}
+
+impl<W: World> Keeper<W> {
+    fn route(&self) -> &Route {
+        self.node.groups.route(GroupNumber(self.id.0))
+    }
+
+    async fn run(self, mut log: RecoveredGroup) -> Ended {
+        loop {
+            match self.hold(log).await {
+                Ok(vacated) => log = vacated,
+                Err(ended) => return ended,
+            }
+        }
+    }
+
+    /// Waits until the group belongs here, and runs its replica until it has moved on. Returns what is left of its log.
+    async fn hold(&self, log: RecoveredGroup) -> Result<RecoveredGroup, Ended> {
+        let (node, route) = (&self.node, self.route());
+        let (events, applied) = mpsc::channel(WAITING_EVENTS);
+        let group = tokio::select! {
+            group = self.start(log, events) => Arc::new(group?),
+            never = self.publish_leader(None) => match never {},
+        };
+        let service = node
+            .groups
+            .of_cluster()
+            .for_queue_group(group.clone(), route.session.clone());
+        let service = Arc::new(service);
+        let mut running = JoinSet::new();
+        tasks::start(node, &service, applied, &mut running);
+        running.spawn(moves::run(node.clone(), service.clone()));
+        running.spawn(disk_space::run(node.clone(), service.clone()));
+        running.spawn(recovery::follow_decisions(node.clone(), group.clone()));
+        node.groups.set_replica(route, Some(service));
+        let committed = tokio::select! {
+            biased;
+            ended = group.ended() => return Err(ended),
+            committed = self.until_moved(&group) => committed,
+            never = self.publish_leader(Some(&group)) => match never {},
+        };
+        node.groups.set_replica(route, None);
+        running.shutdown().await;
+        tracing::info!(
+            group = self.id.0,
+            "a queue group has moved to other nodes: its data here is dropped"
+        );
+        let vacated = group.vacate(committed).await;
+        vacated.map_err(|error| Ended::Failed(error.to_string()))
+    }
+
+    async fn start(
+        &self,
+        log: RecoveredGroup,
+        events: mpsc::Sender<Vec<Event>>,
+    ) -> Result<Group, Ended> {
+        let node = &self.node;
+        if !is_replica(&log) {
+            self.until_wanted(log.purged.is_some()).await;
+        }
+        let mut config = node.config.of_group(self.id);
+        (config.bootstrap, config.voters) = match self.founding_voters().await {
+            Some(voters) => (true, voters.into_iter().collect()),
+            None => (false, node.member_list.replicas(&node.cluster().members())),
+        };
+        let group = Group::start(&node.world, &self.host, config, log, events).await;
+        group.map_err(|error| match error {
+            GroupError::NewerRules(newer) => Ended::NewerRules(newer),
+            error => Ended::Failed(format!("queue group {}: {error}", self.id.0)),
+        })
+    }
+
+    /// The voters, if this node is to found the group. Only a current copy of the cluster's own group can tell: a node
+    /// with an emptied disk passes through the time of the founding again.
+    async fn founding_voters(&self) -> Option<Vec<u64>> {
+        let node = &self.node;
+        let voters = |members: &Members| {
+            let voters = wanted_voters(members, self.id);
+            let is_founder = members.is_founding() && voters.first() == Some(&node.config.id);
+            is_founder.then(|| voters.to_vec())
+        };
+        let voters = || node.cluster().read(|state| voters(state.members()));
+        voters()?;
+        while node
+            .router
+            .until_current(node.groups.of_cluster())
+            .await
+            .is_err()
+        {}
+        voters()
+    }
+
+    /// Waits until the placement or the leader counts on this node. A replica that was here before begins with a snapshot
+    /// from after its time, so it waits for the entry by which a leader adds it.
+    async fn until_wanted(&self, was_here: bool) {
+        let me = self.node.config.id;
+        let mut placed = self.node.groups.placed.subscribe();
+        let mut reports = self.route().report.subscribe();
+        let mut release = interval(RELEASE_PAUSE);
+        loop {
+            let is_placed = wanted_voters(&placed.borrow_and_update(), self.id).contains(&me);
+            reports.mark_unchanged();
+            let is_wanted = match self.route().current_report() {
+                Some(report) => report.members.standing(me).is_some() || (is_placed && !was_here),
+                None => is_placed,
+            };
+            if is_wanted {
+                return;
+            }
+            // The senders live as long as the node.
+            tokio::select! {
+                biased;
+                _ = release.tick(), if was_here => self.host.release_segments(self.id),
+                _ = placed.changed() => {}
+                _ = reports.changed() => {}
+            }
+        }
+    }
+
+    /// Waits until a leader that knows more than this replica reports that the group is settled without it. Returns the
+    /// last entry that it has committed.
+    async fn until_moved(&self, group: &Group) -> u64 {
+        let me = self.node.config.id;
+        let mut reports = self.route().report.subscribe();
+        loop {
+            let report = reports.borrow_and_update().clone();
+            if let Some((_, report)) = report.filter(|(_, it)| it.members.standing(me).is_none()) {
+                let (own, placed) = (group.status(), self.node.groups.placed.borrow().clone());
+                let is_later =
+                    report.term >= own.term && report.committed_index >= own.last_log_index;
+                let is_placed = wanted_voters(&placed, self.id).contains(&me);
+                if is_later && !is_placed && report.settled_at >= Some(placed.revision()) {
+                    return report.committed_index;
+                }
+            }
+            // The sender lives as long as the node.
+            let _ = reports.changed().await;
+        }
+    }
+
+    /// Tells the router who leads: a replica knows it first, unless it is behind or no member any more.
+    async fn publish_leader(&self, replica: Option<&Group>) -> Infallible {
+        let mut reports = self.route().report.subscribe();
+        let (_none, unknown) = watch::channel(Leadership::default());
+        let mut own = replica.map_or(unknown, Group::leadership);
+        loop {
+            let reported = reports
+                .borrow_and_update()
+                .as_ref()
+                .map(|(_, report)| Leadership {
+                    term: report.term,
+                    leader: Some(report.leader),
+                });
+            let known = reported.into_iter().chain([*own.borrow_and_update()]);
+            let latest = known.max_by_key(|it| (it.term, it.leader.is_some()));
+            let latest = latest.unwrap_or_default();
+            self.leader
+                .send_if_modified(|now| std::mem::replace(now, latest) != latest);
+            tokio::select! {
+                _ = reports.changed() => {}
+                Ok(()) = own.changed() => self.node.groups.news.send_replace(()),
+            }
+        }
+    }
+}

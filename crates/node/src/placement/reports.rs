@@ -1,0 +1,160 @@
+//! What the nodes of a cluster with queue groups tell each other: which groups they lead, and how they are.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::Instant;
+use zonemq_queue::cluster::members::Members;
+use zonemq_queue::state::State;
+use zonemq_raft::{CopyState, GroupId, GroupMembers};
+
+use crate::disk_space::decision::FreeSpace;
+use crate::disk_space::monitor::{DiskMonitor, DiskSpace};
+use crate::leader::service::LeaderService;
+use crate::routing::groups::Groups;
+use crate::routing::route::{GroupReport, REPORT_LASTS, Route};
+
+/// Reports are forwarded to this group id, which no group has. The answer is the report of the other node.
+pub(crate) const REPORTS: GroupId = GroupId(u32::MAX);
+
+/// The report of a node. It is part of the format on the link.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NodeReport {
+    node: u64,
+    disk: DiskSpace,
+    /// Whether it knows the placement, and is not about to stop.
+    is_ready: bool,
+    /// The groups whose replicas here are complete.
+    complete: BTreeSet<u32>,
+    led: Vec<GroupReport>,
+}
+
+/// Makes the reports of this node, and keeps those of all nodes.
+#[derive(Debug)]
+pub(crate) struct Reports {
+    me: u64,
+    groups: Arc<Groups>,
+    disk_monitor: DiskMonitor,
+    /// Turns true before the node gives away its leaderships.
+    leaving: watch::Receiver<bool>,
+    heard: Mutex<BTreeMap<u64, (Instant, NodeReport)>>,
+}
+
+impl Reports {
+    pub(crate) fn new(me: u64, groups: Arc<Groups>, leaving: watch::Receiver<bool>) -> Reports {
+        Reports {
+            me,
+            disk_monitor: groups.of_cluster().disk_monitor.clone(),
+            groups,
+            leaving,
+            heard: Mutex::default(),
+        }
+    }
+
+    /// The current report of this node.
+    pub(crate) fn own(&self) -> NodeReport {
+        let members = self.groups.placed.borrow().clone();
+        let (mut complete, mut led) = (BTreeSet::new(), Vec::new());
+        for replica in self.groups.replicas().skip(1) {
+            let (id, status) = (replica.group.id(), replica.group.status());
+            if status.copy == CopyState::Complete && status.knows_committed {
+                complete.insert(id.0);
+            }
+            if status.hears_majority == Some(true) {
+                let before = self.groups.get(id).and_then(Route::last_report);
+                let due = before.map_or(0, |it| it.committed_index);
+                led.push(self.of_group(&replica, &members, due));
+            }
+        }
+        NodeReport {
+            node: self.me,
+            disk: self.disk_monitor.disk(),
+            is_ready: !members.placement().is_empty() && !*self.leaving.borrow(),
+            complete,
+            led,
+        }
+    }
+
+    /// Members that lack the entry `due` are behind.
+    fn of_group(&self, replica: &LeaderService, members: &Members, due: u64) -> GroupReport {
+        let (group, status) = (&replica.group, replica.group.status());
+        let placed = wanted_voters(members, group.id());
+        let placed = GroupMembers {
+            voters: vec![placed.iter().copied().collect()],
+            learners: BTreeSet::new(),
+        };
+        let is_settled = group.committed_members() == Some(placed);
+        let lagging = group
+            .durable_indexes()
+            .into_iter()
+            .filter(|(_, has)| *has < due);
+        GroupReport {
+            group: group.id().0,
+            leader: self.me,
+            term: status.term,
+            committed_index: status.committed_index,
+            members: GroupMembers::clone(&group.members()),
+            settled_at: is_settled.then(|| members.revision()),
+            behind: lagging
+                .map(|(node, _)| node)
+                .chain(group.silent())
+                .collect(),
+            messages: group.read(State::messages),
+            refuses_sends: replica.refuses_sends(),
+        }
+    }
+
+    /// Takes note of the report of any node.
+    pub(crate) fn hear(&self, mut report: NodeReport) {
+        for group in std::mem::take(&mut report.led) {
+            if let Some(route) = self.groups.get(GroupId(group.group)) {
+                route.hear(group);
+            }
+        }
+        let mut heard = self.locked();
+        heard.insert(report.node, (Instant::now(), report));
+        heard.retain(|_, (at, _)| at.elapsed() < REPORT_LASTS);
+        let is_any_full = heard.values().any(|(_, it)| it.disk.is_full);
+        self.disk_monitor.note_any_full(is_any_full);
+    }
+
+    /// Whether another node has just reported.
+    pub(super) fn hears_peers(&self) -> bool {
+        self.disks().keys().any(|node| *node != self.me)
+    }
+
+    /// The disks of the nodes that have just reported.
+    pub(crate) fn disks(&self) -> BTreeMap<u64, DiskSpace> {
+        let heard = self.locked();
+        let current = heard.values().filter(|(at, _)| at.elapsed() < REPORT_LASTS);
+        current.map(|(_, it)| (it.node, it.disk)).collect()
+    }
+
+    pub(super) fn is_ready_for_replicas(&self, node: u64) -> bool {
+        self.is_ready(node, |_| true)
+    }
+
+    pub(super) fn is_ready_to_lead(&self, node: u64, group: GroupId) -> bool {
+        self.is_ready(node, |report| report.complete.contains(&group.0))
+    }
+
+    fn is_ready(&self, node: u64, also: impl Fn(&NodeReport) -> bool) -> bool {
+        self.locked().get(&node).is_some_and(|(at, report)| {
+            let has_space = FreeSpace::from(report.disk) == FreeSpace::Ample;
+            at.elapsed() < REPORT_LASTS && report.is_ready && has_space && also(report)
+        })
+    }
+
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<u64, (Instant, NodeReport)>> {
+        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The nodes that should vote in a queue group, its leader first. Empty if this node does not know them yet.
+pub(super) fn wanted_voters(members: &Members, group: GroupId) -> &[u64] {
+    let at = (group.0 as usize).checked_sub(1);
+    let voters = at.and_then(|at| members.placement().get(at));
+    voters.map_or(&[], Vec::as_slice)
+}

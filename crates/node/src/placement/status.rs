@@ -1,0 +1,97 @@
+//! The queue groups as this node sees them, for `/admin/status` and `/health`.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use zonemq_raft::CopyState;
+use zonemq_world::World;
+
+use super::reports::wanted_voters;
+use crate::node_state::NodeState;
+use crate::routing::route::Route;
+
+/// A queue group. Stable: tools read it.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct QueueGroupStatus {
+    group: u32,
+    /// `None` unless it has just reported that it has a majority. Other fields are then those of the last report.
+    leader: Option<u64>,
+    term: u64,
+    committed_index: u64,
+    voters: BTreeSet<u64>,
+    /// Nodes that are getting a copy, or have just lost their vote.
+    learners: BTreeSet<u64>,
+    /// The voters according to the placement. The first one should lead.
+    wanted: Vec<u64>,
+    /// Members that do not answer the leader, or lag by more than a second.
+    behind: BTreeSet<u64>,
+    messages: u64,
+    refuses_sends: bool,
+    /// The last entry that this node has applied; `None` if it has no replica.
+    applied_index: Option<u64>,
+}
+
+/// Empty in a cluster without queue groups.
+pub(crate) fn queue_groups<W: World>(node: &NodeState<W>) -> Vec<QueueGroupStatus> {
+    let members = node.groups.placed.borrow().clone();
+    let status = |route: &Route| {
+        let report = route.last_report();
+        let report = report.as_deref();
+        QueueGroupStatus {
+            group: route.id.0,
+            leader: route.current_report().map(|it| it.leader),
+            term: report.map_or(0, |it| it.term),
+            committed_index: report.map_or(0, |it| it.committed_index),
+            voters: report.map(|it| it.members.all_voters()).unwrap_or_default(),
+            learners: report
+                .map(|it| it.members.learners.clone())
+                .unwrap_or_default(),
+            wanted: wanted_voters(&members, route.id).to_vec(),
+            behind: report.map(|it| it.behind.clone()).unwrap_or_default(),
+            messages: report.map_or(0, |it| it.messages),
+            refuses_sends: report.is_some_and(|it| it.refuses_sends),
+            applied_index: route.replica().map(|it| it.group.applied_index()),
+        }
+    };
+    node.groups.queue_groups().iter().map(status).collect()
+}
+
+/// Why this node is not ready, as far as queue groups are concerned. A group without a leader is no reason: a load
+/// balancer would then drop all nodes, although they serve the other groups.
+pub(crate) fn health_problem<W: World>(node: &NodeState<W>) -> Option<&'static str> {
+    let me = node.config.id;
+    let is_behind = |route: &Route| {
+        let report = route.current_report().filter(|it| it.members.is_voter(me));
+        report.is_some_and(|report| {
+            route.replica().is_none_or(|replica| {
+                let own = replica.group.status();
+                own.copy != CopyState::Complete
+                    || !own.knows_committed
+                    || report.behind.contains(&me)
+            })
+        })
+    };
+    let knows_others = || node.member_list.current().len() == 1 || node.reports.hears_peers();
+    let groups = node.groups.queue_groups();
+    if node.router.awaits_queue_groups() {
+        Some("the queue groups of this new cluster are being founded")
+    } else if node.groups.are_several() && (groups.is_empty() || !knows_others()) {
+        Some("this node does not know the state of the queue groups yet")
+    } else if groups.iter().any(is_behind) {
+        Some("this node is catching up in a queue group")
+    } else {
+        None
+    }
+}
+
+/// A line for each queue group that does not serve all requests.
+pub(crate) fn warnings<W: World>(node: &NodeState<W>) -> impl Iterator<Item = String> {
+    node.groups.queue_groups().iter().filter_map(|route| {
+        let problem = match route.current_report() {
+            None => "has no leader",
+            Some(report) if report.refuses_sends => "refuses sends, because disks are full",
+            Some(_) => return None,
+        };
+        Some(format!("queue group {} {problem}", route.id.0))
+    })
+}

@@ -1,0 +1,98 @@
+//! One Raft group as this node sees it: who leads it, and the replica here, if there is one.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::Instant;
+use zonemq_raft::{GroupId, GroupMembers, Leadership};
+
+use crate::leader::request_ids::Session;
+use crate::leader::service::LeaderService;
+
+/// Nodes report once a second. An older report says nothing about the present.
+pub(crate) const REPORT_LASTS: Duration = Duration::from_secs(3);
+
+/// What the leader of a queue group tells all nodes while it has a majority. It is part of the format on the link.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GroupReport {
+    pub(crate) group: u32,
+    pub(crate) leader: u64,
+    pub(crate) term: u64,
+    pub(crate) committed_index: u64,
+    pub(crate) members: GroupMembers,
+    /// If the committed members are those of the placement: the revision of that placement.
+    pub(crate) settled_at: Option<u64>,
+    /// Members that do not answer, or lack entries that were committed at the previous report.
+    pub(crate) behind: BTreeSet<u64>,
+    pub(crate) messages: u64,
+    pub(crate) refuses_sends: bool,
+}
+
+/// The way to a group.
+#[derive(Debug)]
+pub(crate) struct Route {
+    pub(crate) id: GroupId,
+    /// Numbers the requests of this node to the group, whichever node leads. With one session for all groups, a request
+    /// that hangs would keep the replies of the others in memory.
+    pub(crate) session: Arc<Session>,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+    /// The latest report, and when it arrived.
+    pub(crate) report: watch::Sender<Option<(Instant, Arc<GroupReport>)>>,
+    replica: RwLock<Option<Arc<LeaderService>>>,
+}
+
+impl Route {
+    pub(crate) fn new(
+        id: GroupId,
+        session: Arc<Session>,
+        leadership: watch::Receiver<Leadership>,
+    ) -> Route {
+        Route {
+            id,
+            session,
+            leadership,
+            report: watch::Sender::default(),
+            replica: RwLock::default(),
+        }
+    }
+
+    /// The replica on this node.
+    pub(crate) fn replica(&self) -> Option<Arc<LeaderService>> {
+        let replica = self.replica.read();
+        replica.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_replica(&self, replica: Option<Arc<LeaderService>>) {
+        *self.replica.write().unwrap_or_else(PoisonError::into_inner) = replica;
+    }
+
+    pub(crate) fn leader(&self) -> Option<u64> {
+        self.leadership.borrow().leader
+    }
+
+    /// The latest report, however old.
+    pub(crate) fn last_report(&self) -> Option<Arc<GroupReport>> {
+        Some(self.report.borrow().as_ref()?.1.clone())
+    }
+
+    /// The report of a leader that had a majority a moment ago.
+    pub(crate) fn current_report(&self) -> Option<Arc<GroupReport>> {
+        let latest = self.report.borrow();
+        let (at, report) = latest.as_ref()?;
+        (at.elapsed() < REPORT_LASTS).then(|| report.clone())
+    }
+
+    /// Keeps a report unless a later leader has just sent one. Terms can go back only by a recovery.
+    pub(crate) fn hear(&self, report: GroupReport) {
+        if self
+            .current_report()
+            .is_none_or(|it| it.term <= report.term)
+        {
+            self.report
+                .send_replace(Some((Instant::now(), Arc::new(report))));
+        }
+    }
+}

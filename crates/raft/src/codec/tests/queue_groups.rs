@@ -1,0 +1,168 @@
+//! Golden bytes of what clusters with queue groups store: commands, deliveries and snapshots.
+
+use std::collections::BTreeMap;
+
+use zonemq_queue::channels::GroupCommand;
+use zonemq_queue::cluster::members::{MemberCommand, MemberError, NodeAddresses};
+use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Request};
+use zonemq_queue::directory::Directory;
+use zonemq_queue::ids::{GroupNumber, QueueKey, RequestId, SessionId};
+use zonemq_queue::message::ContentPlace;
+use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
+use zonemq_queue::state::State;
+use zonemq_queue::time::{Millis, Seconds};
+
+use super::{batch, queue};
+use crate::bootstrap::note::Note;
+use crate::codec::encode;
+
+fn of_group(command: GroupCommand) -> Command {
+    Command::Group(Box::new(command))
+}
+
+fn place(revision: u64) -> Command {
+    let placement = vec![vec![1]];
+    Command::Member(Box::new(MemberCommand::Place {
+        revision,
+        placement,
+    }))
+}
+
+#[test]
+fn encoding_of_commands_for_queue_groups_is_stable() {
+    let (group, directory) = (GroupNumber(2), Directory::new(6));
+    let commands: [(Command, &[u8]); 5] = [
+        (place(5), &[27, 4, 5, 1, 1, 1]),
+        (
+            of_group(GroupCommand::SetDirectory { group, directory }),
+            &[29, 0, 2, 6, 0],
+        ),
+        (
+            of_group(GroupCommand::QueueFound(queue())),
+            b"\x1d\x02\x010\x01r\x01q",
+        ),
+        (of_group(GroupCommand::FollowClock(7)), &[29, 3, 7]),
+        (of_group(GroupCommand::BeginDirectory), &[29, 4]),
+    ];
+    for (command, bytes) in commands {
+        assert_eq!(encode(&command), bytes);
+    }
+    let refusals: [(CommandError, &[u8]); 4] = [
+        (MemberError::Founding.into(), &[34, 5]),
+        (MemberError::InvalidPlacement.into(), &[34, 6]),
+        (CommandError::ChannelFull, &[35]),
+        (CommandError::NeedsDirectory, &[36]),
+    ];
+    for (refusal, bytes) in refusals {
+        assert_eq!(encode(&refusal), bytes);
+    }
+    assert_eq!(encode(&Note::Vacated), [4]);
+}
+
+/// Applies a batch with these commands, which send at most one message. Returns the last outcome.
+fn apply(state: &mut State, session: u64, commands: Vec<Command>) -> Outcome<ContentPlace> {
+    let requests = (1..).zip(commands).map(|(sequence, command)| Request {
+        id: RequestId {
+            session: SessionId(session),
+            sequence,
+        },
+        finished_below: 1,
+        asked_by: None,
+        command,
+    });
+    let batch = Batch {
+        stamp: Millis(1_000 * session),
+        nonce: session.into(),
+        requests: requests.collect(),
+    };
+    let place = ContentPlace {
+        index: session,
+        offset: 0,
+        length: 4,
+    };
+    let logged = batch.logged_at(std::iter::repeat(place));
+    let replies = state.apply(&batch, &logged).replies.into_iter();
+    replies.map(Result::unwrap).last().unwrap()
+}
+
+fn checksum(state: &State) -> u32 {
+    let chunks = state.clone().into_chunks().flat_map(|chunk| encode(&chunk));
+    crc32c::crc32c(&chunks.collect::<Vec<u8>>())
+}
+
+/// A resident sends a dead letter to a queue that does not exist in the other group.
+#[test]
+fn snapshots_and_deliveries_of_queue_groups_are_stable() {
+    let address = NodeAddresses {
+        zone: "z".to_owned(),
+        api: "a:1".to_owned(),
+        peer: "p:2".to_owned(),
+    };
+    let send = batch().requests.remove(0).command;
+    let Command::SendMessages { queue, messages } = send.clone() else {
+        panic!("{send:?}");
+    };
+    let dead_letter_queue = QueueKey {
+        name: "elsewhere".to_owned(),
+        ..queue.clone()
+    };
+    let redrive_policy = Some(Change::Set(RedrivePolicy {
+        dead_letter_queue,
+        max_receive_count: 1,
+    }));
+    let receive = Command::ReceiveMessages {
+        queue: queue.clone(),
+        max_messages: 1,
+        visibility_timeout: Some(Seconds(0)),
+        wait_time: None,
+        attempt_id: None,
+    };
+    let mut commands: Vec<Command> = (2..=9)
+        .map(|to| Command::RaiseRules { to: Rules(to) })
+        .collect();
+    commands.extend([
+        Command::Member(Box::new(MemberCommand::Found {
+            nodes: vec![(1, address)],
+        })),
+        Command::CreateQueue {
+            queue: queue.clone(),
+            attributes: Box::default(),
+            tags: BTreeMap::new(),
+            cooldown: Cooldown::Off,
+        },
+        place(1),
+        of_group(GroupCommand::BeginDirectory),
+        Command::SetQueueAttributes {
+            queue,
+            changes: Box::new(AttributeChanges {
+                redrive_policy,
+                ..AttributeChanges::default()
+            }),
+        },
+        send,
+    ]);
+    let (mut sender, mut receiver) = (State::default(), State::default());
+    apply(&mut sender, 1, commands);
+    for session in [1_000, 2_000] {
+        apply(&mut sender, session, vec![receive.clone()]);
+    }
+    let (group, directory) = (GroupNumber(1), sender.directory().clone());
+    let delivery = sender.next_delivery(group).unwrap();
+    let delivery = Command::Deliver(Box::new(
+        delivery.map_contents(|_| Some(messages[0].content.clone())),
+    ));
+    let mut sums = vec![checksum(&sender), crc32c::crc32c(&encode(&delivery))];
+    let begin = of_group(GroupCommand::SetDirectory { group, directory });
+    let Outcome::Delivered(answer) = apply(&mut receiver, 3_000, vec![begin, delivery]) else {
+        panic!("a delivery is acknowledged");
+    };
+    let acknowledge = of_group(GroupCommand::Acknowledge(*answer));
+    assert_eq!(encode(&acknowledge), [29, 1, 1, 1, 1, 0, 0]);
+    apply(&mut sender, 4_000, vec![acknowledge]);
+    sums.extend([checksum(&receiver), checksum(&sender)]);
+    assert_eq!(
+        sums,
+        [2_253_140_269, 3_260_901_194, 2_948_455_401, 344_996_297]
+    );
+}

@@ -1,0 +1,77 @@
+//! A node gives up its replica of a queue group that has moved to other nodes, and frees its space.
+//!
+//! If the group ever returns, the node is treated as if its disk had been emptied: it takes part in nothing until a
+//! leader has told it what it may have acknowledged (`bootstrap/discovery.rs`). It keeps only its vote.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use zonemq_planted::{Bug, is_planted};
+use zonemq_wal::{GroupId, LiveData, Record, RecoveredGroup};
+
+use crate::bootstrap::note::Note;
+use crate::codec;
+use crate::group::Group;
+use crate::host::Host;
+use crate::types::LogId;
+
+/// Whether this is the log of a replica that must be started. Otherwise the node has none, or has given it up.
+pub fn is_replica(log: &RecoveredGroup) -> bool {
+    let has_data = !log.entries.is_empty() || log.purged.is_some() || log.lost.is_some();
+    has_data && !Note::Vacated.is_in(log)
+}
+
+impl Group {
+    /// Stops the replica and drops its data. The group must have committed a membership without this node, and the
+    /// entry `committed`. Returns the log with which the group can be started again.
+    pub async fn vacate(&self, committed: u64) -> io::Result<RecoveredGroup> {
+        let (group, host) = (self.id(), self.host());
+        host.served.set(group, None);
+        self.service().guard.close().await;
+        self.stop().await;
+        let last = self.service().log.last().map_or(0, |last| last.index);
+        // Its term is not known. With the lowest one, every later snapshot replaces it.
+        let purged = LogId::new_term_index(0, committed.max(last));
+        let (index, payload) = (purged.index, codec::encode(&purged).into());
+        let records = vec![
+            Record::PurgeThrough {
+                group,
+                index,
+                payload,
+            },
+            Note::Vacated.record(group),
+        ];
+        let mut log = RecoveredGroup::default();
+        let vote = self
+            .service()
+            .log
+            .vote()
+            .filter(|_| !is_planted(Bug::ReturnsWithoutItsVote));
+        log.vote = vote.map(|it| codec::encode(&it).into());
+        for record in &records {
+            log.replay(record);
+        }
+        let disk_times = &host.peers.me.disk_times;
+        let written = disk_times.recover(group, records).await;
+        written.map_err(io::Error::other)?;
+        disk_times.remove_group(group);
+        self.service()
+            .snapshot_receiver
+            .snapshot_store
+            .discard()
+            .await?;
+        Ok(log)
+    }
+}
+
+impl Host {
+    /// Lets go of all full segments for a group that does not run here. It must be repeated for the current segment.
+    pub fn release_segments(&self, group: GroupId) {
+        let nothing = LiveData {
+            through: u64::MAX,
+            before: self.wal.current_segment(),
+            bytes: BTreeMap::new(),
+        };
+        self.wal.retire(group, nothing);
+    }
+}

@@ -1,0 +1,150 @@
+//! Queues spread over queue groups, and the groups over the nodes. Clients and operators still see one service.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::time::Duration;
+
+use aws_sdk_sqs::types::QueueAttributeName;
+use serde_json::{Value, json};
+use zonemq_tests::binary;
+use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::queue::Queue;
+use zonemq_tests::queue_groups::BusyQueues;
+
+/// What a command prints, which must succeed.
+fn printed(cluster: &TestCluster, command: &str) -> String {
+    let output = cluster.zonemq(&command.split(' ').collect::<Vec<_>>());
+    assert!(output.status.success(), "{command}: {output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+async fn admin(cluster: &TestCluster, node: u64, path: &str) -> Value {
+    let answer = reqwest::get(format!("http://{}/admin/{path}", cluster.api(node))).await;
+    let answer = answer.expect("the node answers").error_for_status();
+    answer.expect(path).json().await.expect("JSON")
+}
+
+fn groups_on(status: &Status, node: u64) -> usize {
+    let groups = status.queue_groups.iter();
+    groups.filter(|group| group.voters.contains(&node)).count()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_node_takes_its_share_of_the_groups_under_load_and_gives_it_back() {
+    let mut cluster = TestCluster::start_with(&["--queue-groups", "4"]);
+    let mut queues = BusyQueues::start(&cluster.clients_except(0)).await;
+    printed(&cluster, "member add --zone a");
+    let is_spread = |status: &Status| {
+        let leaders: BTreeSet<_> = status.queue_groups.iter().map(|it| it.leader).collect();
+        status.are_groups_placed() && groups_on(status, 4) == 2 && leaders.len() == 4
+    };
+    let status = cluster
+        .wait_until("each node leads a group", is_spread)
+        .await;
+    assert_eq!([1, 2, 3].map(|node| groups_on(&status, node)), [2, 4, 4]);
+    queues.acknowledge(5).await;
+    let queues = queues.finish().await;
+    a_node_shows_the_queues_of_groups_that_it_does_not_hold(&cluster).await;
+
+    cluster.end(1).await;
+    let folder = cluster.node_folder(1).display().to_string();
+    let stored = binary::run_of(binary::path(), &["check-store", &folder]);
+    let stored = String::from_utf8_lossy(&stored.stdout);
+    assert!(
+        stored.contains("of 4 queue groups, only") && stored.contains("intact"),
+        "{stored}"
+    );
+    cluster.fault("restart", "n1");
+
+    printed(&cluster, "member remove n4");
+    let status = cluster
+        .wait_until("n1 has all groups", Status::are_groups_placed)
+        .await;
+    assert_eq!(groups_on(&status, 1), 4);
+    cluster.down();
+    // Only the replicas that have returned to n1 are left.
+    continue_from_the_first_node(&mut cluster);
+    queues.drain(&cluster.clients_except(0)).await;
+}
+
+async fn a_node_shows_the_queues_of_groups_that_it_does_not_hold(cluster: &TestCluster) {
+    let page = admin(cluster, 4, "queues?offset=2&limit=20").await;
+    assert_eq!(
+        (&page["all"], page["queues"].as_array().map(Vec::len)),
+        (&json!(12), Some(10))
+    );
+    let overview = admin(cluster, 4, "overview").await;
+    assert_eq!(overview["queues"].as_array().map(Vec::len), Some(12));
+    for queue in (0..12).map(|number| format!("queues/busy-{number}")) {
+        assert!(admin(cluster, 4, &queue).await["visible"].as_u64() >= Some(5));
+        let peeked = admin(cluster, 4, &format!("{queue}/messages?limit=1")).await;
+        let (id, body) = (&peeked["messages"][0]["id"], &peeked["messages"][0]["body"]);
+        let id = id.as_str().expect("a message");
+        let whole = reqwest::get(format!(
+            "http://{}/admin/messages/{id}/body",
+            cluster.api(4)
+        ));
+        let whole = whole.await.expect("the node answers").text().await;
+        assert_eq!(whole.ok().as_deref(), body.as_str());
+    }
+}
+
+/// Empties the disks of the other nodes of a stopped cluster, and starts it.
+fn continue_from_the_first_node(cluster: &mut TestCluster) {
+    for node in [2, 3] {
+        fs::remove_dir_all(cluster.node_folder(node)).expect("it goes");
+    }
+    let data = cluster.data().display().to_string();
+    std::thread::scope(|scope| {
+        // It is ready once somebody has decided.
+        let up = scope.spawn(|| cluster.up(&[]));
+        let recover = ["recover", "n1", "--data", &data];
+        while !binary::run_of(binary::path(), &recover).status.success() {
+            assert!(!up.is_finished(), "nothing was to be decided");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn queues_from_before_the_queue_groups_stay_and_exchange_messages_with_new_ones() {
+    let cluster = TestCluster::start();
+    let old = Queue::create(
+        &cluster.client(1),
+        "old",
+        &[(QueueAttributeName::VisibilityTimeout, "0")],
+    )
+    .await;
+    old.send("letter").await;
+    cluster.found_queue_groups(2).await;
+
+    let new = Queue::create(&cluster.client(2), "new", &[]).await;
+    let policy = json!({"deadLetterTargetArn": new.arn().await, "maxReceiveCount": 1});
+    let redrive = old.client.set_queue_attributes().queue_url(&old.url);
+    let redrive = redrive.attributes(QueueAttributeName::RedrivePolicy, policy.to_string());
+    redrive.send().await.expect("the other group has the queue");
+    old.receive_one().await;
+    assert!(old.receive().await.is_empty());
+    let has_letter = |status: &Status| status.queue_groups.iter().any(|it| it.messages == 1);
+    cluster
+        .wait_until("a queue group has the letter", has_letter)
+        .await;
+
+    let back = new
+        .client
+        .start_message_move_task()
+        .source_arn(new.arn().await);
+    back.send()
+        .await
+        .expect("its source is in the cluster's own group");
+    let returned = old
+        .receiver()
+        .wait_time_seconds(20)
+        .send()
+        .await
+        .expect("received");
+    assert_eq!(returned.messages()[0].body(), Some("letter"));
+    let listed = old.client.list_queues().send().await.expect("listed");
+    assert_eq!(listed.queue_urls().len(), 2);
+    assert!(printed(&cluster, "status").contains("has all queue groups"));
+}
