@@ -52,9 +52,9 @@ impl ServerContext {
 }
 
 impl PeerServer {
-    /// Serves the groups of `host` on `listener`, with a limit on the number of connections. Forwarded client requests are sent to
-    /// `forwarded`, and requests for views to `inspections`. If there are too many connections, the oldest one that has
-    /// not sent a greeting is closed, so that peers always get through.
+    /// Serves the groups of `host` on `listener`, with a limit on the number of connections. Forwarded client requests
+    /// are sent to `forwarded`, and requests for views to `inspections`. If there are too many connections, the oldest
+    /// one that has not sent a greeting is closed, so that peers always get through.
     pub fn start<W: World>(
         listener: <W::Network as Network>::Listener,
         host: &Host,
