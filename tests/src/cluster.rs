@@ -162,6 +162,19 @@ impl TestCluster {
         cluster
     }
 
+    /// Starts a cluster that has lost its majority. It is ready once `zonemq recover` has chosen this node.
+    pub fn up_and_recover_from(&mut self, node: u64) {
+        let (node, data) = (format!("n{node}"), self.data().display().to_string());
+        std::thread::scope(|scope| {
+            let up = scope.spawn(|| self.up(&[]));
+            let recover = ["recover", &node, "--data", &data];
+            while !binary::run_of(binary::path(), &recover).status.success() {
+                assert!(!up.is_finished(), "nothing was to be decided");
+                std::thread::sleep(Duration::from_millis(50));
+            }
+        });
+    }
+
     /// Runs `zonemq up` on the folder and waits until it says that the cluster is ready.
     pub fn up(&mut self, arguments: &[&str]) {
         assert!(self.up.is_none(), "the cluster runs already");

@@ -117,16 +117,7 @@ async fn a_copy_of_one_stopped_node_brings_a_cluster_back_that_has_lost_all_disk
         fs::remove_dir_all(cluster.node_folder(node)).expect("it goes");
     }
     copied(&backup.path().join("n2"), &cluster.node_folder(2));
-    let data = cluster.data().display().to_string();
-    std::thread::scope(|scope| {
-        // It is ready once somebody has decided.
-        let up = scope.spawn(|| cluster.up(&[]));
-        let recover = ["recover", "n2", "--data", &data];
-        while !binary::run_of(binary::path(), &recover).status.success() {
-            assert!(!up.is_finished(), "nothing was to be decided");
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    });
+    cluster.up_and_recover_from(2);
     let all = cluster.clients_except(0);
     assert_exactly_as_sent(&sent.acknowledged, &drain(&all, &url).await);
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::time::Duration;
 
 use aws_sdk_sqs::types::QueueAttributeName;
 use serde_json::{Value, json};
@@ -94,16 +93,7 @@ fn continue_from_the_first_node(cluster: &mut TestCluster) {
     for node in [2, 3] {
         fs::remove_dir_all(cluster.node_folder(node)).expect("it goes");
     }
-    let data = cluster.data().display().to_string();
-    std::thread::scope(|scope| {
-        // It is ready once somebody has decided.
-        let up = scope.spawn(|| cluster.up(&[]));
-        let recover = ["recover", "n1", "--data", &data];
-        while !binary::run_of(binary::path(), &recover).status.success() {
-            assert!(!up.is_finished(), "nothing was to be decided");
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    });
+    cluster.up_and_recover_from(1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
