@@ -33,8 +33,9 @@ use crate::repair::acknowledged_index::Acknowledged;
 use crate::repair::consistency_check::ConsistencyCheck;
 use crate::repair::content_repair::ContentRepair;
 use crate::repair::scrub::{Scrub, ScrubStats};
+use crate::replication::append_stream::LEADERSHIP_PROOF_LASTS;
 use crate::replication::applied::{self, Applied};
-use crate::replication::network::{LEADERSHIP_PROOF_LASTS, PeerNetwork};
+use crate::replication::network::PeerNetwork;
 use crate::replication::rpc_handlers::GroupService;
 use crate::replication::state_machine::StateMachine;
 use crate::snapshots::file::{NewerRules, SnapshotError};
@@ -137,6 +138,7 @@ impl Group {
             membership: membership.clone(),
             candidacy: candidacy.clone(),
             first_copy_pace: background.first_copy_pace.clone(),
+            heartbeats: host.heartbeats.clone(),
         };
         let raft = start_raft(&config, network, log.clone(), store.machine).await?;
 
@@ -165,6 +167,7 @@ impl Group {
             group: config.group,
             membership: membership.clone(),
             has_voted,
+            applied: store.applied.clone(),
             node_heartbeats: host.heartbeats.clone(),
             chance: world.chance().clone(),
         }

@@ -16,11 +16,12 @@ use zonemq_wal::GroupId;
 use super::leader_contact::LeaderContact;
 use super::node_heartbeats::{Delegation, NodeHeartbeats};
 use super::timing::{
-    BEATS_OF_A_DELEGATION, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE,
+    BEATS_OF_A_DELEGATION, IDLE_AFTER, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE,
 };
 use crate::elections::leadership::Leadership;
 use crate::membership::members::{GroupMembers, Membership};
 use crate::raft::Raft;
+use crate::replication::applied::{self, Applied};
 use crate::storage::log_store::LogStore;
 use crate::types::{NodeId, RaftMetrics, Vote, VoteRequest};
 
@@ -31,6 +32,7 @@ pub(crate) struct Heartbeats {
     pub(crate) membership: Membership,
     pub(crate) contact: watch::Sender<LeaderContact>,
     pub(crate) group: GroupId,
+    pub(crate) applied: Applied,
     pub(crate) of_node: NodeHeartbeats,
 }
 
@@ -40,6 +42,7 @@ impl Heartbeats {
         let mut stall = Stall::default();
         let mut led_since = Instant::now();
         let mut last_sent = Instant::now();
+        let (mut last_entry, mut last_entry_since) = (None, Instant::now());
         loop {
             if leadership.borrow_and_update().leader != Some(self.membership.me) {
                 stall = Stall::default();
@@ -53,7 +56,16 @@ impl Heartbeats {
             let members = self.membership.now();
             let answered = self.raft.metrics().borrow_watched().last_quorum_acked;
             let unanswered_for = answered.map_or_else(|| led_since.elapsed(), |at| at.elapsed());
-            let delegation = self.delegation(last_sent);
+            let now_last = self.log.last();
+            if now_last != last_entry {
+                (last_entry, last_entry_since) = (now_last, Instant::now());
+            }
+            let delegation = self.delegation(last_sent, last_entry_since.elapsed() >= IDLE_AFTER);
+            let next = delegation
+                .as_ref()
+                .map_or_else(|| self.of_node.next(1), |it| it.between[1]);
+            // First, because the heartbeat tells the followers whether the group is idle.
+            self.of_node.delegate(self.group, delegation);
             last_sent = Instant::now();
             if may_send_heartbeat(members.all_voters().len(), unanswered_for)
                 && self.raft.trigger().heartbeat().await.is_err()
@@ -64,10 +76,6 @@ impl Heartbeats {
                 self.step_down().await;
                 stall = Stall::default();
             }
-            let next = delegation
-                .as_ref()
-                .map_or_else(|| self.of_node.next(1), |it| it.between[1]);
-            self.of_node.delegate(self.group, delegation);
             tokio::select! {
                 biased;
                 () = sleep_until(next) => {}
@@ -76,10 +84,12 @@ impl Heartbeats {
         }
     }
 
-    /// Leaves the next heartbeats to the node, if all followers have answered the last one. The cluster's own group
-    /// never does: nodes of earlier releases take part in it, and know no heartbeats of nodes.
-    fn delegation(&self, last_sent: Instant) -> Option<Delegation> {
-        if self.group == GroupId::CLUSTER {
+    /// Leaves the next heartbeats to the node, if all followers have answered the last one. The cluster's own group does
+    /// so only once there are queue groups: until then, nodes of earlier releases may take part in it.
+    fn delegation(&self, last_sent: Instant, is_idle: bool) -> Option<Delegation> {
+        let is_one_of_many = self.group != GroupId::CLUSTER
+            || applied::read(&self.applied, |state| state.directory().is_in_force());
+        if !is_one_of_many {
             return None;
         }
         let metrics = self.raft.metrics();
@@ -92,6 +102,7 @@ impl Heartbeats {
         followers.iter().all(has_answered).then(|| Delegation {
             vote: metrics.vote,
             followers,
+            is_idle,
             between: [Instant::now(), self.of_node.next(BEATS_OF_A_DELEGATION)],
         })
     }

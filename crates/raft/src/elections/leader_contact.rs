@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::timing::{
-    LEADER_LEASE, MAX_EXTRA_PATIENCE, MAX_SCHEDULING_DELAY, extra_patience, millis,
+    IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_PATIENCE, MAX_SCHEDULING_DELAY, extra_patience, millis,
 };
 
 /// When this node last had a reason to wait for another node.
@@ -16,6 +16,8 @@ use super::timing::{
 pub(crate) struct LeaderContact {
     /// When something from a leader last arrived.
     pub(crate) last_heard: Instant,
+    /// The end of the last pause that a leader has announced.
+    paused_until: Option<Instant>,
     /// Until then another node may win an election, and this one does not run.
     pub(crate) deferred_until: Option<Instant>,
 }
@@ -28,8 +30,20 @@ impl LeaderContact {
         let long_ago = now.checked_sub(LEADER_LEASE).unwrap_or(now);
         LeaderContact {
             last_heard: if has_voted { now } else { long_ago },
+            paused_until: None,
             deferred_until: None,
         }
+    }
+
+    /// The leader of an idle group leaves out some heartbeats.
+    pub(crate) fn expect_pause(&mut self) {
+        self.paused_until = Some(Instant::now() + IDLE_PAUSE);
+    }
+
+    /// From when the leader counts as silent. This is in the future during a pause that it has announced.
+    pub(crate) fn silent_since(&self) -> Instant {
+        self.paused_until
+            .map_or(self.last_heard, |until| until.max(self.last_heard))
     }
 
     /// This node does not run for leader for this long, or until it hears a leader.
@@ -73,7 +87,7 @@ impl SilenceTimer {
         let mut was_paused_until = None;
         loop {
             let waits_since = Instant::now();
-            let heard = self.contact.borrow().last_heard;
+            let heard = self.contact.borrow().silent_since();
             let silent_since = was_paused_until.map_or(heard, |until| heard.max(until));
             let due = silent_since + patience + extra_patience(self.scheduling_delay.get());
             sleep_until(due).await;
@@ -88,7 +102,7 @@ impl SilenceTimer {
             self.scheduling_delay.note(late);
             let is_due =
                 due >= silent_since + patience + extra_patience(self.scheduling_delay.get());
-            if is_due && self.contact.borrow().last_heard == heard {
+            if is_due && self.contact.borrow().silent_since() == heard {
                 return;
             }
         }
@@ -132,6 +146,15 @@ mod tests {
         // The node leads for a minute, and then follows a leader that falls silent.
         advance(Duration::from_mins(1)).await;
         silence.lasts(ELECTION_TIMEOUT).await;
+        assert_eq!(lasts_after_a_sign(&told, &silence).await, ELECTION_TIMEOUT);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_announced_pause_is_no_silence() {
+        let (told, silence) = silence();
+        told.send_modify(LeaderContact::expect_pause);
+        let waited = lasts_after_a_sign(&told, &silence).await;
+        assert_eq!(waited, IDLE_PAUSE + ELECTION_TIMEOUT);
         assert_eq!(lasts_after_a_sign(&told, &silence).await, ELECTION_TIMEOUT);
     }
 

@@ -25,6 +25,7 @@ use zonemq_world::Chance;
 
 use crate::membership::members::Membership;
 use crate::raft::Raft;
+use crate::replication::applied::Applied;
 use crate::storage::log_store::LogStore;
 use crate::transport::peers::Peers;
 use candidate::{Candidacy, Candidate};
@@ -47,6 +48,7 @@ pub(crate) struct Elections<C> {
     pub(crate) membership: Membership,
     /// Whether this node has ever voted or followed a leader.
     pub(crate) has_voted: bool,
+    pub(crate) applied: Applied,
     pub(crate) node_heartbeats: NodeHeartbeats,
     pub(crate) chance: C,
 }
@@ -73,6 +75,7 @@ impl<C: Chance> Elections<C> {
             membership: self.membership.clone(),
             contact: voter.contact.clone(),
             group: self.group,
+            applied: self.applied,
             of_node: self.node_heartbeats,
         };
         tasks.spawn(heartbeats.run(leadership.clone()));

@@ -1,7 +1,8 @@
 //! One heartbeat from a node to each peer, for all groups that the node leads.
 //!
 //! A Raft heartbeat passes through several tasks of openraft on both sides, which is most of the cost of an idle group.
-//! So a group whose followers all answer sends only every fifth heartbeat itself, and leaves the others to its node.
+//! So a group whose followers all answer sends only every ninth heartbeat itself, and leaves the others to its node.
+//! For an idle group the node leaves them out, and the group's own heartbeats tell its followers to wait that long.
 //!
 //! A node's heartbeat only keeps a follower from starting an election. It is never counted as an answer of a majority,
 //! so neither commits nor the leader's lease depend on it.
@@ -28,6 +29,8 @@ pub(crate) type NodeHeartbeat = Vec<(u32, Vote)>;
 pub(crate) struct Delegation {
     pub(crate) vote: Vote,
     pub(crate) followers: Vec<NodeId>,
+    /// Whether the group has had no entries for a while.
+    pub(crate) is_idle: bool,
     /// The moments at which the group sends its own heartbeats. The node stops by itself at the second one, so a group
     /// that hangs does not seem alive.
     pub(crate) between: [Instant; 2],
@@ -59,19 +62,26 @@ impl NodeHeartbeats {
     /// Sends heartbeats on behalf of a group, or stops doing so.
     pub(crate) fn delegate(&self, group: GroupId, delegation: Option<Delegation>) {
         self.delegations.send_if_modified(|all| match delegation {
-            Some(delegation) => all.insert(group, delegation).is_none(),
+            Some(delegation) => all.insert(group, delegation).is_none_or(|it| it.is_idle),
             None => all.remove(&group).is_some(),
         });
     }
 
-    /// Sends the heartbeats. Sleeps while no group has delegated any.
+    /// Whether nothing is sent for a group between its own heartbeats.
+    pub(crate) fn is_idle(&self, group: GroupId) -> bool {
+        let all = self.delegations.borrow();
+        all.get(&group).is_some_and(|it| it.is_idle)
+    }
+
+    /// Sends the heartbeats. Sleeps while no group needs any.
     pub(crate) async fn run(self, peers: Peers) {
         let mut delegations = self.delegations.subscribe();
         let mut now = self.next(1);
+        let is_needed = |all: &BTreeMap<_, Delegation>| all.values().any(|it| !it.is_idle);
         loop {
-            if delegations.borrow().is_empty() {
+            if !is_needed(&delegations.borrow()) {
                 // The sender lives as long as `self`.
-                let _ = delegations.wait_for(|all| !all.is_empty()).await;
+                let _ = delegations.wait_for(is_needed).await;
                 now = self.next(1);
             }
             sleep_until(now).await;
@@ -91,11 +101,8 @@ impl NodeHeartbeats {
         let mut due: BTreeMap<NodeId, NodeHeartbeat> = BTreeMap::new();
         for (group, delegation) in &*self.delegations.borrow() {
             let [last, next] = delegation.between;
-            for follower in delegation
-                .followers
-                .iter()
-                .filter(|_| last < now && now < next)
-            {
+            let is_due = !delegation.is_idle && last < now && now < next;
+            for follower in delegation.followers.iter().filter(|_| is_due) {
                 due.entry(*follower)
                     .or_default()
                     .push((group.0, delegation.vote));
@@ -111,6 +118,8 @@ mod tests {
 
     use super::*;
 
+    const IDLE: u32 = 3;
+
     #[tokio::test(start_paused = true)]
     async fn groups_that_were_elected_at_different_times_send_heartbeats_together() {
         let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
@@ -124,14 +133,20 @@ mod tests {
     }
 
     #[test]
-    fn each_peer_gets_one_heartbeat_for_the_groups_that_it_follows_until_they_send_their_own() {
+    fn each_peer_gets_one_heartbeat_for_the_busy_groups_that_it_follows_until_they_send_their_own()
+    {
         let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
         let at = |beat| started + HEARTBEAT_INTERVAL * beat;
         let vote = Vote::new_committed(7, 1);
-        for (group, followers, until) in [(1, vec![2, 3], 5), (2, vec![3, 4], 2)] {
+        for (group, followers, until) in [
+            (1, vec![2, 3], 5),
+            (2, vec![3, 4], 2),
+            (IDLE, vec![2, 5], 5),
+        ] {
             let delegation = Delegation {
                 vote,
                 followers,
+                is_idle: group == IDLE,
                 between: [at(0), at(until)],
             };
             heartbeats.delegate(GroupId(group), Some(delegation));

@@ -6,7 +6,14 @@ use std::time::Duration;
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(80);
 
 /// A group that leaves heartbeats to its node still sends one in this many.
-pub(crate) const BEATS_OF_A_DELEGATION: u64 = 5;
+pub(crate) const BEATS_OF_A_DELEGATION: u64 = 9;
+
+/// A group without new entries for this long is idle: its node sends no heartbeats in between.
+pub(crate) const IDLE_AFTER: Duration = Duration::from_secs(5);
+
+/// The time of the heartbeats that an idle group leaves out. Its followers wait this much longer.
+pub(crate) const IDLE_PAUSE: Duration =
+    Duration::from_millis((BEATS_OF_A_DELEGATION - 1) * millis(HEARTBEAT_INTERVAL));
 
 /// How long a node votes for no other node after it has heard its leader.
 pub const LEADER_LEASE: Duration = Duration::from_millis(200);

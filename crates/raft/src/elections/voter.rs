@@ -46,9 +46,20 @@ impl Voter {
     /// Records that something from a leader has arrived. If this node already follows that leader, it counts as
     /// contact, however long the disk takes to accept it.
     pub(crate) fn heard_of(&self, vote: &Vote) {
-        if vote.committed && *vote == self.vote_now() {
+        if self.follows(vote) {
             self.heard_leader();
         }
+    }
+
+    /// Records that a leader will send nothing for a while, if this node follows it.
+    pub(crate) fn expect_pause_of(&self, vote: &Vote) {
+        if self.follows(vote) {
+            self.contact.send_modify(LeaderContact::expect_pause);
+        }
+    }
+
+    fn follows(&self, vote: &Vote) -> bool {
+        vote.committed && *vote == self.vote_now()
     }
 
     /// Whether this node would vote for the candidate. This changes nothing.
@@ -95,12 +106,13 @@ impl Voter {
         self.raft.metrics().borrow_watched().vote
     }
 
-    /// Whether the leader's lease is valid. On a busy machine it lasts longer, because heartbeats may be late; but a
-    /// leader whose connection is closed sends none.
+    /// Whether the leader's lease is valid. It lasts longer during an announced pause, and on a busy machine, where
+    /// heartbeats may be late; but a leader whose connection is closed sends none.
     fn is_led(&self) -> bool {
-        let silence = self.contact.borrow().last_heard.elapsed();
+        let contact = *self.contact.borrow();
         let doubt = extra_patience(self.scheduling_delay.get());
-        silence < LEADER_LEASE || (silence < LEADER_LEASE + doubt && !self.is_leader_lost())
+        contact.last_heard.elapsed() < LEADER_LEASE
+            || (contact.silent_since().elapsed() < LEADER_LEASE + doubt && !self.is_leader_lost())
     }
 
     fn is_leader_lost(&self) -> bool {

@@ -4,6 +4,7 @@
 //! committed.
 
 pub(crate) mod append_entries;
+pub(crate) mod append_stream;
 pub(crate) mod applied;
 pub(crate) mod network;
 pub(crate) mod rpc_handlers;

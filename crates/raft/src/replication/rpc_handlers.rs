@@ -89,9 +89,12 @@ impl GroupService {
                 let handled = raft.handle_transfer_leader(request).await;
                 codec::encode(&handled.map_err(refusal)?)
             }
-            Service::Heartbeat | Service::Append => {
+            Service::Heartbeat | Service::IdleHeartbeat | Service::Append => {
                 let request = append_entries::decode(&message).map_err(refusal)?;
                 self.check_leader(&request.vote)?;
+                if service == Service::IdleHeartbeat {
+                    self.voter.expect_pause_of(&request.vote);
+                }
                 let mut results = pin!(raft.stream_append(stream::iter([request])));
                 let result = results.next().await;
                 let result = result.ok_or_else(|| refusal("this node is shutting down"))?;
@@ -178,6 +181,7 @@ impl GroupService {
             | Service::Forward
             | Service::Inspect
             | Service::NodeHeartbeat
+            | Service::IdleHeartbeat
             | Service::Time => Err(refusal("this service is a call, not a stream")),
         };
         match result {

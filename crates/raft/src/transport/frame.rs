@@ -72,6 +72,8 @@ pub(crate) enum Service {
     Time,
     /// A heartbeat for several groups.
     NodeHeartbeat,
+    /// A heartbeat after which the leader pauses.
+    IdleHeartbeat,
 }
 
 impl Service {
@@ -86,7 +88,8 @@ impl Service {
             | Service::DataStatus
             | Service::Bootstrap
             | Service::Time
-            | Service::NodeHeartbeat => TrafficClass::Control,
+            | Service::NodeHeartbeat
+            | Service::IdleHeartbeat => TrafficClass::Control,
             Service::Append => TrafficClass::Log,
             Service::Snapshot | Service::Contents | Service::FetchSnapshot => {
                 TrafficClass::Snapshot
@@ -114,6 +117,7 @@ impl Service {
             Service::Bootstrap => "Bootstrap",
             Service::Time => "Time",
             Service::NodeHeartbeat => "NodeHeartbeat",
+            Service::IdleHeartbeat => "IdleHeartbeat",
         }
     }
 
@@ -135,6 +139,7 @@ impl Service {
             Service::Bootstrap => 14,
             Service::Time => 15,
             Service::NodeHeartbeat => 16,
+            Service::IdleHeartbeat => 17,
         }
     }
 
@@ -156,6 +161,7 @@ impl Service {
             Service::Bootstrap,
             Service::Time,
             Service::NodeHeartbeat,
+            Service::IdleHeartbeat,
         ]
         .into_iter()
         .find(|service| service.to_byte() == byte)

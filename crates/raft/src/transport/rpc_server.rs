@@ -207,6 +207,7 @@ impl RunningRpcs {
             | Service::Vote
             | Service::TransferLeader
             | Service::Heartbeat
+            | Service::IdleHeartbeat
             | Service::Append
             | Service::Snapshot
             | Service::Contents

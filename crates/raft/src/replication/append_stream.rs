@@ -1,0 +1,195 @@
+//! The stream of appends to one follower: which of openraft's requests are sent when, and how replies are read.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::{Stream, StreamExt};
+use openraft::error::Unreachable;
+use tokio::time::{Instant, timeout_at};
+
+use crate::codec;
+use crate::elections::timing::{HEARTBEAT_INTERVAL, LEADER_LEASE};
+use crate::repair::acknowledged_index::Acknowledged;
+use crate::transport::rpc_client::{RpcError, StreamReceiver};
+use crate::types::{AppendRequest, NodeId, RaftRpcError, StreamAppendResult};
+
+/// Tells openraft that an RPC has failed.
+pub(super) fn failed(error: &(impl std::error::Error + 'static)) -> RaftRpcError {
+    RaftRpcError::Unreachable(Unreachable::new(error))
+}
+
+/// How long to pause after an append to a follower that is not needed for the majority. It then writes everything that
+/// has arrived in the meantime at once. If the other followers stall, a commit takes this much longer.
+pub(super) const LAG_PAUSE: Duration = Duration::from_millis(5);
+
+/// Whether a follower lacks committed entries even after this append. It has been away and may be needed soon, so it is
+/// not paused.
+pub(super) fn lacks_committed(request: &AppendRequest) -> bool {
+    let last = request.entries.last().map(|entry| entry.log_id);
+    last.is_some() && last < request.leader_commit
+}
+
+/// Whether an append without entries starts in the purged part of the log. openraft would repeat it for ever, because
+/// it looks for something else to send only after the stream has ended.
+pub(super) fn is_dead_end(request: &AppendRequest, purged_index: Option<u64>) -> bool {
+    request.entries.is_empty() && request.prev_log_id.map(|last| last.index) < purged_index
+}
+
+/// How long the news of a commit may wait for the next entries. Followers then apply an entry later, and no client
+/// waits for that. Slightly longer than the heartbeat interval: heartbeats carry the news as well, and tokio wakes its
+/// own runtime when it sets a timer that is the next one to expire.
+pub(super) const COMMIT_PAUSE: Duration =
+    HEARTBEAT_INTERVAL.saturating_add(Duration::from_millis(20));
+
+/// For this long after an answer of a majority, no other node can lead. Shorter than the lease, because openraft may
+/// count an append that still waits here as answered.
+pub(crate) const LEADERSHIP_PROOF_LASTS: Duration = LEADER_LEASE.saturating_sub(COMMIT_PAUSE);
+
+/// Returns the next append that is worth sending. An append without entries only reports what is committed, and so does
+/// the next one with entries. So it waits a moment for that one and is dropped if it arrives. Replies are cumulative,
+/// so none is missed.
+pub(super) async fn next_worth_sending(
+    requests: &mut (impl Stream<Item = AppendRequest> + Unpin),
+) -> Option<AppendRequest> {
+    let mut latest = requests.next().await?;
+    let until = Instant::now() + COMMIT_PAUSE;
+    while latest.entries.is_empty() {
+        match timeout_at(until, requests.next()).await {
+            Ok(Some(later)) => latest = later,
+            // The next call sees the end again.
+            Ok(None) | Err(_) => break,
+        }
+    }
+    Some(latest)
+}
+
+/// A running append stream: sends openraft's requests while it waits for replies.
+pub(super) struct Appending<'s> {
+    pub(super) requests: Option<BoxFuture<'s, Result<(), RpcError>>>,
+    pub(super) receiver: StreamReceiver,
+    pub(super) target: NodeId,
+    pub(super) acknowledged: Acknowledged,
+}
+
+pub(super) type Step<'s> = (
+    Result<StreamAppendResult, RaftRpcError>,
+    Option<Appending<'s>>,
+);
+
+impl<'s> Appending<'s> {
+    /// Returns the next reply. Nothing follows an error.
+    pub(super) async fn next(appending: Option<Appending<'s>>) -> Option<Step<'s>> {
+        let mut this = appending?;
+        loop {
+            let sending = async {
+                match this.requests.as_mut() {
+                    Some(requests) => Pin::new(requests).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                sent = sending => match sent {
+                    Ok(()) => this.requests = None,
+                    Err(error) => return Some((Err(failed(&error)), None)),
+                },
+                reply = this.receiver.next() => return match reply {
+                    Ok(None) => None,
+                    Ok(Some(reply)) => match codec::decode(&reply) {
+                        Ok(result) => {
+                            if let Ok(Some(last)) = result {
+                                this.acknowledged.note(this.target, last);
+                            }
+                            Some((Ok(result), Some(this)))
+                        }
+                        Err(error) => Some((Err(failed(&error)), None)),
+                    },
+                    Err(error) => Some((Err(failed(&error)), None)),
+                },
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::stream;
+    use openraft::EntryPayload;
+    use tokio::sync::mpsc;
+
+    use super::*;
+    use crate::types::{LogEntry, LogId, Vote};
+
+    fn append(entries: &[u64], committed: u64) -> AppendRequest {
+        let entry = |index: &u64| LogEntry {
+            log_id: LogId::new_term_index(1, *index),
+            payload: EntryPayload::Blank,
+        };
+        AppendRequest {
+            vote: Vote::new_committed(1, 1),
+            prev_log_id: None,
+            entries: entries.iter().map(entry).collect(),
+            leader_commit: Some(LogId::new_term_index(1, committed)),
+        }
+    }
+
+    fn requests() -> (
+        mpsc::UnboundedSender<AppendRequest>,
+        impl Stream<Item = AppendRequest> + Unpin,
+    ) {
+        let (sender, mut receiver) = mpsc::unbounded_channel();
+        let stream = stream::poll_fn(move |context| receiver.poll_recv(context));
+        (sender, stream)
+    }
+
+    #[test]
+    fn a_follower_catches_up_to_the_committed_entries() {
+        assert!(lacks_committed(&append(&[7, 8], 9)));
+        assert!(!lacks_committed(&append(&[8, 9], 9)));
+        assert!(!lacks_committed(&append(&[9, 10], 9)));
+        assert!(!lacks_committed(&append(&[], 9)));
+    }
+
+    #[test]
+    fn empty_appends_after_purged_entries_are_dead_ends() {
+        let after = |index| AppendRequest {
+            prev_log_id: Some(LogId::new_term_index(1, index)),
+            ..append(&[], 9)
+        };
+        assert!(is_dead_end(&after(6), Some(7)));
+        assert!(is_dead_end(&append(&[], 9), Some(7)));
+        assert!(!is_dead_end(&after(7), Some(7)));
+        assert!(!is_dead_end(&after(6), None));
+        assert!(!is_dead_end(&append(&[7, 8], 9), Some(7)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn commits_are_reported_with_the_next_entries() {
+        let (sender, mut stream) = requests();
+        for request in [append(&[], 7), append(&[], 8), append(&[9, 10], 8)] {
+            sender.send(request).unwrap();
+        }
+        let began = Instant::now();
+        let sent = next_worth_sending(&mut stream).await.unwrap();
+        assert_eq!((sent.entries.len(), began.elapsed()), (2, Duration::ZERO));
+        sender.send(append(&[11], 10)).unwrap();
+        let sent = next_worth_sending(&mut stream).await.unwrap();
+        assert_eq!((sent.entries.len(), began.elapsed()), (1, Duration::ZERO));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn commits_are_reported_soon_without_further_entries() {
+        let (sender, mut stream) = requests();
+        let began = Instant::now();
+        sender.send(append(&[], 7)).unwrap();
+        sender.send(append(&[], 8)).unwrap();
+        let sent = next_worth_sending(&mut stream).await.unwrap();
+        assert_eq!(sent.leader_commit.unwrap().index, 8);
+        assert_eq!(began.elapsed(), COMMIT_PAUSE);
+        sender.send(append(&[], 9)).unwrap();
+        drop(sender);
+        let sent = next_worth_sending(&mut stream).await.unwrap();
+        assert_eq!(sent.leader_commit.unwrap().index, 9);
+        assert!(next_worth_sending(&mut stream).await.is_none());
+    }
+}
