@@ -96,8 +96,8 @@ pub(crate) struct Incoming {
     /// When the latest of them was appended. A later item is new whatever its number: after the loss of a majority, the
     /// sender continues from an earlier state, and uses numbers again.
     latest: Millis,
-    /// Of the items that the sender may still have, which are those of one delivery. If an answer is lost, the next one
-    /// must name them again.
+    /// Of the items of the last delivery, since the sender goes on only when it knows them. If an answer is lost, the
+    /// next one must name them again.
     refused: BTreeSet<Refusal>,
 }
 

@@ -33,6 +33,8 @@ const QUEUES: [&str; 6] = ["last", "second", "first", "copies", "spare", UNDELIV
 enum Network {
     /// A leader reads the next delivery of a channel.
     Read(Index),
+    /// After an answer without refusals, it reads on without an acknowledgement.
+    ReadOn(Index),
     /// A delivery that was read at any time arrives, perhaps again.
     Deliver(Index),
     /// So does an answer.
@@ -53,6 +55,7 @@ enum Step {
 fn network() -> impl Strategy<Value = Vec<Network>> {
     let event = prop_oneof![
         4 => any::<Index>().prop_map(Network::Read),
+        3 => any::<Index>().prop_map(Network::ReadOn),
         4 => any::<Index>().prop_map(Network::Deliver),
         3 => any::<Index>().prop_map(Network::Acknowledge),
         1 => Just(Network::Snapshots),
@@ -245,6 +248,13 @@ impl Cluster {
         for event in events {
             match event {
                 Network::Read(which) => self.deliveries.extend(pick(*which, &self.waiting())),
+                Network::ReadOn(which) => {
+                    let answer =
+                        pick(*which, &self.answers).filter(|(_, it)| it.refused.is_empty());
+                    let next = answer
+                        .and_then(|(from, it)| self.groups.delivery_after(from, it.by, it.end));
+                    self.deliveries.extend(next);
+                }
                 Network::Deliver(which) => {
                     let answer = pick(*which, &self.deliveries).map(|it| self.deliver(it));
                     self.answers.extend(answer);

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep, timeout};
-use zonemq_queue::channels::{Delivery, GroupCommand};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::{GroupNumber, QueueKey};
 use zonemq_queue::message::ContentPlace;
@@ -22,6 +22,8 @@ use crate::routing::router::{Router, Unavailable};
 
 /// The pause after a failed delivery.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Items that were all taken are acknowledged this much later, together with those that follow. No client waits for that.
+const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(100);
 /// How long a channel waits for a node with a readable copy of a published message, before it goes on without it.
 const UNREADABLE_FOR: Duration = Duration::from_mins(1);
 /// The pause between two searches for dead-letter queues that have refused a letter.
@@ -79,17 +81,32 @@ struct Channel<'n> {
     to: GroupNumber,
 }
 
+/// The latest answer without refusals, which is not in the log yet.
+struct Taken {
+    answer: Acknowledgement,
+    due: Instant,
+}
+
 impl Channel<'_> {
     /// One delivery is under way at a time. It takes all that waits, so deliveries grow with the load.
     async fn run(&self) {
-        let (group, to) = (&self.from.group, self.to);
+        let (group, to, arrivals) = (&self.from.group, self.to, &self.from.arrivals);
         let mut last_progress = Instant::now();
+        let mut taken: Option<Taken> = None;
         loop {
+            if let Some(Taken { answer, .. }) = taken.take_if(|it| it.due <= Instant::now()) {
+                // If this fails, the items are delivered again.
+                let _ = self.acknowledge(answer).await;
+            }
+            let end = taken.as_ref().map_or(0, |it| it.answer.end);
             let (acknowledged, next) =
-                group.read(|state| (state.acknowledged_by(to), state.next_delivery(to)));
-            self.from.arrivals.note_arrived(to, acknowledged);
+                group.read(|state| (state.acknowledged_by(to), state.next_delivery(to, end)));
+            arrivals.note_arrived(to, acknowledged);
             let Some(next) = next else {
-                self.from.arrivals.until_appended(to).await;
+                match &taken {
+                    Some(it) => drop(timeout_at(it.due, arrivals.until_appended(to)).await),
+                    None => arrivals.until_appended(to).await,
+                }
                 last_progress = Instant::now();
                 continue;
             };
@@ -97,25 +114,30 @@ impl Channel<'_> {
             let result = if let Ok(result) = timeout(LONGEST_WAIT, &mut attempt).await {
                 result
             } else {
-                self.from.arrivals.note_stalled(to);
+                arrivals.note_stalled(to);
                 attempt.await
             };
             match result {
-                Ok(()) => last_progress = Instant::now(),
+                Ok(answer) => {
+                    last_progress = Instant::now();
+                    let due = taken.map_or(last_progress + ACKNOWLEDGEMENT_DELAY, |it| it.due);
+                    taken = answer.map(|answer| Taken { answer, due });
+                }
                 Err(why) => {
                     tracing::debug!(from = group.id().0, to = to.0, %why, "a channel is stalled");
-                    self.from.arrivals.note_stalled(to);
+                    arrivals.note_stalled(to);
                     sleep(RETRY_PAUSE).await;
                 }
             }
         }
     }
 
+    /// Returns the answer if its acknowledgement can wait.
     async fn deliver(
         &self,
         delivery: Delivery<ContentPlace>,
         last_progress: Instant,
-    ) -> Result<(), Stalled> {
+    ) -> Result<Option<Acknowledgement>, Stalled> {
         let places: Vec<ContentPlace> = delivery.contents().copied().collect();
         let mut contents = self.from.group.contents(&places).await.into_iter();
         let delivery = delivery.map_contents(|_| contents.next().flatten());
@@ -132,13 +154,16 @@ impl Channel<'_> {
         let Outcome::Delivered(answer) = self.router.execute(command, None).await?? else {
             return Err(Stalled::NoAcknowledgement);
         };
-        // What was refused gets to its place only by the acknowledgement.
         if answer.refused.is_empty() {
             self.from.arrivals.note_arrived(self.to, answer.end);
+            return Ok(Some(*answer));
         }
-        Ok(self
-            .from
-            .maintain(GroupCommand::Acknowledge(*answer))
-            .await?)
+        // What was refused gets to its place only by the acknowledgement.
+        self.acknowledge(*answer).await?;
+        Ok(None)
+    }
+
+    async fn acknowledge(&self, answer: Acknowledgement) -> Result<(), ProposeError> {
+        self.from.maintain(GroupCommand::Acknowledge(answer)).await
     }
 }

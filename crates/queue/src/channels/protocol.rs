@@ -44,7 +44,7 @@ impl GroupCommand {
     }
 }
 
-/// The first items of a channel, with their contents or with the places of these.
+/// The next items of a channel, with their contents or with the places of these.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivery<C = Content> {
     /// The sending group.
@@ -53,7 +53,7 @@ pub struct Delivery<C = Content> {
     pub to: GroupNumber,
     /// The rules of the sending group. The receiving group raises its own to them first.
     pub rules: Rules,
-    /// The number of the first item. The sending group has removed all earlier ones.
+    /// The number of the first item. All earlier ones were taken, or their refusal is in the log of the sending group.
     pub first: u64,
     /// An item has no content if no node can read it. It is then refused.
     pub items: Vec<(Arc<Item>, Option<C>)>,

@@ -1,5 +1,6 @@
 //! The sending end of channels: items are appended, read for a delivery, and removed when they are acknowledged.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use zonemq_planted::{Limit, limit};
@@ -27,22 +28,24 @@ impl State {
         context.events.push(Event::Appended { to, end });
     }
 
-    /// What the leader sends to a group next; `None` if the channel is empty.
-    pub fn next_delivery(&self, to: GroupNumber) -> Option<Delivery<ContentPlace>> {
+    /// What the leader sends to a group next; `None` if nothing waits. The items before `taken` are left out: the
+    /// leader knows that none of them was refused, although they are not acknowledged yet.
+    pub fn next_delivery(&self, to: GroupNumber, taken: u64) -> Option<Delivery<ContentPlace>> {
         let channel = self.channels.outgoing.get(&to)?;
+        let first = channel.first().max(taken);
         let (mut bytes, mut items) = (0, Vec::new());
-        for (_, item) in channel.items.iter() {
+        for (_, item) in channel.items.range_from(Bound::Included(first)) {
             items.push((Arc::clone(item), Some(item.content())));
             bytes += item.size_bytes();
             if bytes >= limit(Limit::BytesInADelivery, DELIVERY_BYTES) {
                 break;
             }
         }
-        (!items.is_empty()).then(|| Delivery {
+        (!items.is_empty()).then_some(Delivery {
             from: self.channels.group,
             to,
             rules: self.cluster.rules,
-            first: channel.first(),
+            first,
             items,
         })
     }

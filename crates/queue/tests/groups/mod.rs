@@ -69,8 +69,18 @@ impl Groups {
 
     /// What the leader of a group would send to another one now.
     pub(crate) fn next_delivery(&self, from: GroupNumber, to: GroupNumber) -> Option<Delivery> {
+        self.delivery_after(from, to, 0)
+    }
+
+    /// The same if the leader knows that the items before `taken` were taken.
+    pub(crate) fn delivery_after(
+        &self,
+        from: GroupNumber,
+        to: GroupNumber,
+        taken: u64,
+    ) -> Option<Delivery> {
         let sender = &self.by_number[&from];
-        let delivery = sender.state.next_delivery(to)?;
+        let delivery = sender.state.next_delivery(to, taken)?;
         Some(delivery.map_contents(|place| sender.read(place)))
     }
 

@@ -148,7 +148,7 @@ fn snapshots_and_deliveries_of_queue_groups_are_stable() {
         apply(&mut sender, session, vec![receive.clone()]);
     }
     let (group, directory) = (GroupNumber(1), sender.directory().clone());
-    let delivery = sender.next_delivery(group).unwrap();
+    let delivery = sender.next_delivery(group, 0).unwrap();
     let delivery = Command::Deliver(Box::new(
         delivery.map_contents(|_| Some(messages[0].content.clone())),
     ));
