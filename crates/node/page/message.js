@@ -116,7 +116,11 @@ async function ask() {
       since === null
         ? ""
         : ` The nodes know what has happened since ${clock(since)}, ${duration((now - since) / 1000)} ago.`;
-    const copies = traces.find((trace) => trace.copies.length > 0)?.copies ?? [];
+    // With queue groups, each node knows only some of the queues.
+    const named = (field) => [...new Set(traces.flatMap((trace) => trace[field] ?? []))];
+    const copies = named("copies");
+    const awaited = named("on_its_way_to");
+    const way = awaited.length > 0 ? ` It is on its way to ${awaited.join(", ")}.` : "";
     const queue = byId("message-queue");
     queue.hidden = holder === undefined;
     queue.href = `#queue=${holder?.queue}`;
@@ -126,10 +130,10 @@ async function ask() {
         ? `It is in the queue ${holder.queue}.`
         : copies.length > 0
           ? `It was published to a topic: ${copies.join(", ")} have copies.`
-          : life.length > 0
+          : life.length > 0 || awaited.length > 0
             ? "No queue holds it any more."
             : "No queue holds it, and nothing is known of it.";
-    say(byId("found"), `${state}${reach}`, "");
+    say(byId("found"), `${state}${way}${reach}`, "");
     keep(
       byId("life"),
       life,

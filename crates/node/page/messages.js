@@ -84,9 +84,13 @@ function draw(told) {
     search === ""
       ? `${messages.length} messages`
       : `${messages.length} of ${searched} messages contain it`;
+  const way =
+    told.in_channels?.length > 0
+      ? " Others wait for another queue group: zonemq peek lists them."
+      : "";
   say(
     byId("messages-said"),
-    `${count}${more ? ", and there are more" : ""}. Looking at them does not receive them.`,
+    `${count}${more ? ", and there are more" : ""}. Looking at them does not receive them.${way}`,
     "quiet",
   );
   byId("messages-next").hidden = !more;

@@ -13,6 +13,7 @@
 //! Both messages are commands, and may be lost, repeated or late. The receiving group never writes to a channel itself,
 //! so two full channels cannot block each other.
 
+mod inspect;
 pub(crate) mod item;
 mod mentions;
 mod protocol;
@@ -36,6 +37,7 @@ use crate::message::ContentPlace;
 use crate::queues::attributes::{AttributeChanges, Change};
 use crate::time::Millis;
 
+pub use inspect::InChannel;
 pub use item::Item;
 pub use protocol::{Acknowledgement, Delivery, GroupCommand, Refusal};
 

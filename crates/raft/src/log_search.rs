@@ -31,6 +31,8 @@ pub struct FoundMessage {
     pub place: ContentPlace,
     /// The body and attributes.
     pub content: Content,
+    /// Whether it was published in another group, and came through a channel.
+    pub is_from_channel: bool,
     request: RequestId,
     place_in_request: usize,
 }
@@ -114,30 +116,23 @@ fn collect_matches(
     past.since.get_or_insert(at);
     let mut logged = logged.into_iter();
     for request in batch.requests {
-        let sent: Vec<(Option<Destination>, NewMessage)> = match request.command {
-            Command::SendMessages { queue, messages } => {
-                let to = |message| (Some(Destination::Queue(queue.clone())), message);
-                messages.into_iter().map(to).collect()
-            }
-            Command::Publish { topic, messages } => {
-                // Texts for web endpoints alone are not messages.
-                let to = || Destination::Topic(TopicKey::clone(&topic));
-                let to = |it: Publication| (it.is_message().then(to), it.message);
-                messages.into_iter().map(to).collect()
-            }
-            _ => continue,
-        };
-        let sent = sent.into_iter().enumerate().zip(&mut logged);
-        for ((place_in_request, (to, mut message)), logged) in sent {
+        let is_from_channel = matches!(request.command, Command::Deliver(_));
+        let sent = contents_of(request.command)
+            .into_iter()
+            .enumerate()
+            .zip(&mut logged);
+        for ((place_in_request, (to, id, mut content)), logged) in sent {
+            let id = id.unwrap_or(logged.identity.id);
             if let Some(to) = to
-                && is_wanted(logged.identity.id, &mut message.content)
+                && is_wanted(id, &mut content)
             {
                 past.found.push(FoundMessage {
                     at,
                     to,
-                    id: logged.identity.id,
+                    id,
                     place: logged.content,
-                    content: message.content,
+                    content,
+                    is_from_channel,
                     request: request.id,
                     place_in_request,
                 });
@@ -145,4 +140,29 @@ fn collect_matches(
         }
     }
     payload.0.len()
+}
+
+/// All contents of a command, in the order of the log. Each has a destination if it was sent or published, and an id if
+/// it has one from another group.
+fn contents_of(command: Command) -> Vec<(Option<Destination>, Option<MessageId>, Content)> {
+    match command {
+        Command::SendMessages { queue, messages } => {
+            let sent = |it: NewMessage| (Some(Destination::Queue(queue.clone())), None, it.content);
+            messages.into_iter().map(sent).collect()
+        }
+        Command::Publish { topic, messages } => {
+            // Texts for web endpoints alone are not messages.
+            let to = || Destination::Topic(TopicKey::clone(&topic));
+            let published = |it: Publication| (it.is_message().then(to), None, it.message.content);
+            messages.into_iter().map(published).collect()
+        }
+        Command::Deliver(delivery) => {
+            let items = delivery.items.into_iter().filter_map(|(item, content)| {
+                let (topic, id) = item.publication().unzip();
+                Some((topic.cloned().map(Destination::Topic), id, content?))
+            });
+            items.collect()
+        }
+        _ => Vec::new(),
+    }
 }

@@ -32,6 +32,8 @@ pub(crate) enum GroupQuery {
     Queues(QueueQuery),
     QueuesNamed(String),
     Peek(QueueKey, PeekQuery),
+    /// With a limit.
+    InChannels(QueueKey, usize),
     MessageKeys(QueueKey, BTreeSet<MessageId>),
     Message(MessageId),
     Body(MessageId),
@@ -57,9 +59,10 @@ impl GroupQuery {
         match self {
             // It is part of the answer to another node, which waits for a second.
             GroupQuery::Overview => Duration::from_millis(300),
-            GroupQuery::Queues(_) | GroupQuery::Topics | GroupQuery::QueuesNamed(_) => {
-                Duration::from_secs(2)
-            }
+            GroupQuery::Queues(_)
+            | GroupQuery::Topics
+            | GroupQuery::QueuesNamed(_)
+            | GroupQuery::InChannels(..) => Duration::from_secs(2),
             _ => Duration::from_secs(10),
         }
     }

@@ -1,6 +1,6 @@
 //! `/admin/messages/{id}`: the state of one message on this node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Json;
@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::{Value, json};
 use zonemq_queue::ids::{MessageId, QueueKey};
+use zonemq_queue::message::ContentPlace;
 use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
@@ -20,6 +21,9 @@ use super::message_life::{LifeEvent, life_of};
 use super::shown_message::{PeekedMessage, ShownMessage, content_of};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
+
+/// A channel may deliver a published message repeatedly, and queues hold only the first content.
+const MAX_DELIVERIES: usize = 8;
 
 /// The state of a message on one node. Stable: tools read it.
 #[derive(Debug, Serialize)]
@@ -36,6 +40,8 @@ pub(super) struct Trace {
     message: Option<ShownMessage>,
     /// For a message that was published to a topic: the queues that hold copies.
     copies: Vec<String>,
+    /// The queues of other groups for which it waits in a channel.
+    on_its_way_to: Vec<String>,
     /// The log entry that contains the message. Known while a queue holds the message, or while the entry is among
     /// the last of the log.
     entry: Option<EntryPlace>,
@@ -97,7 +103,7 @@ pub(super) async fn message_in<W: World>(
     let group = &replica.group;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
-    let content = content_of(node, group, &message).await;
+    let content = content_of(node, group, message.content).await;
     Some(json!(PeekedMessage::with(now, &message, content)))
 }
 
@@ -108,36 +114,82 @@ pub(super) async fn body_in<W: World>(
     id: MessageId,
 ) -> Option<Result<String, String>> {
     let (replica, _, message) = find(node, replicas, id).await?;
-    let content = content_of(node, &replica.group, &message).await;
+    let content = content_of(node, &replica.group, message.content).await;
     Some(content.map(|content| String::from_utf8_lossy(&content.body).into_owned()))
 }
 
-/// The group and entry that sent a message which no queue holds under this id, and the queues that hold copies of it.
-async fn origin<W: World>(
-    node: &NodeState<W>,
-    id: MessageId,
-) -> Option<(Arc<LeaderService>, u64, Vec<String>)> {
+/// What this node knows of a message that no queue holds under its id.
+#[derive(Default)]
+struct Elsewhere {
+    /// The group and entry that have its content.
+    entry: Option<(Arc<LeaderService>, u64)>,
+    copies: Vec<String>,
+    on_its_way_to: Vec<String>,
+}
+
+async fn elsewhere<W: World>(node: &NodeState<W>, id: MessageId) -> Elsewhere {
+    let mut found = Elsewhere::default();
     for service in node.groups.with_queues() {
-        if let Some((index, copies)) = published(node, &service.group, id).await {
-            return Some((service, index, copies));
+        let group = &service.group;
+        let past =
+            group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
+        let sent = past.await.map(|past| past.found).unwrap_or_default();
+        let places: BTreeSet<ContentPlace> = sent.iter().map(|it| it.place).collect();
+        let mut index = sent
+            .iter()
+            .rfind(|it| !it.is_from_channel)
+            .map(|it| it.place.index);
+        let state = group.read(Clone::clone);
+        let search = move || {
+            let holders = if places.is_empty() {
+                BTreeMap::new()
+            } else {
+                state.holders(&places)
+            };
+            let waiting = state.in_channels().filter(|it| it.id() == id);
+            let waiting = waiting.flat_map(|it| {
+                it.destinations()
+                    .map(move |to| (it.content(), to.name.clone()))
+            });
+            (holders, waiting.collect::<Vec<_>>())
+        };
+        let (holders, waiting) = node.world.compute(search).await.unwrap_or_default();
+        found
+            .copies
+            .extend(holders.into_values().flatten().map(|queue| queue.name));
+        for (content, to) in waiting {
+            index.get_or_insert(content.index);
+            found.on_its_way_to.push(to);
         }
-        if let Some(index) = entry_that_sent(&service.group, id).await {
-            return Some((service, index, Vec::new()));
+        if found.entry.is_none() {
+            if index.is_none() {
+                index = entry_that_sent(group, id).await;
+            }
+            found.entry = index.map(|index| (service.clone(), index));
         }
     }
-    None
+    // A message leaves its channel a moment after it has arrived.
+    let arrived: BTreeSet<&String> = found.copies.iter().collect();
+    found.on_its_way_to.retain(|to| !arrived.contains(to));
+    found
 }
 
 /// The state of the message on this node. Indexes are those of its group.
 pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Trace {
     let found = find(node, node.groups.with_queues(), id).await;
-    let (service, index, copies) = match &found {
-        Some((service, _, message)) => (service.clone(), Some(message.content.index), Vec::new()),
-        None => match origin(node, id).await {
-            Some((service, index, copies)) => (service, Some(index), copies),
-            None => (node.groups.of_cluster().clone(), None, Vec::new()),
+    let Elsewhere {
+        entry,
+        copies,
+        on_its_way_to,
+    } = match &found {
+        Some((service, _, message)) => Elsewhere {
+            entry: Some((service.clone(), message.content.index)),
+            ..Elsewhere::default()
         },
+        None => elsewhere(node, id).await,
     };
+    let (service, index) = entry.unzip();
+    let service = service.unwrap_or_else(|| node.groups.of_cluster().clone());
     let group = &service.group;
     let stamp = group.time().now();
     let now = group.read(|state| state.queue_time(stamp));
@@ -159,6 +211,7 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
             applied: index <= status.applied_index,
         }),
         copies,
+        on_its_way_to,
         queue: found.as_ref().map(|(_, queue, _)| queue.name.clone()),
         message: found.map(|(_, _, message)| ShownMessage::at(now, &message)),
         life,
@@ -206,23 +259,6 @@ pub(super) async fn body<W: World>(
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     Ok((headers, body).into_response())
-}
-
-/// The log entry of a message that was published to a topic, and the queues that hold it.
-async fn published<W: World>(
-    node: &NodeState<W>,
-    group: &Group,
-    id: MessageId,
-) -> Option<(u64, Vec<String>)> {
-    let past = group.search_sent_messages(MAX_RECENT_ENTRIES, 1, |sent, _| sent == id);
-    let past = past.await;
-    let sent = past.ok()?.found.pop()?;
-    let state = group.read(Clone::clone);
-    let holders = move || state.holders(&BTreeSet::from([sent.place]));
-    let mut holders = node.world.compute(holders).await?;
-    let queues = holders.remove(&sent.place).unwrap_or_default();
-    let queues = queues.into_iter().map(|queue| queue.name);
-    Some((sent.place.index, queues.collect()))
 }
 
 /// Searches the last entries, which list the first of their messages.

@@ -6,6 +6,7 @@
 
 pub(crate) mod aggregation;
 mod backlog;
+mod channel_messages;
 mod cluster_trace;
 mod dead_letters;
 pub(crate) mod endpoints;

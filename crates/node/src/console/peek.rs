@@ -13,6 +13,7 @@ use zonemq_queue::message::{AttributeContent, Content};
 use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_world::World;
 
+use super::channel_messages;
 use super::group_queries::GroupQuery;
 use super::queue_key::queue_named;
 use super::queue_query::PeekQuery;
@@ -68,7 +69,8 @@ impl Search {
 }
 
 /// `GET /admin/queues/{name}/messages?limit=N`, with `&region=REGION&account=ACCOUNT` if there are several queues of this
-/// name, `&search=TEXT` for those that contain a text, and `&after=N` to continue.
+/// name, `&search=TEXT` for those that contain a text, and `&after=N` to continue. Without these two, the response
+/// also has the messages `in_channels`.
 pub(super) async fn peek<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Path(name): Path<String>,
@@ -97,7 +99,11 @@ pub(super) async fn peek<W: World>(
             format!("there is no queue {name} on this node\n"),
         )
     };
-    peeked.await?.map(Json).ok_or_else(missing)
+    let mut peeked = peeked.await?.ok_or_else(missing)?;
+    if query.after.is_none() && query.search.is_none() {
+        peeked["in_channels"] = json!(channel_messages::of_queue(&node, &queue, query.limit).await);
+    }
+    Ok(Json(peeked))
 }
 
 /// The response as JSON; `None` if the queue does not exist.
@@ -123,7 +129,7 @@ pub(super) async fn peek_in<W: World>(
         for message in seen {
             (searched, last) = (searched + 1, Some(message.key));
             let mut content = if told_bytes < BODIES_BYTES || search.is_some() {
-                content_of(node, group, &message).await
+                content_of(node, group, message.content).await
             } else {
                 Err("not included: the response has reached its size limit".to_owned())
             };

@@ -9,7 +9,9 @@ use zonemq_raft::{ForwardedRequest, GroupId};
 use zonemq_world::World;
 
 use super::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
-use super::{dead_letters, fan_out, message_trace, overview, peek, queue_key, queue_list};
+use super::{
+    channel_messages, dead_letters, fan_out, message_trace, overview, peek, queue_key, queue_list,
+};
 use crate::admin::{access_keys, reset};
 use crate::event_catalog::{correlation, endpoints, topics};
 use crate::node_state::NodeState;
@@ -59,6 +61,9 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
         GroupQuery::Queues(query) => json(&queue_list::part_in(node, &all, &query)),
         GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&all, &name)),
         GroupQuery::Peek(queue, query) => json(&peek::peek_in(node, one, &queue, &query).await),
+        GroupQuery::InChannels(queue, limit) => {
+            json(&channel_messages::waiting_in(node, all, &queue, limit).await)
+        }
         GroupQuery::MessageKeys(queue, ids) => {
             json(&dead_letters::keys_in(node, one, queue, ids).await)
         }

@@ -6,7 +6,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::Serialize;
-use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes};
+use zonemq_queue::message::{
+    AttributeContent, AttributeValue, Content, ContentPlace, MessageAttributes,
+};
 use zonemq_queue::state::inspect::{InspectedMessage, MessageState};
 use zonemq_queue::time::Millis;
 use zonemq_raft::Group;
@@ -132,9 +134,9 @@ impl ShownBody {
 pub(super) async fn content_of<W: World>(
     node: &NodeState<W>,
     group: &Group,
-    message: &InspectedMessage,
+    place: ContentPlace,
 ) -> Result<Content, String> {
-    let mut content = group.content_at(message.content).await?;
+    let mut content = group.content_at(place).await?;
     let decrypted = node.encryption.decrypt(&mut content);
     decrypted.map_err(|why| format!("it is encrypted: {why}"))?;
     Ok(content)

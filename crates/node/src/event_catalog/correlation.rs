@@ -91,10 +91,26 @@ pub(super) async fn story<W: World>(
         story.since_millis = story.since_millis.max(part.since_millis);
     }
     story.events.sort_by_key(|event| event.at_millis);
+    story.events = merge_copies(story.events);
     story
         .events
         .drain(..story.events.len().saturating_sub(MAX_EVENTS));
     Ok(Json(story))
+}
+
+/// A published event is in the log of each group that has a queue for it. The first of these entries counts.
+fn merge_copies(events: Vec<Event>) -> Vec<Event> {
+    let mut merged: Vec<Event> = Vec::new();
+    for event in events {
+        match merged
+            .iter_mut()
+            .find(|it| it.message_id == event.message_id)
+        {
+            Some(first) => first.held_by.extend(event.held_by),
+            None => merged.push(event),
+        }
+    }
+    merged
 }
 
 impl Story {

@@ -11,7 +11,7 @@ use zonemq_queue::directory::MOST_QUEUE_GROUPS;
 use zonemq_queue::ids::GroupNumber;
 
 /// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
-pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(1);
+pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
 /// The channels from one group, by receiving group. Clones share them.
 #[derive(Clone, Debug)]

@@ -116,13 +116,22 @@ impl Cluster {
 
     /// A request of the operator: `POST` if there is a body.
     pub(crate) async fn admin(&self, path: &str, body: Option<Value>) -> String {
+        self.try_admin(path, body).await.unwrap()
+    }
+
+    /// The same for a request that may be refused.
+    pub(crate) async fn try_admin(
+        &self,
+        path: &str,
+        body: Option<Value>,
+    ) -> Result<String, String> {
         let method = if body.is_some() { "POST" } else { "GET" };
         let request = http::Request::builder()
             .method(method)
             .uri(format!("http://{}{path}", self.api))
             .header("content-type", "application/json");
         let body = body.map(|body| body.to_string()).unwrap_or_default();
-        self.signed(request, "zonemq", body).await.unwrap()
+        self.signed(request, "zonemq", body).await
     }
 
     async fn signed(

@@ -2,6 +2,8 @@
 
 mod cluster;
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use cluster::{Cluster, queue_arn, topic_arn};
@@ -42,9 +44,27 @@ impl Cluster {
         self.sns("Subscribe", &input).await
     }
 
-    async fn publish(&self, topic: &str, body: &str) {
+    /// Returns the id of the message.
+    async fn publish(&self, topic: &str, body: &str) -> String {
         let input = [("TopicArn", &*topic_arn(topic)), ("Message", body)];
-        self.sns("Publish", &input).await.unwrap();
+        let response = self.sns("Publish", &input).await.unwrap();
+        response.split_once("<MessageId>").unwrap().1[..36].to_owned()
+    }
+
+    /// Asks for a path below `/admin` until the response is as wanted. The replicas of a node may lag behind.
+    async fn shown(&self, path: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
+        let asking = async {
+            loop {
+                let response = self.try_admin(&format!("/admin/{path}"), None).await;
+                let shown = response.map(|text| serde_json::from_str(&text).unwrap());
+                if let Some(shown) = shown.ok().filter(&is_wanted) {
+                    return shown;
+                }
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), asking)
+            .await
+            .expect(path)
     }
 
     async fn start_move(&self, source: &str, destination: &str) -> Result<Value, String> {
@@ -212,6 +232,58 @@ async fn a_group_without_a_leader_holds_up_no_other_and_makes_lists_fail() {
     };
     let (listed, ()) = tokio::join!(cluster.sqs("ListQueues", json!({})), others);
     assert_refused(listed, "ServiceUnavailable");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn operators_see_the_messages_that_wait_in_channels() {
+    let apart = [("news", "fruit"), ("news", "basket"), ("fruit", "basket")];
+    let cluster = Cluster::start(&apart).await;
+    cluster.create("fruit", json!({})).await.unwrap();
+    cluster
+        .create("basket", dead_letters_to("fruit"))
+        .await
+        .unwrap();
+    for queue in ["fruit", "basket"] {
+        cluster.subscribe("news", queue).await.unwrap();
+    }
+    cluster.shown("queues/fruit/messages", |_| true).await;
+    cluster.stop_group_of("fruit").await;
+    let event = json!({"specversion": "1.0", "id": "apple"}).to_string();
+    let published = cluster.publish("news", &event).await;
+    let trace = cluster
+        .shown(&format!("messages/{published}"), |it| {
+            it["copies"] != json!([]) && it["on_its_way_to"] != json!([])
+        })
+        .await;
+    assert_eq!(
+        [&trace["copies"], &trace["on_its_way_to"]],
+        [&json!(["basket"]), &json!(["fruit"])]
+    );
+    let story = cluster.shown("correlations/apple", |_| true).await;
+    assert_eq!(story["events"].as_array().map(Vec::len), Some(1));
+    assert_eq!(story["events"][0]["held_by"], json!(["basket"]));
+
+    assert_eq!(cluster.receive("basket", 20).await, [&*event]);
+    assert_eq!(cluster.receive("basket", 0).await, [""; 0]);
+    let peeked = cluster
+        .shown("queues/fruit/messages", |it| {
+            !it["in_channels"][1].is_null()
+        })
+        .await;
+    let waiting =
+        [0, 1].map(|at| ["from", "to", "body"].map(|field| &peeked["in_channels"][at][field]));
+    assert_eq!(
+        waiting,
+        [["news", "fruit", &event], ["basket", "fruit", &event]]
+    );
+    let letter = &peeked["in_channels"][1]["id"];
+    let of_source = cluster.shown("queues/basket/messages", |_| true).await;
+    assert_eq!(of_source["in_channels"][0]["id"], *letter);
+    let trace = cluster
+        .shown(&format!("messages/{}", letter.as_str().unwrap()), |_| true)
+        .await;
+    assert_eq!(trace["on_its_way_to"], json!(["fruit"]));
     cluster.stop().await;
 }
 

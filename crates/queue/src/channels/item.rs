@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{MoveTaskId, QueueId, QueueKey};
+use crate::ids::{MessageId, MoveTaskId, QueueId, QueueKey, TopicKey};
 use crate::message::ContentPlace;
 use crate::messages::Removed;
 use crate::time::Millis;
@@ -47,8 +47,12 @@ impl Item {
         }
     }
 
-    pub(super) fn is_published(&self) -> bool {
-        matches!(self.kind, Kind::Published(..))
+    /// Its topic and id, if it was published.
+    pub fn publication(&self) -> Option<(&TopicKey, MessageId)> {
+        match &self.kind {
+            Kind::Published(published, _) => Some((&published.topic, published.id)),
+            Kind::DeadLetter(_) | Kind::Moved(..) => None,
+        }
     }
 
     pub(super) fn move_task(&self) -> Option<MoveTaskId> {

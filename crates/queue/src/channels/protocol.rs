@@ -89,7 +89,7 @@ impl<C> Delivery<C> {
     /// be lost.
     pub fn lacks_published_content(&self) -> bool {
         let mut items = self.items.iter();
-        items.any(|(item, content)| content.is_none() && item.is_published())
+        items.any(|(item, content)| content.is_none() && item.publication().is_some())
     }
 }
 

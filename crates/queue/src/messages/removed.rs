@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::dead_letters::DeadLetterHistory;
 use super::delays::Delay;
 use super::{Messages, StoredMessage};
-use crate::ids::MessageKey;
+use crate::ids::{MessageId, MessageKey};
 use crate::message::ContentPlace;
 use crate::time::Millis;
 use crate::topics::subscription::Notification;
@@ -26,6 +26,10 @@ pub(crate) struct Removed {
 impl Removed {
     pub(crate) fn key(&self) -> MessageKey {
         self.key
+    }
+
+    pub(crate) fn id(&self) -> MessageId {
+        self.message.id()
     }
 
     pub(crate) fn content(&self) -> ContentPlace {

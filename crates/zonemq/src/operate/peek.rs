@@ -62,6 +62,19 @@ struct Peeked {
     now_millis: u64,
     messages: Vec<Message>,
     more: bool,
+    /// Missing in older releases.
+    #[serde(default)]
+    in_channels: Vec<ChannelMessage>,
+}
+
+/// A message that waits between two queue groups.
+#[derive(Debug, Deserialize)]
+struct ChannelMessage {
+    id: String,
+    from: String,
+    to: String,
+    waited_millis: u64,
+    body: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -208,8 +221,26 @@ fn render(queue: &str, peeked: &Peeked) -> String {
     let plural = if count == 1 { "" } else { "s" };
     format!(
         "{table}\n{count} message{plural} of {queue} on n{node}{more}. They were not received, and stay \
-         available to consumers.\n"
+         available to consumers.\n{}",
+        in_channels(&peeked.in_channels)
     )
+}
+
+fn in_channels(messages: &[ChannelMessage]) -> String {
+    if messages.is_empty() {
+        return String::new();
+    }
+    let mut table = table::with_header(["message", "from", "to", "waiting", "body"]);
+    for message in messages {
+        table.add_row([
+            message.id.clone(),
+            message.from.clone(),
+            message.to.clone(),
+            format!("{} s", message.waited_millis / 1000),
+            one_line(message.body.as_deref().unwrap_or("-"), BODY_CHARS),
+        ]);
+    }
+    format!("\n{table}\nThese messages wait for another queue group: see `zonemq status`.\n")
 }
 
 #[cfg(test)]
@@ -239,6 +270,13 @@ mod tests {
                 )]),
             }],
             more: true,
+            in_channels: vec![ChannelMessage {
+                id: "j".to_owned(),
+                from: "work".to_owned(),
+                to: "failed".to_owned(),
+                waited_millis: 42_000,
+                body: Some("\u{1b}late".to_owned()),
+            }],
         };
         let text = render("work", &peeked);
         for part in [
@@ -248,6 +286,8 @@ mod tests {
             "colour=blue⏎",
             "n2",
             "--limit",
+            "42 s",
+            "·late",
         ] {
             assert!(text.contains(part), "{part} in {text}");
         }

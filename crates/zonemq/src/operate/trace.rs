@@ -47,6 +47,9 @@ struct Trace {
     /// Missing in older releases.
     #[serde(default)]
     copies: Vec<String>,
+    /// Missing in older releases.
+    #[serde(default)]
+    on_its_way_to: Vec<String>,
     /// What happened to the message while this node led. Missing in older releases.
     #[serde(default)]
     life: Vec<LifeEvent>,
@@ -253,7 +256,16 @@ fn now(trace: &Trace) -> String {
             let left = left.unwrap_or_default();
             format!("{state}{left} in {queue}, received {count} times")
         }
-        (None, Some(_)) if !trace.copies.is_empty() => {
+        (None, _) if !trace.on_its_way_to.is_empty() => {
+            let copies = trace.copies.join(", ");
+            let copies = if copies.is_empty() {
+                copies
+            } else {
+                format!("; copies in {copies}")
+            };
+            format!("on its way to {}{copies}", trace.on_its_way_to.join(", "))
+        }
+        (None, _) if !trace.copies.is_empty() => {
             format!("published; copies in {}", trace.copies.join(", "))
         }
         (None, Some(entry)) if entry.applied => "gone: deleted, expired or purged".to_owned(),
@@ -268,6 +280,7 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let on_disk = on_disk.filter(|entry| entry.durable).count();
     let message = traces.clone().find_map(|trace| trace.message.as_ref());
     let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
+    let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
     match message {
         Some(message) => format!(
             "On the disk of {on_disk} of {} nodes: {} bytes at byte {} of its entry.",
@@ -275,6 +288,7 @@ fn summary(nodes: &[NodeTrace]) -> String {
             message.log_bytes,
             message.log_offset
         ),
+        None if is_on_its_way => "It waits for another queue group: see `zonemq status`.".to_owned(),
         None if has_copies => {
             "Each copy has its own id, which `zonemq peek` shows.".to_owned()
         }
@@ -302,6 +316,7 @@ mod tests {
                 message,
                 life: Vec::new(),
                 copies: Vec::new(),
+                on_its_way_to: Vec::new(),
                 entry: Some(Entry {
                     index: 7,
                     durable,

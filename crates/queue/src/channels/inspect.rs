@@ -1,0 +1,70 @@
+//! Read-only views of the messages that wait in channels.
+
+use super::item::{Item, Kind};
+use crate::ids::{MessageId, QueueKey};
+use crate::message::ContentPlace;
+use crate::state::State;
+use crate::time::Millis;
+
+/// A message in a channel, as shown to operators.
+#[derive(Clone, Copy, Debug)]
+pub struct InChannel<'s>(&'s Item);
+
+impl<'s> InChannel<'s> {
+    /// The id that it had in its queue, or that its publisher was given.
+    pub fn id(self) -> MessageId {
+        match &self.0.kind {
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => transfer.message.id(),
+            Kind::Published(published, _) => published.id,
+        }
+    }
+
+    /// The name of its queue or topic.
+    pub fn origin(self) -> &'s str {
+        match &self.0.kind {
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => &transfer.from.name,
+            Kind::Published(published, _) => &published.topic.name,
+        }
+    }
+
+    /// The queues that it is for.
+    pub fn destinations(self) -> impl Iterator<Item = &'s QueueKey> {
+        let (one, many) = match &self.0.kind {
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => (Some(&*transfer.to), &[][..]),
+            Kind::Published(_, recipients) => (None, &recipients[..]),
+        };
+        one.into_iter().chain(many.iter().map(|it| &it.queue))
+    }
+
+    /// Whether it has left this queue, or is for it.
+    pub fn concerns(self, queue: &QueueKey) -> bool {
+        let has_left = match &self.0.kind {
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => *transfer.from == *queue,
+            Kind::Published(..) => false,
+        };
+        has_left || self.destinations().any(|it| it == queue)
+    }
+
+    /// The stamp of the entry that put it into the channel.
+    pub fn since(self) -> Millis {
+        self.0.appended_at
+    }
+
+    /// Where its content is stored in the log of the sending group.
+    pub fn content(self) -> ContentPlace {
+        self.0.content()
+    }
+}
+
+impl State {
+    /// The messages in all channels of this group. Those that have just arrived are among them until they are
+    /// acknowledged.
+    pub fn in_channels(&self) -> impl Iterator<Item = InChannel<'_>> {
+        let items = self
+            .channels
+            .outgoing
+            .values()
+            .flat_map(|it| it.items.iter());
+        items.map(|(_, item)| InChannel(item))
+    }
+}
