@@ -25,6 +25,8 @@ pub(crate) enum Args {
     Flips(FlipsArgs),
     /// Repeat a scenario for each call that makes data durable, with only that call failing
     Syncs(SyncsArgs),
+    /// Check what no scenario shows of queue groups
+    Groups(GroupCheckArgs),
     /// Inject one bug after the other, and count the seeds until each is found
     Bugs(BugsArgs),
     /// Check that each kind of fault takes effect, in its own scenario kind:NAME
@@ -132,7 +134,7 @@ pub(crate) struct ExploreArgs {
 /// The Raft groups of a cluster.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(crate) struct GroupsArgs {
-    /// Spread queues and topics over so many Raft groups. Their members never change
+    /// Spread queues and topics over so many Raft groups
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=64))]
     pub(crate) queue_groups: Option<u32>,
 }
@@ -187,6 +189,27 @@ pub(crate) struct SyncsArgs {
     /// Number of parallel runs [default: the number of CPU cores]
     #[arg(long, short)]
     pub(crate) jobs: Option<usize>,
+}
+
+/// A check of queue groups.
+#[derive(Debug, clap::Args)]
+pub(crate) struct GroupCheckArgs {
+    /// What to check
+    pub(crate) check: GroupCheck,
+    /// Seed of all random choices
+    #[arg(long, default_value_t = 1)]
+    pub(crate) seed: u64,
+    /// Inject a bug into the nodes: `bugs --help` lists them
+    #[arg(long, value_parser = bug)]
+    pub(crate) plant: Option<Bug>,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(crate) enum GroupCheck {
+    /// After the loss of a majority, each published message still reaches a queue of another group once
+    Recovery,
+    /// A group with few messages does not keep the log of a busy one
+    QuietGroup,
 }
 
 /// Planted bugs.

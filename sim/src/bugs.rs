@@ -48,6 +48,7 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                         let mut command = Command::new(&program);
                         match scenario_for(bug) {
                             FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
+                            check @ (RECOVERY | QUIET_GROUP) => command.args(check.split(' ')),
                             scenario if needs_queue_groups(bug) => {
                                 command.args(["run", scenario, "--queue-groups", "3"])
                             }
@@ -104,8 +105,10 @@ fn tell(hunted: &[Hunted]) -> ExitCode {
     }
 }
 
-/// Not a scenario, but the command that flips bits.
+/// Not scenarios, but commands of the simulator.
 const FLIPS: &str = "flips";
+const RECOVERY: &str = "groups recovery";
+const QUIET_GROUP: &str = "groups quiet-group";
 
 fn needs_queue_groups(bug: Bug) -> bool {
     matches!(
@@ -126,6 +129,8 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
         Bug::MendedNotKept => FLIPS,
+        Bug::NumbersReusedAfterRecovery => RECOVERY,
+        Bug::IdleGroupKeepsTheLog => QUIET_GROUP,
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",

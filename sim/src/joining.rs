@@ -189,7 +189,18 @@ pub(crate) async fn request_change(
     node: SocketAddr,
     asked: &Value,
 ) -> anyhow::Result<String> {
-    let mut request = Request::post("/admin/members")
+    post_as_operator(network, node, "/admin/members", asked).await
+}
+
+/// Sends a signed request of the operator, and returns the body of the response.
+pub(crate) async fn post_as_operator(
+    network: &SimNetwork,
+    node: SocketAddr,
+    path: &str,
+    asked: &Value,
+) -> anyhow::Result<String> {
+    let mut request = Request::post(path)
+        .header("content-type", "application/json")
         .header("host", node.to_string())
         .header("connection", "close")
         .body(Bytes::from(asked.to_string()))?;
@@ -203,7 +214,7 @@ pub(crate) async fn request_change(
         &mut request,
         UnixSeconds((EPOCH + world::elapsed()).as_secs()),
     );
-    let mut text = "POST /admin/members HTTP/1.1\r\n".to_owned();
+    let mut text = format!("POST {path} HTTP/1.1\r\n");
     for (name, value) in request.headers() {
         write!(text, "{name}: {}\r\n", value.to_str()?)?;
     }
@@ -214,7 +225,7 @@ pub(crate) async fn request_change(
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await?;
     let (head, body) = answer.split_once("\r\n\r\n").context("no answer")?;
-    if head.starts_with("HTTP/1.1 200 ") {
+    if head.starts_with("HTTP/1.1 2") {
         Ok(body.to_owned())
     } else {
         bail!("{}", body.trim_end())

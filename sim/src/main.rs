@@ -12,6 +12,7 @@ mod coverage;
 mod explore;
 mod faults;
 mod full_disks;
+mod groups;
 mod instructions;
 mod invariants;
 mod joining;
@@ -75,6 +76,7 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
         Args::Shrink(args) => shrink::shrink(args),
         Args::Flips(args) => bit_flips::flips(args),
         Args::Syncs(args) => syncs::syncs(args),
+        Args::Groups(args) => groups::check(args),
         Args::Bugs(args) => bugs::find_bugs(args),
         Args::Instructions(args) => instructions::count(args),
         Args::Lecture(args) => lecture::record(args),

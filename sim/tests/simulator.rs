@@ -182,6 +182,29 @@ fn the_heartbeats_of_a_node_keep_the_leaders_of_its_queue_groups() {
 }
 
 #[test]
+fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
+    let scenario = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/scenarios/idle-leader.toml"
+    );
+    let elected_at = elections_with(scenario, 26, &["--queue-groups", "3"], " leads in term ");
+    let [_, after_the_kill, after_the_cut] = elected_at[..] else {
+        panic!("{elected_at:?}");
+    };
+    assert!((14.0..14.3).contains(&after_the_kill), "{elected_at:?}");
+    // It is cut off just after a heartbeat, at 23.1 s.
+    assert!((23.6..24.2).contains(&after_the_cut), "{elected_at:?}");
+}
+
+#[test]
+fn channels_survive_a_recovery_and_a_quiet_group_keeps_no_log() {
+    for check in ["recovery", "quiet-group"] {
+        let (code, text) = simulate(&["groups", check]);
+        assert_eq!(code, Some(0), "{check}: {text}");
+    }
+}
+
+#[test]
 fn every_lesson_shows_what_it_says_and_its_recording_is_the_trace() {
     let (code, text) = simulate(&["lecture"]);
     assert_eq!(code, Some(0), "{text}");
@@ -223,9 +246,11 @@ fn planted_bugs_are_caught() {
         "channel-repeats",
         "channel-skips",
         "refusal-forgotten",
+        "numbers-reused-after-recovery",
+        "idle-group-keeps-the-log",
     ]);
     assert_eq!(code, Some(0), "{text}");
-    assert!(text.contains("14 of 14 bugs caught"), "{text}");
+    assert!(text.contains("16 of 16 bugs caught"), "{text}");
 }
 
 #[test]

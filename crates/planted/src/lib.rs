@@ -137,6 +137,10 @@ bugs! {
     ChannelSkips = "channel-skips",
     /// The answer to a repeated delivery lacks the items that were refused the first time.
     RefusalForgotten = "refusal-forgotten",
+    /// A receiving group skips the new items of a recovered group, because it has seen their numbers.
+    NumbersReusedAfterRecovery = "numbers-reused-after-recovery",
+    /// A group with few entries takes no snapshots, and so keeps every segment of the log that it has written to.
+    IdleGroupKeepsTheLog = "idle-group-keeps-the-log",
     /// A queue group that moves loses its old voter before it has the new one.
     RemovedBeforeAdded = "removed-before-added",
     /// A replica that returns to a node has forgotten its vote.

@@ -30,7 +30,8 @@ impl State {
         let mut end = delivery.first;
         for (item, content) in &delivery.items {
             let logged = content.as_ref().and_then(|_| logged.next());
-            let is_later = item.appended_at > channel.latest;
+            let is_later =
+                item.appended_at > channel.latest && !is_planted(Bug::NumbersReusedAfterRecovery);
             if end >= channel.next || is_later || is_planted(Bug::ChannelRepeats) {
                 if end < channel.next {
                     channel.refused.retain(|refusal| refusal.item < end);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval};
+use zonemq_planted::{Bug, is_planted};
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Wal};
 
@@ -65,7 +66,10 @@ pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiv
             rounds_owed -= u8::from(rounds_owed > 0);
             last = Instant::now();
             for group in &mut groups {
-                group.take_turn(&wal).await;
+                let is_quiet = group.applied_bytes.now() - group.bytes_at_last < log_bytes;
+                if !(is_planted(Bug::IdleGroupKeepsTheLog) && is_quiet) {
+                    group.take_turn(&wal).await;
+                }
             }
         }
     }

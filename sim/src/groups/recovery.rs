@@ -1,0 +1,92 @@
+//! A group loses its majority, and continues from a replica that lacks its last publishes. Its channel then uses
+//! numbers again, which the receiving group has seen. Each message must still arrive once.
+
+use anyhow::Context;
+use rand::Rng;
+use rand::seq::SliceRandom;
+use serde_json::json;
+use zonemq_raft::GroupId;
+use zonemq_scenario::{Size, Store};
+use zonemq_world::World;
+
+use super::operator::{Operator, arn};
+use crate::cluster::{Crash, HostIndex};
+use crate::software::Layout;
+use crate::world::SimChance;
+
+/// With six nodes, these two groups have none in common.
+const SENDER: GroupId = GroupId(1);
+const RECEIVER: GroupId = GroupId(2);
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let size = Size {
+        zones: 3,
+        nodes_per_zone: 2,
+    };
+    let layout = Layout {
+        store: Store::default(),
+        queue_groups: 2,
+    };
+    let mut operator = Operator::start(seed, size, layout)?;
+    let chance = SimChance::new(seed, "recovery");
+    let hosts_of = |group| -> Vec<HostIndex> {
+        let voters = Vec::from_iter(operator.cluster.voters_of(group));
+        let mut hosts = operator.cluster.hosts_of(&voters);
+        chance.draw(|rng| hosts.shuffle(rng));
+        hosts
+    };
+    let (mut lost, mut unharmed) = (hosts_of(SENDER), hosts_of(RECEIVER));
+    let survivor = lost.pop().context("the group has no voters")?;
+    operator.contact = unharmed.pop().context("the group has no voters")?;
+
+    let (topic, queue) = (operator.name_in(SENDER)?, operator.name_in(RECEIVER)?);
+    let topic_arn = arn("sns", &topic);
+    operator.sqs("CreateQueue", &queue, json!({}))?;
+    operator.sns(&format!("Action=CreateTopic&Name={topic}"))?;
+    operator.sns(&format!(
+        "Action=Subscribe&TopicArn={topic_arn}&Protocol=sqs&Endpoint={}\
+         &Attributes.entry.1.key=RawMessageDelivery&Attributes.entry.1.value=true",
+        arn("sqs", &queue)
+    ))?;
+    let mut published = Vec::new();
+    let mut publish = |operator: &mut Operator, when: &str| {
+        (0..chance.draw(|rng| rng.random_range(1..10))).try_for_each(|number| {
+            let body = format!("{when}-{number}");
+            let form = format!("Action=Publish&TopicArn={topic_arn}&Message={body}");
+            published.push(body);
+            operator.sns(&form)
+        })
+    };
+
+    operator.settle()?;
+    publish(&mut operator, "before")?;
+    operator.cluster.crash(survivor, Crash::Process);
+    // The topic's group will forget these, but the queue has them.
+    publish(&mut operator, "during")?;
+    for host in &lost {
+        operator.cluster.crash(*host, Crash::Process);
+        operator.cluster.host(*host).world.disk().replace();
+    }
+    operator.emptied.extend(&lost);
+    // The loss of committed entries breaks Raft's invariants once, so they begin anew.
+    let mut violations = std::mem::take(&mut operator.invariants).violations;
+    for host in lost.iter().chain([&survivor]) {
+        operator.cluster.restart(*host);
+    }
+    // With its vote, the survivor is elected, and sends its data to both.
+    let from = json!({"from": operator.cluster.host(survivor).id});
+    operator.insist(lost[0], "/admin/recover", &from)?;
+    operator.settle()?;
+    publish(&mut operator, "after")?;
+
+    let received = operator.receive_all(&queue)?;
+    published.sort();
+    violations.append(&mut operator.invariants.violations);
+    if received != published {
+        violations.push(format!(
+            "recovery: {published:?} were published, and {received:?} have arrived"
+        ));
+    }
+    Ok(violations)
+}
