@@ -6,17 +6,41 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use openraft::error::Unreachable;
+use openraft::raft::StreamAppendError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::codec;
 use crate::elections::timing::{HEARTBEAT_INTERVAL, LEADER_LEASE};
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::transport::rpc_client::{RpcError, StreamReceiver};
-use crate::types::{AppendRequest, NodeId, RaftRpcError, StreamAppendResult};
+use crate::types::{AppendRequest, NodeId, RaftRpcError, StreamAppendResult, TypeConfig, Vote};
 
 /// Tells openraft that an RPC has failed.
 pub(super) fn failed(error: &(impl std::error::Error + 'static)) -> RaftRpcError {
     RaftRpcError::Unreachable(Unreachable::new(error))
+}
+
+/// Decodes the reply of a follower to this leader.
+pub(super) fn decode_reply(
+    reply: &[u8],
+    me: NodeId,
+    follower: NodeId,
+) -> Result<StreamAppendResult, RaftRpcError> {
+    Ok(
+        match codec::decode(reply).map_err(|error| failed(&error))? {
+            // This node has run again before it knew that it had won. openraft does not notice that a vote for itself
+            // deposes it, so it moves on to the next term.
+            Err(StreamAppendError::HigherVote::<TypeConfig>(vote))
+                if vote.leader_id.voted_for == me && !vote.committed =>
+            {
+                Err(StreamAppendError::HigherVote(Vote::new(
+                    vote.leader_id.term + 1,
+                    follower,
+                )))
+            }
+            result => result,
+        },
+    )
 }
 
 /// How long to pause after an append to a follower that is not needed for the majority. It then writes everything that
@@ -68,6 +92,7 @@ pub(super) async fn next_worth_sending(
 pub(super) struct Appending<'s> {
     pub(super) requests: Option<BoxFuture<'s, Result<(), RpcError>>>,
     pub(super) receiver: StreamReceiver,
+    pub(super) me: NodeId,
     pub(super) target: NodeId,
     pub(super) acknowledged: Acknowledged,
 }
@@ -95,14 +120,14 @@ impl<'s> Appending<'s> {
                 },
                 reply = this.receiver.next() => return match reply {
                     Ok(None) => None,
-                    Ok(Some(reply)) => match codec::decode(&reply) {
+                    Ok(Some(reply)) => match decode_reply(&reply, this.me, this.target) {
                         Ok(result) => {
                             if let Ok(Some(last)) = result {
                                 this.acknowledged.note(this.target, last);
                             }
                             Some((Ok(result), Some(this)))
                         }
-                        Err(error) => Some((Err(failed(&error)), None)),
+                        Err(error) => Some((Err(error), None)),
                     },
                     Err(error) => Some((Err(failed(&error)), None)),
                 },
@@ -118,7 +143,7 @@ mod tests {
     use tokio::sync::mpsc;
 
     use super::*;
-    use crate::types::{LogEntry, LogId, Vote};
+    use crate::types::{LogEntry, LogId};
 
     fn append(entries: &[u64], committed: u64) -> AppendRequest {
         let entry = |index: &u64| LogEntry {
@@ -140,6 +165,17 @@ mod tests {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         let stream = stream::poll_fn(move |context| receiver.poll_recv(context));
         (sender, stream)
+    }
+
+    #[test]
+    fn a_leader_is_never_deposed_by_a_vote_for_itself() {
+        let told = |vote| {
+            let reply: StreamAppendResult = Err(StreamAppendError::HigherVote(vote));
+            decode_reply(&codec::encode(&reply), 2, 1).unwrap()
+        };
+        let higher = |term, node| Err(StreamAppendError::HigherVote(Vote::new(term, node)));
+        assert_eq!(told(Vote::new(6, 2)), higher(7, 1));
+        assert_eq!(told(Vote::new(6, 3)), higher(6, 3));
     }
 
     #[test]

@@ -30,7 +30,8 @@ use crate::membership::members::Membership;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::replication::append_entries;
 use crate::replication::append_stream::{
-    Appending, COMMIT_PAUSE, LAG_PAUSE, failed, is_dead_end, lacks_committed, next_worth_sending,
+    Appending, COMMIT_PAUSE, LAG_PAUSE, decode_reply, failed, is_dead_end, lacks_committed,
+    next_worth_sending,
 };
 use crate::snapshots::file::Snapshot;
 use crate::snapshots::file::SnapshotFile;
@@ -106,22 +107,35 @@ impl PeerClient {
         request: &Q,
         option: &RPCOption,
     ) -> Result<R, RaftRpcError> {
-        self.ask(service, codec::encode(request).into(), option)
-            .await
+        let reply = self
+            .ask(service, codec::encode(request).into(), option)
+            .await?;
+        codec::decode(&reply).map_err(|error| failed(&error))
     }
 
-    async fn ask<R: DeserializeOwned>(
+    async fn ask(
         &self,
         service: Service,
         message: Bytes,
         option: &RPCOption,
-    ) -> Result<R, RaftRpcError> {
+    ) -> Result<Bytes, RaftRpcError> {
         let call = self.peers.call(self.target, service, self.group, message);
-        let reply = match timeout(option.hard_ttl(), call).await {
-            Ok(reply) => reply.map_err(|error| failed(&error))?,
-            Err(elapsed) => return Err(failed(&elapsed)),
-        };
-        codec::decode(&reply).map_err(|error| failed(&error))
+        let reply = timeout(option.hard_ttl(), call).await;
+        reply
+            .map_err(|elapsed| failed(&elapsed))?
+            .map_err(|error| failed(&error))
+    }
+
+    /// Sends one append outside of a stream.
+    async fn append(
+        &self,
+        request: AppendRequest,
+        option: &RPCOption,
+    ) -> Result<StreamAppendResult, RaftRpcError> {
+        self.describe_append(self.appends, &request);
+        let message = append_entries::encode(request).concat().into();
+        let reply = self.ask(self.appends, message, option).await?;
+        decode_reply(&reply, self.membership.me, self.target)
     }
 
     /// Repeats a heartbeat until the follower has answered one. openraft sends the next one only after an answer, and a
@@ -141,7 +155,7 @@ impl PeerClient {
             // There is at least one call, so this is never `None`.
             if let Ok(Some(answer)) = timeout(HEARTBEAT_INTERVAL, sent.next()).await {
                 let answer = answer.map_err(|error| failed(&error))?;
-                return codec::decode(&answer).map_err(|error| failed(&error));
+                return decode_reply(&answer, self.membership.me, self.target);
             }
         }
     }
@@ -157,9 +171,7 @@ impl PeerClient {
             entries: Vec::new(),
             ..request
         };
-        self.describe_append(self.appends, &request);
-        let message = append_entries::encode(request).concat().into();
-        self.ask(self.appends, message, option).await
+        self.append(request, option).await
     }
 
     fn describe_append(&self, service: Service, request: &AppendRequest) {
@@ -188,10 +200,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         request: AppendRequest,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RaftRpcError> {
-        self.describe_append(self.appends, &request);
-        let message = append_entries::encode(request).concat().into();
-        let result: StreamAppendResult = self.ask(self.appends, message, &option).await?;
-        Ok(match result {
+        Ok(match self.append(request, &option).await? {
             Ok(matching) => AppendEntriesResponse::PartialSuccess(matching),
             Err(StreamAppendError::Conflict(_)) => AppendEntriesResponse::Conflict,
             Err(StreamAppendError::HigherVote(vote)) => AppendEntriesResponse::HigherVote(vote),
@@ -256,6 +265,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             let appending = Appending {
                 requests: Some(requests.boxed()),
                 receiver,
+                me: self.membership.me,
                 target,
                 acknowledged: self.acknowledged.clone(),
             };
