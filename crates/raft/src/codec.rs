@@ -65,4 +65,4 @@ pub(crate) fn decode_start<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Decod
 #[cfg(test)]
 mod openraft_shapes;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -166,3 +166,29 @@ fn contents_of(command: Command) -> Vec<(Option<Destination>, Option<MessageId>,
         _ => Vec::new(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::codec::tests::queue_groups::dead_letter_on_its_way;
+    use crate::codec::tests::{batch, encode_batch};
+    use crate::types::LogId;
+
+    #[test]
+    fn a_send_after_a_delivery_is_found_with_its_own_id_and_place() {
+        let mut batch = batch();
+        let mut delivery = batch.requests[0].clone();
+        delivery.command = dead_letter_on_its_way().1;
+        batch.requests.insert(0, delivery);
+        let payload = encode_batch(batch);
+        let (_, logged) = decode_batch(&payload, 9).unwrap();
+        let entry = LogEntry {
+            log_id: LogId::new_term_index(1, 9),
+            payload: EntryPayload::Normal(payload),
+        };
+        let mut search = LogSearch::default();
+        collect_matches(&entry, &|_, _| true, &mut search);
+        let found: Vec<_> = search.found.iter().map(|it| (it.id, it.place)).collect();
+        assert_eq!(found, [(logged[1].identity.id, logged[1].content)]);
+    }
+}

@@ -3,7 +3,7 @@
 
 mod access_keys;
 mod members;
-mod queue_groups;
+pub(crate) mod queue_groups;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ use super::*;
 use crate::storage::entry::{self, EntryKind, EntrySummary};
 use crate::types::{LogEntry, LogId, Payload};
 
-fn batch() -> Batch {
+pub(crate) fn batch() -> Batch {
     let message = NewMessage {
         content: Content {
             body: Bytes::from_static(b"body"),
@@ -80,7 +80,7 @@ fn batch_encoding_is_stable() {
 }
 
 /// A batch as a leader writes it whose random numbers count up from 5.
-fn encode_batch(batch: Batch) -> Payload {
+pub(crate) fn encode_batch(batch: Batch) -> Payload {
     let mut drawn = 4;
     entry::encode_batch(batch, || {
         drawn += 1;

@@ -91,9 +91,8 @@ fn checksum(state: &State) -> u32 {
     crc32c::crc32c(&chunks.collect::<Vec<u8>>())
 }
 
-/// A resident sends a dead letter to a queue that does not exist in the other group.
-#[test]
-fn snapshots_and_deliveries_of_queue_groups_are_stable() {
+/// The state of a group whose resident has a dead letter for group 1, and the command that delivers it.
+pub(crate) fn dead_letter_on_its_way() -> (State, Command) {
     let address = NodeAddresses {
         zone: "z".to_owned(),
         api: "a:1".to_owned(),
@@ -142,16 +141,21 @@ fn snapshots_and_deliveries_of_queue_groups_are_stable() {
         },
         send,
     ]);
-    let (mut sender, mut receiver) = (State::default(), State::default());
+    let mut sender = State::default();
     apply(&mut sender, 1, commands);
     for session in [1_000, 2_000] {
         apply(&mut sender, session, vec![receive.clone()]);
     }
+    let delivery = sender.next_delivery(GroupNumber(1), 0).unwrap();
+    let delivery = delivery.map_contents(|_| Some(messages[0].content.clone()));
+    (sender, Command::Deliver(Box::new(delivery)))
+}
+
+/// The dead-letter queue does not exist in the other group.
+#[test]
+fn snapshots_and_deliveries_of_queue_groups_are_stable() {
+    let ((mut sender, delivery), mut receiver) = (dead_letter_on_its_way(), State::default());
     let (group, directory) = (GroupNumber(1), sender.directory().clone());
-    let delivery = sender.next_delivery(group, 0).unwrap();
-    let delivery = Command::Deliver(Box::new(
-        delivery.map_contents(|_| Some(messages[0].content.clone())),
-    ));
     let mut sums = vec![checksum(&sender), crc32c::crc32c(&encode(&delivery))];
     let begin = of_group(GroupCommand::SetDirectory { group, directory });
     let Outcome::Delivered(answer) = apply(&mut receiver, 3_000, vec![begin, delivery]) else {
