@@ -435,7 +435,7 @@ impl Command {
 )]
 pub enum Event {
     /// Messages became visible.
-    Visible { queue: QueueKey, count: u64 },
+    Visible { queue: Arc<QueueKey>, count: u64 },
     /// A message will become visible at this time, which may be earlier than the time known before.
     VisibleAt {
         queue: QueueKey,
@@ -443,7 +443,10 @@ pub enum Event {
         stamp: Millis,
     },
     /// A message of a topic was delivered to the queue.
-    Published { queue: QueueKey, message: MessageId },
+    Published {
+        queue: Arc<QueueKey>,
+        message: MessageId,
+    },
     /// A message was moved to another queue.
     Moved(Moved),
     /// The queue was deleted, which ends all long polls on it.

@@ -12,6 +12,8 @@ pub(crate) mod sessions;
 pub mod snapshot;
 pub(crate) mod upkeep;
 
+use std::sync::Arc;
+
 use zonemq_planted::{Bug, is_planted};
 
 use crate::channels::Channels;
@@ -68,6 +70,15 @@ pub(crate) struct Context<'b> {
 
 impl Context<'_> {
     pub(crate) fn report_visible(&mut self, queue: &QueueKey, count: u64) {
+        self.report_visible_in(queue, count, || Arc::new(queue.clone()));
+    }
+
+    fn report_visible_in(
+        &mut self,
+        queue: &QueueKey,
+        count: u64,
+        shared: impl FnOnce() -> Arc<QueueKey>,
+    ) {
         if count == 0 {
             return;
         }
@@ -80,21 +91,28 @@ impl Context<'_> {
             queue: last,
             count: before,
         }) = last
-            && last == queue
+            && **last == *queue
         {
             *before += count;
             return;
         }
-        self.events.push(Event::Visible {
-            queue: queue.clone(),
-            count,
-        });
+        let queue = shared();
+        self.events.push(Event::Visible { queue, count });
     }
 
-    /// A topic delivered a message to the queue.
-    pub(crate) fn report_published(&mut self, queue: &QueueKey, message: MessageId) {
-        let queue = queue.clone();
-        self.events.push(Event::Published { queue, message });
+    /// A topic delivered a message to the queue, and this many messages became visible. The key is not copied, because
+    /// one publish can reach thousands of queues.
+    pub(crate) fn report_published(
+        &mut self,
+        queue: &Arc<QueueKey>,
+        message: MessageId,
+        visible: u64,
+    ) {
+        self.events.push(Event::Published {
+            queue: Arc::clone(queue),
+            message,
+        });
+        self.report_visible_in(queue, visible, || Arc::clone(queue));
     }
 
     pub(crate) fn report_visible_at(&mut self, queue: &QueueKey, stamp: Millis) {

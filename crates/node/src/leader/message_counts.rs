@@ -356,7 +356,7 @@ mod tests {
             SubscriptionId(1),
         );
         let published = |queue: &QueueKey| Event::Published {
-            queue: queue.clone(),
+            queue: Arc::new(queue.clone()),
             message: MessageId(1),
         };
         let events = [&queue("a"), &outbox, &queue("b"), &queue("a")].map(published);

@@ -248,7 +248,7 @@ impl<W: World> Worker<W> {
         settings: &DeliverySettings,
         not_before: Instant,
     ) -> Result<Vec<(Notified, Permit)>, Unavailable> {
-        let queue = &settings.subscriber.subscription.queue;
+        let queue: &QueueKey = &settings.subscriber.subscription.queue;
         let wanted = MAX_MESSAGES.min(settings.policy.most_at_once());
         let permits = async {
             sleep_until(not_before).await;
@@ -307,7 +307,7 @@ impl<W: World> Worker<W> {
             server,
             policy,
         } = settings;
-        let queue = subscriber.subscription.queue.clone();
+        let queue = QueueKey::clone(&subscriber.subscription.queue);
         let handle = received.message.receipt_handle;
         let (id, form) = (self.subscription, subscriber.subscription.form);
         let signature = match form {

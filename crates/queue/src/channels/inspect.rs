@@ -33,7 +33,7 @@ impl<'s> InChannel<'s> {
             Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => (Some(&*transfer.to), &[][..]),
             Kind::Published(_, recipients) => (None, &recipients[..]),
         };
-        one.into_iter().chain(many.iter().map(|it| &it.queue))
+        one.into_iter().chain(many.iter().map(|it| &*it.queue))
     }
 
     /// Whether it has left this queue, or is for it.

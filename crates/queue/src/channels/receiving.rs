@@ -85,7 +85,7 @@ impl State {
                 };
                 let positions = 0..recipients.len();
                 let refused = positions.filter(|at| {
-                    let (to, ordinal) = (recipients[*at].borrowed(), fan_out.next_ordinal());
+                    let (to, ordinal) = (&recipients[*at], fan_out.next_ordinal());
                     self.add_copy(&published, to, ordinal, context).is_none()
                 });
                 return refused.collect();

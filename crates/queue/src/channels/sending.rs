@@ -95,7 +95,7 @@ impl State {
                 }
                 Kind::Published(published, recipients) => {
                     for (_, it) in recipients.iter().enumerate().filter(|it| is_refused(it.0)) {
-                        let (it, ordinal) = (it.borrowed(), fan_out.next_ordinal());
+                        let ordinal = fan_out.next_ordinal();
                         self.redirect_copy(published, it, ordinal, &mut fan_out, context);
                     }
                     self.send_copies(&mut fan_out, context);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::channels::item::Kind;
 use crate::cluster::rules::Rules;
-use crate::ids::{GroupNumber, QueueKey};
+use crate::ids::GroupNumber;
 use crate::message::{ContentPlace, LoggedMessage};
 use crate::messages::deduplication::DeduplicationKey;
 use crate::messages::identity::Identity;
@@ -51,17 +51,17 @@ impl State {
     pub(crate) fn offer_copy(
         &mut self,
         published: &Published,
-        to: Recipient<&QueueKey>,
+        to: Recipient,
         ordinal: usize,
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) {
-        if let Some(group) = self.channels.other_group_of(to.queue) {
+        if let Some(group) = self.channels.other_group_of(&to.queue) {
             let copies = fan_out.remote.entry((group, published.content));
             let (_, recipients) = copies.or_insert_with(|| (published.clone(), Vec::new()));
-            recipients.push(to.with_queue(to.queue.clone()));
-        } else if self.add_copy(published, to, ordinal, context).is_none() {
-            self.redirect_copy(published, to, ordinal, fan_out, context);
+            recipients.push(to);
+        } else if self.add_copy(published, &to, ordinal, context).is_none() {
+            self.redirect_copy(published, &to, ordinal, fan_out, context);
         }
     }
 
@@ -69,7 +69,7 @@ impl State {
     pub(crate) fn redirect_copy(
         &mut self,
         published: &Published,
-        refused_by: Recipient<&QueueKey>,
+        refused_by: &Recipient,
         ordinal: usize,
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
@@ -78,8 +78,9 @@ impl State {
         let queue = self.topics.dead_letter_queue(topic, subscription).cloned();
         if let Some(queue) = queue.filter(|_| !refused_by.is_last_resort) {
             let to = Recipient {
+                queue: Arc::new(queue),
                 is_last_resort: true,
-                ..refused_by.with_queue(&queue)
+                ..*refused_by
             };
             self.offer_copy(published, to, ordinal, fan_out, context);
         }
@@ -89,13 +90,13 @@ impl State {
     pub(crate) fn add_copy(
         &mut self,
         published: &Published,
-        to: Recipient<&QueueKey>,
+        to: &Recipient,
         ordinal: usize,
         context: &mut Context<'_>,
     ) -> Option<()> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let now = clock.now();
-        let partition = self.touch(to.queue, context).ok()?;
+        let partition = self.touch(&to.queue, context).ok()?;
         if published.size_bytes > partition.attributes.maximum_message_size as usize {
             return None;
         }
@@ -113,11 +114,11 @@ impl State {
             })
         });
         partition.take_copy(now, published, copy, notification, rules)?;
-        context.report_published(to.queue, copy.identity.id);
+        let visible = partition.messages.take_became_receivable();
+        context.report_published(&to.queue, copy.identity.id, visible);
         let delay = partition.attributes.delay;
-        context.report_visible(to.queue, partition.messages.take_became_receivable());
         if delay > Seconds(0) {
-            context.report_visible_at(to.queue, clock.stamp_of(now + delay));
+            context.report_visible_at(&to.queue, clock.stamp_of(now + delay));
         }
         Some(())
     }

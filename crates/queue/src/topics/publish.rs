@@ -90,7 +90,7 @@ impl State {
                 let queue = &subscription.queue;
                 let to = Recipient {
                     subscription: *id,
-                    queue,
+                    queue: Arc::clone(queue),
                     has_envelope: subscription.form == DeliveryFormat::Envelope
                         || queue.is_outbox(),
                     is_last_resort: false,
@@ -100,7 +100,7 @@ impl State {
                 if to.has_envelope || attributes <= MOST_ATTRIBUTES {
                     self.offer_copy(&versions[text], to, ordinal, &mut fan_out, context);
                 } else {
-                    self.redirect_copy(&versions[text], to, ordinal, &mut fan_out, context);
+                    self.redirect_copy(&versions[text], &to, ordinal, &mut fan_out, context);
                 }
             }
             self.send_copies(&mut fan_out, context);

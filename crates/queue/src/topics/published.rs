@@ -36,28 +36,11 @@ impl Published {
 }
 
 /// A queue that gets a copy of a published message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Recipient<Q = QueueKey> {
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Recipient {
     pub(crate) subscription: SubscriptionId,
-    pub(crate) queue: Q,
+    pub(crate) queue: Arc<QueueKey>,
     pub(crate) has_envelope: bool,
     /// Whether this is the dead-letter queue of the subscription. What it refuses is lost.
     pub(crate) is_last_resort: bool,
-}
-
-impl Recipient {
-    pub(crate) fn borrowed(&self) -> Recipient<&QueueKey> {
-        self.with_queue(&self.queue)
-    }
-}
-
-impl<Q> Recipient<Q> {
-    pub(super) fn with_queue<R>(&self, queue: R) -> Recipient<R> {
-        Recipient {
-            subscription: self.subscription,
-            queue,
-            has_envelope: self.has_envelope,
-            is_last_resort: self.is_last_resort,
-        }
-    }
 }

@@ -16,7 +16,7 @@ use crate::time::Millis;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Subscription {
     /// The queue, which need not exist.
-    pub queue: QueueKey,
+    pub queue: Arc<QueueKey>,
     /// The delivery format.
     pub form: DeliveryFormat,
     /// The scope of the filter policy, even if there is none.
@@ -50,7 +50,7 @@ impl SubscriptionOptions {
     /// A new subscription with these options.
     pub(crate) fn of(&self, queue: &QueueKey) -> Subscription {
         Subscription {
-            queue: queue.clone(),
+            queue: Arc::new(queue.clone()),
             form: self.form.unwrap_or_default(),
             scope: self.scope.unwrap_or_default(),
             filter: self.filter.clone(),

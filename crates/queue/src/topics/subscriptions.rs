@@ -92,7 +92,7 @@ impl Topics {
         let known = self.subscriptions_to(topic).find(|(id, known)| {
             let server = || self.web_servers.get(&(topic.clone(), *id));
             match &new.endpoint {
-                Endpoint::Queue(queue) => known.queue == *queue,
+                Endpoint::Queue(queue) => *known.queue == *queue,
                 Endpoint::Http(url) => {
                     known.queue.is_outbox() && server().is_some_and(|it| it.url == *url)
                 }

@@ -26,7 +26,7 @@ fn topic() -> TopicKey {
 fn subscription() -> Subscription {
     let filter = Filter::parse(r#"{"a":[1]}"#, FilterScope::MessageBody);
     Subscription {
-        queue: queue(),
+        queue: queue().into(),
         form: DeliveryFormat::Envelope,
         scope: FilterScope::MessageBody,
         filter: Some(filter.expect("a policy")),

@@ -134,7 +134,7 @@ fn subscribe(state: &mut State, endpoint: Endpoint) -> SubscriptionId {
     apply(state, commands);
     let subscribers = state.topics().details().flat_map(|topic| topic.subscribers);
     let found = subscribers.into_iter().find(|it| match &wanted {
-        Endpoint::Queue(queue) => it.subscription.queue == *queue,
+        Endpoint::Queue(queue) => *it.subscription.queue == *queue,
         Endpoint::Http(url) => it.web_server.as_ref().is_some_and(|it| it.url == *url),
     });
     found.expect("it is subscribed").id
