@@ -50,6 +50,7 @@ function drawFacts() {
     queue.region,
     `account ${queue.account}`,
   ];
+  if (queue.group > 0) facts.push(`queue group ${queue.group}`);
   if (queue.dead_letter_queue !== null) facts.push(`dead letters go to ${queue.dead_letter_queue}`);
   if (queue.dead_letter_sources.length > 0)
     facts.push(`gets dead letters of ${queue.dead_letter_sources.join(", ")}`);

@@ -33,7 +33,6 @@ use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::directory::Directory;
 use crate::ids::{GroupNumber, MessageKey, MoveTaskId, QueueId, QueueKey};
-use crate::message::ContentPlace;
 use crate::queues::attributes::{AttributeChanges, Change};
 use crate::time::Millis;
 
@@ -204,8 +203,8 @@ impl Channels {
         channels.map(|channel| channel.items.len() as u64).sum()
     }
 
-    pub(crate) fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
+    pub(crate) fn items(&self) -> impl Iterator<Item = &Item> {
         let items = self.outgoing.values().flat_map(|it| it.items.iter());
-        items.map(|(_, item)| item.content())
+        items.map(|(_, item)| &**item)
     }
 }

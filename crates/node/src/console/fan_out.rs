@@ -66,11 +66,11 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             serde_json::to_string(&recorded_here(node, *millis).await).ok()
         }
         Inspection::Queues(query) => {
-            let part = part_in(node, &node.groups.with_queues(), query);
+            let part = part_in(node, node.groups.with_queues(), query).await;
             serde_json::to_string(&page_of(node.config.id, vec![part], 0, query.limit)).ok()
         }
         Inspection::Queue(queue) => {
-            serde_json::to_string(&QueueReport::detailed(node, queue)?).ok()
+            serde_json::to_string(&QueueReport::detailed(node, queue).await?).ok()
         }
         Inspection::QueueHistory(queue, window) => {
             let replica = node.groups.route_to_queue(queue).replica()?;

@@ -44,6 +44,7 @@ pub(crate) enum GroupQuery {
     Policy(Value),
     /// The keys of all queues and topics that exist now.
     Names,
+    DeadLetterSources,
 }
 
 impl GroupQuery {
@@ -57,8 +58,8 @@ impl GroupQuery {
 
     fn timeout(&self) -> Duration {
         match self {
-            // It is part of the answer to another node, which waits for a second.
-            GroupQuery::Overview => Duration::from_millis(300),
+            // These are part of the answer to another node, which waits for a second.
+            GroupQuery::Overview | GroupQuery::DeadLetterSources => Duration::from_millis(300),
             GroupQuery::Queues(_)
             | GroupQuery::Topics
             | GroupQuery::QueuesNamed(_)

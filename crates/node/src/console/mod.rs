@@ -8,6 +8,7 @@ pub(crate) mod aggregation;
 mod backlog;
 mod channel_messages;
 mod cluster_trace;
+mod dead_letter_sources;
 mod dead_letters;
 pub(crate) mod endpoints;
 mod event_stream;

@@ -10,7 +10,8 @@ use zonemq_world::World;
 
 use super::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
 use super::{
-    channel_messages, dead_letters, fan_out, message_trace, overview, peek, queue_key, queue_list,
+    channel_messages, dead_letter_sources, dead_letters, fan_out, message_trace, overview, peek,
+    queue_key, queue_list,
 };
 use crate::admin::{access_keys, reset};
 use crate::event_catalog::{correlation, endpoints, topics};
@@ -58,7 +59,7 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
     let one = all.first()?.clone();
     match query {
         GroupQuery::Overview => json(&overview::queues_in(&all)),
-        GroupQuery::Queues(query) => json(&queue_list::part_in(node, &all, &query)),
+        GroupQuery::Queues(query) => json(&queue_list::part_in(node, all, &query).await),
         GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&all, &name)),
         GroupQuery::Peek(queue, query) => json(&peek::peek_in(node, one, &queue, &query).await),
         GroupQuery::InChannels(queue, limit) => {
@@ -81,6 +82,7 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
             serde_json::from_value(question).ok()?,
         )),
         GroupQuery::Names => json(&reset::names_in(node, all).await),
+        GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
     }
 }
 

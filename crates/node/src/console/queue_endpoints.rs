@@ -1,6 +1,5 @@
 //! `/admin/queues`: all queues, one of them, and how it has changed during the last hour.
 
-use std::future::ready;
 use std::sync::Arc;
 
 use axum::Json;
@@ -56,7 +55,7 @@ pub(super) async fn list<W: World>(
         ..query.clone()
     };
     let question = GroupQuery::Queues(first.clone());
-    let parts = question.ask_all(&node, |replicas| ready(part_in(&node, &replicas, &first)));
+    let parts = question.ask_all(&node, |replicas| part_in(&node, replicas, &first));
     let page = page_of(
         node.config.id,
         complete(parts.await)?,

@@ -9,7 +9,9 @@ use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
-use super::queue_query::{QueueQuery, Rank, Ranked, Show};
+use super::dead_letter_sources;
+use super::group_queries::Replicas;
+use super::queue_query::{QueueQuery, Rank, Ranked, Show, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
 use crate::leader::queue_readings::{QueueReading, read_all_queues, read_queue};
 use crate::leader::service::LeaderService;
@@ -59,8 +61,8 @@ struct ListedQueue {
     curve: Vec<Option<u32>>,
 }
 
-fn ranked<W: World>(node: &NodeState<W>, replica: &LeaderService, reading: QueueReading) -> Ranked {
-    let backlog = backlog_of(node, replica, &reading);
+fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQueue) -> Ranked {
+    let backlog = backlog_of(replica, &reading, elsewhere);
     let rates = backlog.rates;
     let is_busy = rates.sent + rates.received + rates.deleted > 0.0;
     let rank = if backlog.needs_attention() {
@@ -81,8 +83,8 @@ fn ranked<W: World>(node: &NodeState<W>, replica: &LeaderService, reading: Queue
 }
 
 /// All queues of clients on this node, in the order in which they are listed.
-fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
-    let latest = node.queue_readings.0.lock();
+fn all_queues<W: World>(node: &NodeState<W>, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
+    let latest = node.queue_readings.ranked.lock();
     let mut latest = latest.unwrap_or_else(PoisonError::into_inner);
     if let Some((at, all)) = &*latest
         && at.elapsed()
@@ -94,7 +96,7 @@ fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
     let of_clients = readings.filter(|reading| !reading.key.is_outbox());
     let ranked = of_clients.filter_map(|reading| {
         let replica = node.groups.route_to_queue(&reading.key).replica()?;
-        Some(ranked(node, &replica, reading))
+        Some(ranked(&replica, reading, elsewhere))
     });
     let mut all: Vec<Ranked> = ranked.collect();
     // Stable: within a rank by account, region and name.
@@ -105,12 +107,13 @@ fn all_queues<W: World>(node: &NodeState<W>) -> Arc<Vec<Ranked>> {
 }
 
 /// The queues of some groups that a query asks for, as this node sees them.
-pub(super) fn part_in<W: World>(
+pub(super) async fn part_in<W: World>(
     node: &NodeState<W>,
-    replicas: &[Arc<LeaderService>],
+    replicas: Replicas,
     query: &QueueQuery,
 ) -> PagePart {
-    let (here, directory) = (all_queues(node), node.groups.directory());
+    let elsewhere = dead_letter_sources::in_other_groups(node).await;
+    let (here, directory) = (all_queues(node, &elsewhere), node.groups.directory());
     let all = here.iter().filter_map(|queue| {
         let group = directory.group_of_queue(&queue.reading.key);
         Some((
@@ -134,7 +137,7 @@ pub(super) fn part_in<W: World>(
     let queues = queues.filter_map(|(queue, replica)| {
         let reading = read_queue(replica, &queue.reading.key)?;
         let listed = ListedQueue {
-            report: QueueReport::of(node, replica, &reading),
+            report: QueueReport::of(replica, &reading, &elsewhere),
             curve: replica.queue_history.curves(&reading.key, window).visible,
         };
         Some((queue.rank, reading.key, json!(listed)))

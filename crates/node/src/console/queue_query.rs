@@ -1,11 +1,12 @@
 //! Which queues and messages a request wants to see, and in what order they come.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
-use zonemq_queue::ids::MessageKey;
+use zonemq_queue::ids::{MessageKey, QueueKey};
 
 use super::url_query::{number_in, text_in};
 use crate::leader::queue_readings::QueueReading;
@@ -79,9 +80,18 @@ impl QueueQuery {
     }
 }
 
-/// The latest reading of all queues.
+/// What was last found out about all queues.
 #[derive(Debug, Default)]
-pub(crate) struct QueueReadings(pub(super) Mutex<Option<(Instant, Arc<Vec<Ranked>>)>>);
+pub(crate) struct QueueReadings {
+    pub(super) ranked: Latest<Vec<Ranked>>,
+    pub(super) sources: Latest<SourcesByQueue>,
+}
+
+/// A value, and when it was found.
+type Latest<T> = Mutex<Option<(Instant, Arc<T>)>>;
+
+/// Dead-letter queues with their sources in other groups.
+pub(super) type SourcesByQueue = BTreeMap<QueueKey, Vec<QueueKey>>;
 
 #[derive(Debug)]
 pub(crate) struct Ranked {

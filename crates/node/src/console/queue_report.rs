@@ -1,22 +1,20 @@
 //! What operators want to know about a queue: how much it holds, how fast that changes, and why messages wait.
 
-use std::sync::Arc;
-
 use serde::Serialize;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
-use zonemq_queue::state::inspect::MessageState;
+use zonemq_queue::state::inspect::{DeadLetterLinks, MessageState};
 use zonemq_raft::Group;
 use zonemq_world::World;
 
 use super::backlog::{Backlog, Reason, duration};
+use super::dead_letter_sources::{self, MAX_SOURCES};
+use super::queue_query::SourcesByQueue;
 use crate::leader::queue_history::Rates;
 use crate::leader::queue_readings::{QueueReading, read_queue};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
-/// Dead letters of more queues than this are not attributed.
-const MAX_SOURCES: usize = 10;
 /// Messages among which locked groups are searched.
 const MAX_LOCKED: usize = 1_000;
 
@@ -27,6 +25,8 @@ pub(super) struct QueueReport {
     account: String,
     region: String,
     fifo: bool,
+    /// The Raft group that holds it: a queue group, or 0 for the cluster's own group.
+    group: u32,
     visible: u64,
     in_flight: u64,
     delayed: u64,
@@ -45,10 +45,10 @@ pub(super) struct QueueReport {
 }
 
 /// What this node knows of the messages that wait in a queue.
-pub(super) fn backlog_of<W: World>(
-    node: &NodeState<W>,
+pub(super) fn backlog_of(
     leader: &LeaderService,
     reading: &QueueReading,
+    elsewhere: &SourcesByQueue,
 ) -> Backlog {
     let (key, holds) = (&reading.key, reading.holds);
     let now = leader.group.time().now();
@@ -70,9 +70,8 @@ pub(super) fn backlog_of<W: World>(
     backlog.idle_millis = since.map(|since| now.millis_since(since));
     let is_locked = key.is_fifo() && holds.visible > 0;
     let readiness = is_locked.then(|| leader.readiness(key));
-    let has_sources =
-        |it: Arc<LeaderService>| it.group.read(|state| state.is_dead_letter_queue(key));
-    backlog.is_dead_letter_queue = node.groups.replicas().any(has_sources);
+    backlog.is_dead_letter_queue =
+        elsewhere.contains_key(key) || leader.group.read(|state| state.is_dead_letter_queue(key));
     if let Some(Readiness::At(free)) = readiness {
         backlog.locked_millis = Some(free.millis_since(now));
     }
@@ -80,21 +79,20 @@ pub(super) fn backlog_of<W: World>(
 }
 
 impl QueueReport {
-    pub(super) fn of<W: World>(
-        node: &NodeState<W>,
+    pub(super) fn of(
         replica: &LeaderService,
         reading: &QueueReading,
+        elsewhere: &SourcesByQueue,
     ) -> QueueReport {
         let (key, holds) = (&reading.key, reading.holds);
-        let backlog = backlog_of(node, replica, reading);
-        let (mut target, mut sources) = (None, Vec::new());
-        for service in node.groups.replicas() {
-            let links = service
-                .group
-                .read(|state| state.dead_letter_links(key, MAX_SOURCES));
-            target = target.or(links.target);
-            sources.extend(links.sources);
-        }
+        let backlog = backlog_of(replica, reading, elsewhere);
+        let DeadLetterLinks {
+            target,
+            mut sources,
+        } = replica
+            .group
+            .read(|state| state.dead_letter_links(key, MAX_SOURCES));
+        sources.extend(elsewhere.get(key).into_iter().flatten().cloned());
         sources.sort();
         sources.truncate(MAX_SOURCES);
         QueueReport {
@@ -102,6 +100,7 @@ impl QueueReport {
             account: key.account.clone(),
             region: key.region.clone(),
             fifo: key.is_fifo(),
+            group: replica.group.id().0,
             visible: holds.visible,
             in_flight: holds.in_flight,
             delayed: holds.delayed,
@@ -116,11 +115,15 @@ impl QueueReport {
     }
 
     /// The current state of one queue, with the names of locked message groups.
-    pub(super) fn detailed<W: World>(node: &NodeState<W>, queue: &QueueKey) -> Option<QueueReport> {
+    pub(super) async fn detailed<W: World>(
+        node: &NodeState<W>,
+        queue: &QueueKey,
+    ) -> Option<QueueReport> {
         let replica = node.groups.route_to_queue(queue).replica()?;
+        let elsewhere = dead_letter_sources::in_other_groups(node).await;
         let reading = read_queue(&replica, queue)?;
-        let mut report = QueueReport::of(node, &replica, &reading);
-        if let Reason::Locked(_) = backlog_of(node, &replica, &reading).reason()
+        let mut report = QueueReport::of(&replica, &reading, &elsewhere);
+        if let Reason::Locked(_) = backlog_of(&replica, &reading, &elsewhere).reason()
             && let Some(locked) = locked_groups(&replica.group, queue)
         {
             report.reason = locked;

@@ -1,4 +1,4 @@
-//! Read-only views of the messages that wait in channels.
+//! Read-only views of the messages that wait in channels, and of the queues that use channels.
 
 use super::item::{Item, Kind};
 use crate::ids::{MessageId, QueueKey};
@@ -60,11 +60,12 @@ impl State {
     /// The messages in all channels of this group. Those that have just arrived are among them until they are
     /// acknowledged.
     pub fn in_channels(&self) -> impl Iterator<Item = InChannel<'_>> {
-        let items = self
-            .channels
-            .outgoing
-            .values()
-            .flat_map(|it| it.items.iter());
-        items.map(|(_, item)| InChannel(item))
+        self.channels.items().map(InChannel)
+    }
+
+    /// The dead-letter queues in other groups, each with each of its sources in this one, in order.
+    pub fn dead_letter_queues_elsewhere(&self) -> impl Iterator<Item = &(QueueKey, QueueKey)> {
+        let links = self.catalog.dead_letter_links();
+        links.filter(|(target, _)| !self.is_home_of(target))
     }
 }

@@ -304,6 +304,11 @@ impl Catalog {
             .map(|(_, source)| source)
     }
 
+    /// Each dead-letter queue with each of its sources, in order.
+    pub(crate) fn dead_letter_links(&self) -> impl Iterator<Item = &(QueueKey, QueueKey)> {
+        self.dead_letter_sources.iter()
+    }
+
     /// Whether any queue uses this one as its dead-letter queue.
     pub(crate) fn is_dead_letter_queue(&self, key: &QueueKey) -> bool {
         self.sources_of(key, Bound::Unbounded).next().is_some()

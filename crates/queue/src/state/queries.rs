@@ -1,6 +1,7 @@
 //! Read-only queries about queues and messages. Topics, access keys and members have query methods of their own.
 
 use super::State;
+use crate::channels::Item;
 use crate::cluster::legacy_policies::PolicyOf;
 use crate::ids::{MoveTaskId, QueueKey, TopicKey};
 use crate::message::ContentPlace;
@@ -110,7 +111,7 @@ impl State {
     pub fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
         let partitions = self.partitions.iter();
         let queued = partitions.flat_map(|(_, partition)| partition.messages.content_places());
-        queued.chain(self.channels.content_places())
+        queued.chain(self.channels.items().map(Item::content))
     }
 
     /// The same without duplicates: queues that are subscribed to a topic share the contents of its messages.
