@@ -357,6 +357,8 @@ impl Cluster {
         Members {
             nodes: nodes.collect(),
             leader: self.leader().map(|index| self.host(index).id),
+            // Nodes that join or leave are to get their share of faults.
+            without_vote: Vec::new(),
         }
     }
 

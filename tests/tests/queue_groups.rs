@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::time::Instant;
 
 use aws_sdk_sqs::types::QueueAttributeName;
 use serde_json::{Value, json};
 use zonemq_tests::binary;
-use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::cluster::{QueueGroup, Status, TestCluster};
+use zonemq_tests::faulted::SOON;
 use zonemq_tests::queue::Queue;
 use zonemq_tests::queue_groups::BusyQueues;
 
@@ -44,6 +46,9 @@ async fn a_new_node_takes_its_share_of_the_groups_under_load_and_gives_it_back()
     queues.acknowledge(5).await;
     let queues = queues.finish().await;
     a_node_shows_the_queues_of_groups_that_it_does_not_hold(&cluster).await;
+    let elsewhere = names_apart(&cluster, &status).await;
+    a_dead_letter_queue_shows_its_sources_on_other_nodes(&cluster, &elsewhere).await;
+    a_fault_hits_the_leader_of_a_queue(&cluster, &elsewhere[0]).await;
 
     cluster.end(1).await;
     let folder = cluster.node_folder(1).display().to_string();
@@ -86,6 +91,60 @@ async fn a_node_shows_the_queues_of_groups_that_it_does_not_hold(cluster: &TestC
         let whole = whole.await.expect("the node answers").text().await;
         assert_eq!(whole.ok().as_deref(), body.as_str());
     }
+}
+
+/// The group of a queue, as `zonemq status` shows it.
+async fn group_of<'s>(cluster: &TestCluster, status: &'s Status, queue: &str) -> &'s QueueGroup {
+    let number = admin(cluster, 2, &format!("queues/{queue}")).await["group"].as_u64();
+    &status.queue_groups[usize::try_from(number.expect("a number")).expect("a group") - 1]
+}
+
+/// Two of the busy queues. The first is led by n4, which has no replica of the second.
+async fn names_apart(cluster: &TestCluster, status: &Status) -> [String; 2] {
+    let mut found = [None, None];
+    for queue in (0..12).map(|number| format!("busy-{number}")) {
+        let group = group_of(cluster, status, &queue).await;
+        if group.leader == Some(4) {
+            found[0] = Some(queue);
+        } else if !group.voters.contains(&4) {
+            found[1] = Some(queue);
+        }
+    }
+    found.map(|queue| queue.expect("each group has a queue"))
+}
+
+async fn a_dead_letter_queue_shows_its_sources_on_other_nodes(
+    cluster: &TestCluster,
+    [target, source]: &[String; 2],
+) {
+    let client = cluster.client(2);
+    let arn = Queue::create(&client, target, &[]).await.arn().await;
+    let policy = json!({"deadLetterTargetArn": arn, "maxReceiveCount": 100}).to_string();
+    let url = Queue::create(&client, source, &[]).await.url;
+    let redrive = client.set_queue_attributes().queue_url(url);
+    let redrive = redrive.attributes(QueueAttributeName::RedrivePolicy, policy);
+    redrive.send().await.expect("the other group has the queue");
+    // Nodes keep what they have found for a second.
+    let until = Instant::now() + SOON;
+    while admin(cluster, 2, "queues?show=dead-letters").await["queues"][0]["name"] != **target {
+        assert!(Instant::now() < until, "{target} is no dead-letter queue");
+    }
+    let shown = admin(cluster, 2, &format!("queues/{target}")).await;
+    assert_eq!(shown["dead_letter_sources"], json!([source]));
+}
+
+async fn a_fault_hits_the_leader_of_a_queue(cluster: &TestCluster, queue: &str) {
+    let told = cluster.told(&format!("kill leader --queue {queue}"));
+    assert_eq!(told["fault"], "kill leader (n4)");
+    let seen = &told["observation"];
+    assert_eq!(
+        (&seen["before"]["leader"], &seen["as_expected"]),
+        (&json!(4), &json!(true)),
+        "{told}"
+    );
+    cluster.told("heal");
+    let status = cluster.status();
+    assert!(group_of(cluster, &status, queue).await.behind.is_empty());
 }
 
 /// Empties the disks of the other nodes of a stopped cluster, and starts it.

@@ -11,7 +11,7 @@ pub enum Target {
     Node(u64),
     /// The leader.
     Leader,
-    /// A running node that is not the leader.
+    /// A running node that is not the leader; a voter if possible.
     Follower,
     /// A random node.
     Any,
@@ -41,6 +41,8 @@ pub struct Members {
     pub nodes: Vec<Member>,
     /// The leader.
     pub leader: Option<u64>,
+    /// The nodes without a vote. They do not count towards minorities and majorities.
+    pub without_vote: Vec<u64>,
 }
 
 /// The state of a node that is needed to resolve targets.
@@ -80,6 +82,10 @@ impl Members {
         self.nodes.iter().map(|node| node.id)
     }
 
+    fn voters(&self) -> impl Iterator<Item = u64> + '_ {
+        self.ids().filter(|id| !self.without_vote.contains(id))
+    }
+
     fn leader(&self) -> Result<u64, TargetError> {
         self.leader.ok_or(TargetError::NoRole("leads"))
     }
@@ -95,9 +101,9 @@ impl Members {
         node.map(|node| node.zone.as_str())
     }
 
-    /// This number of nodes, with the leader first or last.
+    /// This number of voters, with the leader first or last.
     fn some(&self, count: usize, leader: Place) -> Vec<u64> {
-        let mut ids: Vec<u64> = self.ids().collect();
+        let mut ids: Vec<u64> = self.voters().collect();
         ids.reverse();
         ids.sort_by_key(|id| match leader {
             Place::First => Some(*id) != self.leader,
@@ -118,7 +124,7 @@ enum Place {
 impl Target {
     /// The ids of the nodes in ascending order; at least one.
     pub fn resolve(&self, members: &Members) -> Result<Vec<u64>, TargetError> {
-        let spare = members.nodes.len().saturating_sub(1) / 2;
+        let spare = members.voters().count().saturating_sub(1) / 2;
         let mut found = match self {
             Target::Node(id) if members.ids().any(|known| known == *id) => vec![*id],
             Target::Node(_) => {
@@ -130,8 +136,8 @@ impl Target {
             Target::Leader => vec![members.leader()?],
             Target::Follower => {
                 let leader = members.leader()?;
-                let mut others = members.nodes.iter().filter(|node| node.id != leader);
-                let follower = others.find(|node| node.runs);
+                let others = members.nodes.iter().filter(|it| it.id != leader && it.runs);
+                let follower = others.min_by_key(|it| members.without_vote.contains(&it.id));
                 vec![follower.ok_or(TargetError::NoRole("follows"))?.id]
             }
             Target::Any => members.ids().take(1).collect(),
@@ -257,6 +263,7 @@ pub(crate) mod tests {
         Members {
             nodes: nodes.collect(),
             leader,
+            without_vote: Vec::new(),
         }
     }
 
@@ -310,6 +317,19 @@ pub(crate) mod tests {
         alone.nodes.truncate(1);
         assert_eq!(unmet("follower", &alone), "no node follows at the moment");
         assert!(unmet("minority", &alone).contains("too small"));
+    }
+
+    #[test]
+    fn roles_are_those_of_the_voters() {
+        let mut members = five(Some(2));
+        members.without_vote = vec![1, 5];
+        let nodes = |target: Target| target.resolve(&members).expect("there are such nodes");
+        assert_eq!(nodes(Target::Follower), [3]);
+        assert_eq!(nodes(Target::Minority), [4]);
+        assert_eq!(nodes(Target::Majority), [2, 4]);
+        assert_eq!(nodes(Target::LeaderZone), [2, 5]);
+        members.without_vote = vec![1, 3, 4, 5];
+        assert_eq!(Target::Follower.resolve(&members), Ok(vec![1]));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::client::query::{best_node, get_text};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::http;
-use crate::options::{ClusterArgs, account};
+use crate::options::{ClusterArgs, account, queue_name};
 use crate::terminal::output;
 use crate::terminal::style::{one_line, styled};
 use crate::terminal::table;
@@ -134,16 +134,6 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
     };
     output::text(&text);
     Ok(())
-}
-
-/// The name becomes part of a URL.
-fn queue_name(name: &str) -> Result<String, String> {
-    let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    if !name.is_empty() && name.len() <= 80 && name.bytes().all(fits) {
-        Ok(name.to_owned())
-    } else {
-        Err("a queue name has 1 to 80 letters, digits, hyphens and underscores".to_owned())
-    }
 }
 
 fn listed(overview: &Overview, node: u64) -> String {

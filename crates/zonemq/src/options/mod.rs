@@ -230,6 +230,16 @@ pub(crate) fn zone(name: &str) -> Result<String, String> {
     Ok(name.to_owned())
 }
 
+/// The name becomes part of a URL.
+pub(crate) fn queue_name(name: &str) -> Result<String, String> {
+    let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    if !name.is_empty() && name.len() <= 80 && name.bytes().all(fits) {
+        Ok(name.to_owned())
+    } else {
+        Err("a queue name has 1 to 80 letters, digits, hyphens and underscores".to_owned())
+    }
+}
+
 pub(crate) fn account(text: &str) -> Result<String, String> {
     if text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit()) {
         Ok(text.to_owned())

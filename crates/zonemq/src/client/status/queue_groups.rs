@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use zonemq_node::prediction::names;
+use zonemq_node::prediction::{Picture, names};
 
 /// A queue group, as its leader last reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +55,16 @@ impl QueueGroup {
         } else {
             self.voters.iter().copied().collect()
         }
+    }
+
+    /// The same nodes and faults, with the voters and the leader of this group.
+    pub(crate) fn seen_in(&self, cluster: &Picture) -> Picture {
+        let (mut picture, voters) = (cluster.clone(), self.members());
+        picture.leader = self.leader;
+        for node in &mut picture.nodes {
+            node.votes = voters.contains(&node.id);
+        }
+        picture
     }
 
     fn is_current_on(&self, node: u64) -> bool {

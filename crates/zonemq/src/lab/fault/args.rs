@@ -7,7 +7,7 @@ use zonemq_scenario::{Links, Target};
 
 use super::sides::Sides;
 use crate::failure::Failure;
-use crate::options::{ClusterArgs, DataArgs, DurationArg};
+use crate::options::{ClusterArgs, DataArgs, DurationArg, queue_name};
 
 const TARGETS: &str = "\
 Targets are `n2`, `leader`, `follower`, `any`, `minority`, `leader-minority`, `majority`, `zone:a`, `leader-zone`, `all`,
@@ -123,6 +123,8 @@ pub(crate) enum FaultCommand {
     Restart {
         target: Target,
         #[command(flatten)]
+        about: About,
+        #[command(flatten)]
         flags: ChangeFlags,
     },
     /// Undo one fault by its number
@@ -157,7 +159,17 @@ pub(crate) struct FaultOptions {
     #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
     pub(crate) lasts: Option<DurationArg>,
     #[command(flatten)]
+    pub(crate) about: About,
+    #[command(flatten)]
     pub(crate) flags: ChangeFlags,
+}
+
+/// The Raft group that a command is about. By default, it is the cluster's own.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct About {
+    /// In a cluster with queue groups: roles such as `leader`, and the prediction, are about the group of this queue
+    #[arg(long, value_name = "NAME", value_parser = queue_name)]
+    pub(crate) queue: Option<String>,
 }
 
 /// Options of commands that inject or undo faults.

@@ -217,7 +217,8 @@ async fn wait_until_recovered(target: &TargetCluster) -> Result<(u64, u64), Fail
     }
 }
 
-/// The leader and its term, once all nodes follow it and have applied all committed entries.
+/// The leader and its term, once all nodes follow it and have applied all committed entries, and all queue groups are
+/// up to date as well.
 fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
     let id = status.leader()?;
     let leader = status.nodes.iter().find(|node| node.id == id)?;
@@ -225,5 +226,7 @@ fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
         .nodes
         .iter()
         .all(|node| node.term == leader.term && node.applied_index >= leader.committed_index);
-    all_follow.then_some((id, leader.term?))
+    let mut groups = status.queue_groups.iter();
+    let are_current = groups.all(|group| group.leader.is_some() && group.behind.is_empty());
+    (all_follow && are_current).then_some((id, leader.term?))
 }

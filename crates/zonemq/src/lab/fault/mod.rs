@@ -9,6 +9,7 @@ mod args;
 mod heal;
 mod observe;
 mod plan;
+mod queue_groups;
 mod sides;
 mod target_cluster;
 
@@ -17,7 +18,7 @@ use serde::Serialize;
 use zonemq_node::Fault;
 use zonemq_node::prediction::{Prediction, names, predict};
 
-pub(crate) use self::args::{ChangeFlags, FaultArgs, FaultCommand, FaultOptions, Slowdown};
+pub(crate) use self::args::{About, ChangeFlags, FaultArgs, FaultCommand, FaultOptions, Slowdown};
 pub(crate) use self::heal::{heal_quietly, undo_quietly};
 use self::observe::{Observation, Watch};
 use self::plan::{Action, Plan, plan};
@@ -54,9 +55,16 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
         | FaultCommand::ClientsOnly { ref options, .. }
         | FaultCommand::LoseResponses { ref options, .. }
         | FaultCommand::Pause { ref options, .. }
-        | FaultCommand::Kill { ref options, .. } => change(&args.command, &options.flags).await,
-        FaultCommand::Resume { ref flags, .. } | FaultCommand::Restart { ref flags, .. } => {
-            change(&args.command, flags).await
+        | FaultCommand::Kill { ref options, .. } => {
+            change(&args.command, &options.about, &options.flags).await
+        }
+        FaultCommand::Restart {
+            ref about,
+            ref flags,
+            ..
+        } => change(&args.command, about, flags).await,
+        FaultCommand::Resume { ref flags, .. } => {
+            change(&args.command, &About::default(), flags).await
         }
     }
 }
@@ -100,7 +108,7 @@ pub(crate) async fn inject(
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
-    let (before, plan) = planned(&target, command).await?;
+    let (before, plan) = planned(&target, command, &About::default()).await?;
     let outcome = act(&target, &before, &plan).await?;
     Ok(InjectedFault {
         number: outcome.number,
@@ -122,8 +130,13 @@ pub(crate) async fn active(data: &DataArgs) -> Result<Vec<String>, Failure> {
 async fn planned(
     target: &TargetCluster,
     command: &FaultCommand,
+    about: &About,
 ) -> Result<(ClusterState, Plan), Failure> {
-    let before = target.state().await?;
+    let group = match &about.queue {
+        Some(queue) => queue_groups::group_of(target, queue).await?,
+        None => 0,
+    };
+    let before = target.state().await?.about(group);
     let plan = plan(command, &before.picture)?;
     if !matches!(plan.action, Action::Resume(_) | Action::Restart(_)) {
         before.allows_faults()?;
@@ -132,32 +145,29 @@ async fn planned(
 }
 
 /// Predicts the effect, injects the fault, and watches what happens.
-async fn change(command: &FaultCommand, flags: &ChangeFlags) -> Result<(), Failure> {
+async fn change(command: &FaultCommand, about: &About, flags: &ChangeFlags) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
-    let (before, plan) = planned(&target, command).await?;
+    let (before, plan) = planned(&target, command, about).await?;
     let after = plan.action.after(&before.picture);
     let lasts = plan.lasts.map(|lasts| lasts.0);
-    let prediction = predict(
+    let mut prediction = predict(
         &after,
         plan.action.restarted(),
         target.request_timeout(),
         lasts,
     );
+    prediction
+        .says
+        .extend(queue_groups::describe(&before, &plan.action));
     if !flags.json {
         print_expected(&plan.words, &prediction);
-        if before.has_queue_groups {
-            print_line!(
-                "This is about the cluster's own group. Each queue group has its own leader and voters: see `zonemq \
-                 status`."
-            );
-        }
     }
     let (done, observation) = if flags.dry_run {
         (Outcome::default(), None)
     } else if flags.no_watch {
         (act(&target, &before, &plan).await?, None)
     } else {
-        let watch = Watch::begin(&target)?;
+        let watch = Watch::begin(&target, before.group)?;
         let acting = act(&target, &before, &plan);
         let watched = watch.watch_during(&before, &after, &prediction.leadership, lasts, acting);
         let (done, observation) = watched.await?;

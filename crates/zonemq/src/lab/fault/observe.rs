@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use zonemq_node::prediction::{Leadership, Picture};
 
 use super::target_cluster::{ClusterState, TargetCluster};
+use crate::client::status::queue_groups::QueueGroup;
 use crate::http;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -47,9 +48,24 @@ struct Answer {
     term: u64,
     /// Only for a leader. Without a majority it cannot accept requests.
     hears_majority: Option<bool>,
+    #[serde(default)]
+    queue_groups: Vec<QueueGroup>,
 }
 
-type Answers = Arc<Mutex<BTreeMap<u64, (Instant, Answer)>>>;
+impl Answer {
+    /// The term in which the node that has answered leads a group with a majority.
+    fn led_term(&self, node: u64, group: u32) -> Option<u64> {
+        if group == 0 {
+            let leads = self.role == "leader" && self.hears_majority != Some(false);
+            return leads.then_some(self.term);
+        }
+        let group = self.queue_groups.iter().find(|it| it.group == group)?;
+        (group.leader == Some(node)).then_some(group.term)
+    }
+}
+
+/// For each node: when it was asked, and the term in which it leads.
+type Answers = Arc<Mutex<BTreeMap<u64, (Instant, Option<u64>)>>>;
 
 /// Polls all nodes in parallel, so that a paused node does not delay the others.
 #[derive(Debug)]
@@ -60,7 +76,7 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn begin(target: &TargetCluster) -> anyhow::Result<Watch> {
+    pub(super) fn begin(target: &TargetCluster, group: u32) -> anyhow::Result<Watch> {
         let answers = Answers::default();
         let mut asking = JoinSet::new();
         for node in target.view()?.nodes {
@@ -74,7 +90,7 @@ impl Watch {
                         && let Ok(answer) = answer.json::<Answer>().await
                     {
                         let mut answers = answers.lock().unwrap_or_else(PoisonError::into_inner);
-                        answers.insert(id, (asked, answer));
+                        answers.insert(id, (asked, answer.led_term(id, group)));
                     }
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
@@ -92,17 +108,12 @@ impl Watch {
         let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         let leads = answers
             .iter()
-            .filter(|(id, (asked, answer))| {
-                asked.elapsed() < FRESH
-                    && answer.role == "leader"
-                    && answer.hears_majority != Some(false)
-                    && during.is_none_or(|picture| picture.can_lead(**id))
+            .filter(|(id, (asked, _))| {
+                asked.elapsed() < FRESH && during.is_none_or(|picture| picture.can_lead(**id))
             })
-            .max_by_key(|(_, (_, answer))| answer.term);
-        Leader {
-            leader: leads.map(|(id, _)| *id),
-            term: leads.map(|(_, (_, answer))| answer.term),
-        }
+            .filter_map(|(id, (_, term))| Some(((*term)?, *id)));
+        let (term, leader) = leads.max().unzip();
+        Leader { leader, term }
     }
 
     /// Runs `acting`, which injects the fault, and watches until its effect is clear. `lasts` is the time after which

@@ -129,9 +129,11 @@ pub(super) fn members(picture: &Picture) -> Members {
         zone: node.zone.clone(),
         runs: picture.runs(node.id),
     });
+    let without_vote = picture.nodes.iter().filter(|node| !node.votes);
     Members {
         nodes: nodes.collect(),
         leader: picture.leader,
+        without_vote: without_vote.map(|node| node.id).collect(),
     }
 }
 

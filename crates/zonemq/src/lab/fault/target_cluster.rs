@@ -11,6 +11,7 @@ use zonemq_node::prediction::{Picture, PictureNode, ProcessState, names};
 use zonemq_node::{Effect, Fault};
 
 use crate::client::operator::Operator;
+use crate::client::status::queue_groups::QueueGroup;
 use crate::client::status::{self, ClusterStatus};
 use crate::client::view::{Process, View, ViewedNode};
 use crate::failure::Failure;
@@ -43,12 +44,14 @@ enum Access {
 #[derive(Clone, Debug)]
 pub(super) struct ClusterState {
     pub(super) picture: Picture,
+    /// The Raft group whose voters, leader and term are shown.
+    pub(super) group: u32,
     pub(super) term: Option<u64>,
-    pub(super) has_queue_groups: bool,
+    pub(super) queue_groups: Vec<QueueGroup>,
     /// Active faults by their numbers.
     pub(super) active: BTreeMap<u64, ActiveFault>,
     /// Why a node rejects faults.
-    refusal: Option<String>,
+    pub(super) refusal: Option<String>,
 }
 
 /// An active fault, and the nodes that have it.
@@ -182,13 +185,14 @@ impl TargetCluster {
         });
         let led = status.nodes.iter().find(|node| Some(node.id) == leader);
         Ok(ClusterState {
-            has_queue_groups: !status.queue_groups.is_empty(),
+            group: 0,
             term: led.and_then(|node| node.term),
             picture: Picture {
                 nodes: nodes.collect(),
                 leader,
                 effects: effects(&active),
             },
+            queue_groups: status.queue_groups,
             active,
             refusal,
         })
@@ -306,6 +310,15 @@ impl TargetCluster {
 }
 
 impl ClusterState {
+    /// The same for a queue group. Group 0 is the cluster's own, and changes nothing.
+    pub(super) fn about(mut self, group: u32) -> ClusterState {
+        if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
+            self.picture = found.seen_in(&self.picture);
+            (self.group, self.term) = (group, found.leader.map(|_| found.term));
+        }
+        self
+    }
+
     /// Fails if a node does not allow faults.
     pub(super) fn allows_faults(&self) -> Result<(), Failure> {
         match &self.refusal {
