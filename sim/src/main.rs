@@ -23,6 +23,7 @@ mod observer;
 mod placement;
 mod report;
 mod run;
+mod script;
 mod shrink;
 mod signatures;
 mod software;

@@ -17,6 +17,7 @@ use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::invariants::Invariants;
 use crate::observer::Observer;
 use crate::run;
+use crate::script::Scripted;
 use crate::world::{EPOCH, recorder};
 
 /// Maximum time to wait for any state.
@@ -52,6 +53,38 @@ pub(super) struct Scene {
     /// Why nodes cannot start any more.
     pub(super) refusals: Vec<String>,
     steps: u64,
+}
+
+impl Scripted for Scene {
+    fn now(&self) -> Duration {
+        self.cluster.now()
+    }
+
+    fn step(&mut self) -> anyhow::Result<()> {
+        let (_, ended) = self.cluster.step()?;
+        let now = self.cluster.now();
+        determinism::advance(EPOCH + now);
+        for (index, end) in ended {
+            let name = &self.cluster.host(index).name;
+            if end.refuses_its_data {
+                self.refusals.push(format!("{name} {}", end.reason));
+            } else {
+                self.restarts.insert(index, now + SUPERVISOR_PAUSE);
+            }
+        }
+        let due = |(index, at): (&HostIndex, &Duration)| (*at <= now).then_some(*index);
+        for index in self.restarts.iter().filter_map(due).collect::<Vec<_>>() {
+            self.restarts.remove(&index);
+            self.cluster.restart(index);
+        }
+        let destroyed = BTreeSet::from([self.damaged]);
+        self.invariants.check(&self.cluster, &destroyed);
+        self.steps += 1;
+        if self.steps.is_multiple_of(STEPS_BETWEEN_STATE_CHECKS) {
+            self.invariants.check_states(&self.cluster);
+        }
+        Ok(())
+    }
 }
 
 impl Scene {
@@ -109,57 +142,6 @@ impl Scene {
         }
         scene.pass(SETTLE_TIME)?;
         Ok(scene)
-    }
-
-    /// Advances the simulation by a millisecond.
-    pub(super) fn step(&mut self) -> anyhow::Result<()> {
-        let (_, ended) = self.cluster.step()?;
-        let now = self.cluster.now();
-        determinism::advance(EPOCH + now);
-        for (index, end) in ended {
-            let name = &self.cluster.host(index).name;
-            if end.refuses_its_data {
-                self.refusals.push(format!("{name} {}", end.reason));
-            } else {
-                self.restarts.insert(index, now + SUPERVISOR_PAUSE);
-            }
-        }
-        let due = |(index, at): (&HostIndex, &Duration)| (*at <= now).then_some(*index);
-        for index in self.restarts.iter().filter_map(due).collect::<Vec<_>>() {
-            self.restarts.remove(&index);
-            self.cluster.restart(index);
-        }
-        let destroyed = BTreeSet::from([self.damaged]);
-        self.invariants.check(&self.cluster, &destroyed);
-        self.steps += 1;
-        if self.steps.is_multiple_of(STEPS_BETWEEN_STATE_CHECKS) {
-            self.invariants.check_states(&self.cluster);
-        }
-        Ok(())
-    }
-
-    pub(super) fn pass(&mut self, time: Duration) -> anyhow::Result<()> {
-        let until = self.cluster.now() + time;
-        while self.cluster.now() < until {
-            self.step()?;
-        }
-        Ok(())
-    }
-
-    /// Waits until the condition is true. Returns whether this happened in time.
-    pub(super) fn until(
-        &mut self,
-        within: Duration,
-        mut is_so: impl FnMut(&Scene) -> bool,
-    ) -> anyhow::Result<bool> {
-        let end = self.cluster.now() + within;
-        while !is_so(self) {
-            if self.cluster.now() > end {
-                return Ok(false);
-            }
-            self.step()?;
-        }
-        Ok(true)
     }
 
     /// Waits until all nodes follow a leader and have applied all committed entries.

@@ -14,6 +14,7 @@ use super::stored::BitPosition;
 use super::story::{Chapter, Story};
 use crate::cluster::Crash;
 use crate::run::panics;
+use crate::script::Scripted;
 
 /// Maximum time until the node is up to date.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);

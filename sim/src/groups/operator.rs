@@ -19,6 +19,7 @@ use crate::cluster::{Cluster, HostIndex};
 use crate::invariants::Invariants;
 use crate::joining::post_as_operator;
 use crate::run;
+use crate::script::Scripted;
 use crate::software::Layout;
 use crate::world::{EPOCH, SimNetwork, recorder};
 
@@ -43,6 +44,20 @@ pub(super) struct Operator {
     pub(super) contact: HostIndex,
     directory: Directory,
     orders: mpsc::UnboundedSender<Order>,
+}
+
+impl Scripted for Operator {
+    fn now(&self) -> Duration {
+        self.cluster.now()
+    }
+
+    fn step(&mut self) -> anyhow::Result<()> {
+        let (_, ended) = self.cluster.step()?;
+        determinism::advance(EPOCH + self.cluster.now());
+        ensure!(ended.is_empty(), "a node has stopped: {ended:?}");
+        self.invariants.check(&self.cluster, &self.emptied);
+        Ok(())
+    }
 }
 
 impl Operator {
@@ -77,35 +92,15 @@ impl Operator {
         names.find(is_there).context("no name belongs to the group")
     }
 
-    fn step(&mut self) -> anyhow::Result<()> {
-        let (_, ended) = self.cluster.step()?;
-        determinism::advance(EPOCH + self.cluster.now());
-        ensure!(ended.is_empty(), "a node has stopped: {ended:?}");
-        self.invariants.check(&self.cluster, &self.emptied);
-        Ok(())
-    }
-
-    pub(super) fn pass(&mut self, time: Duration) -> anyhow::Result<()> {
-        let end = self.cluster.now() + time;
-        self.until("the time has passed", |cluster| cluster.now() >= end)
-    }
-
-    fn until(&mut self, what: &str, mut is_so: impl FnMut(&Cluster) -> bool) -> anyhow::Result<()> {
-        let end = self.cluster.now() + TIMEOUT;
-        while !is_so(&self.cluster) {
-            ensure!(self.cluster.now() < end, "waited in vain until {what}");
-            self.step()?;
-        }
-        Ok(())
-    }
-
     /// Waits until all replicas of all groups are up to date.
     pub(super) fn settle(&mut self) -> anyhow::Result<()> {
         let none = BTreeSet::new();
-        self.until("all groups are settled", |cluster| {
+        let is_settled = self.until(TIMEOUT, |Operator { cluster, .. }| {
             let is_placed = cluster.placement().is_some_and(|it| !it.is_empty());
             is_placed && cluster.is_settled(&none) && cluster.unsettled_queue_group(&none).is_none()
-        })
+        })?;
+        ensure!(is_settled, "the groups do not settle");
+        Ok(())
     }
 
     /// The response, or why there is none.
@@ -115,7 +110,7 @@ impl Operator {
         let sent = self.orders.send(order);
         sent.map_err(|_| anyhow!("the client has ended"))?;
         let mut response = None;
-        self.until("a node responds", |_| {
+        self.until(TIMEOUT, |_| {
             response = replied.try_recv().ok();
             response.is_some()
         })?;

@@ -11,6 +11,7 @@ use zonemq_world::World;
 
 use super::operator::Operator;
 use crate::cluster::Crash;
+use crate::script::Scripted;
 use crate::software::Layout;
 use crate::world::SimChance;
 

@@ -22,6 +22,7 @@ use crate::cluster::{Cluster, HostIndex};
 use crate::joining::{JoinRequest, request_change};
 use crate::observer::Observer;
 use crate::run;
+use crate::script::Scripted;
 use crate::world::{self, EPOCH, SimNetwork};
 
 /// With this seed, clients need not sign.
@@ -58,6 +59,25 @@ pub(super) struct Classroom {
     removed: Vec<(HostIndex, Duration)>,
     /// What the simulator sees of the nodes.
     observer: Observer,
+}
+
+impl Scripted for Classroom {
+    fn now(&self) -> Duration {
+        self.cluster.now()
+    }
+
+    fn step(&mut self) -> anyhow::Result<()> {
+        let (_, ended) = self.cluster.step()?;
+        determinism::advance(EPOCH + self.cluster.now());
+        self.observer.look(&self.cluster);
+        for (index, end) in ended {
+            if !end.was_removed() {
+                bail!("a node has stopped: {}", end.reason);
+            }
+            self.removed.push((index, self.cluster.now()));
+        }
+        Ok(())
+    }
 }
 
 impl Classroom {
@@ -195,28 +215,6 @@ impl Classroom {
             self.step()?;
         }
         bail!("the client is not done in time")
-    }
-
-    /// Advances the simulation by a millisecond.
-    fn step(&mut self) -> anyhow::Result<()> {
-        let (_, ended) = self.cluster.step()?;
-        determinism::advance(EPOCH + self.cluster.now());
-        self.observer.look(&self.cluster);
-        for (index, end) in ended {
-            if !end.was_removed() {
-                bail!("a node has stopped: {}", end.reason);
-            }
-            self.removed.push((index, self.cluster.now()));
-        }
-        Ok(())
-    }
-
-    pub(super) fn pass(&mut self, time: Duration) -> anyhow::Result<()> {
-        let until = self.cluster.now() + time;
-        while self.cluster.now() < until {
-            self.step()?;
-        }
-        Ok(())
     }
 
     /// Waits until the check is fulfilled. Returns what was seen.

@@ -10,6 +10,7 @@ use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::classroom::Classroom;
 use crate::cluster::{Cluster, Crash, HostIndex};
+use crate::script::Scripted;
 use crate::world::disk::PowerLoss;
 
 /// How long machines have no power.

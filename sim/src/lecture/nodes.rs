@@ -15,6 +15,7 @@ use zonemq_recording::{
 use super::classroom::Classroom;
 use crate::cluster::HostIndex;
 use crate::observer::Seen;
+use crate::script::Scripted;
 
 const EDGE_MICROS: u64 = 20_000;
 
