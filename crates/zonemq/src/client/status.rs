@@ -123,16 +123,27 @@ pub(crate) async fn ask_all(client: &Client, view: &View) -> anyhow::Result<Clus
     }
     // The node in the latest term has the latest member list.
     let latest = told.into_iter().max_by_key(|(term, _)| *term);
-    for member in latest.map_or_else(Vec::new, |(_, members)| members) {
-        if let Some(node) = nodes.iter_mut().find(|node| node.id == member.id) {
-            node.standing = member.standing;
-        }
-    }
+    set_standings(
+        &mut nodes,
+        latest.map_or_else(Vec::new, |(_, members)| members),
+    );
     Ok(ClusterStatus {
         cluster: view.cluster.clone(),
         nodes,
         queue_groups: queue_groups::merged(groups.into_iter()),
     })
+}
+
+/// A node that has just joined has no standing until the leader adds it to Raft. It does not vote either.
+fn set_standings(nodes: &mut [NodeStatus], members: Vec<Member>) {
+    let are_known = members.iter().any(|member| member.standing.is_some());
+    for member in members {
+        if let Some(node) = nodes.iter_mut().find(|node| node.id == member.id) {
+            node.standing = member
+                .standing
+                .or_else(|| are_known.then(|| "learner".to_owned()));
+        }
+    }
 }
 
 async fn ask(client: &Client, url: &str) -> reqwest::Result<Answer> {
@@ -377,6 +388,21 @@ mod tests {
         for copy in [None, Some("whole")] {
             assert_eq!(learner(copy).missing_data(), None, "{copy:?}");
         }
+    }
+
+    #[test]
+    fn a_node_that_has_just_joined_has_no_vote() {
+        let votes = |first: Option<&str>| {
+            let mut nodes = [node(1, "whole", 1), node(2, "filling", 0)];
+            let members = [(1, first.map(str::to_owned)), (2, None)];
+            set_standings(
+                &mut nodes,
+                members.map(|(id, standing)| Member { id, standing }).into(),
+            );
+            nodes[1].votes()
+        };
+        assert!(!votes(Some("voter")));
+        assert!(votes(None), "no node knows the voters");
     }
 
     #[test]
