@@ -8,8 +8,10 @@ use axum::http::StatusCode;
 use zonemq_world::World;
 
 use crate::node_state::NodeState;
+use crate::placement::status::{QueueGroupStatus, queue_groups};
 use crate::prediction::cluster_picture::Picture;
 use crate::prediction::predict::{Prediction, predict};
+use crate::prediction::queue_groups::describe_groups;
 
 /// As many as a page shows.
 const MAX_NODES: usize = 9;
@@ -28,5 +30,13 @@ pub(super) async fn outlook<W: World>(
         return Err((StatusCode::BAD_REQUEST, sentence));
     }
     let timeout = node.config.request_timeout;
-    Ok(Json(predict(&picture, &[], timeout, None)))
+    let mut prediction = predict(&picture, &[], timeout, None);
+    let groups: Vec<_> = queue_groups(&node)
+        .iter()
+        .map(QueueGroupStatus::picture)
+        .collect();
+    prediction
+        .says
+        .extend(describe_groups(&picture, &[], &groups, 0));
+    Ok(Json(prediction))
 }

@@ -8,6 +8,7 @@ use zonemq_world::World;
 
 use super::reports::wanted_voters;
 use crate::node_state::NodeState;
+use crate::prediction::queue_groups::GroupPicture;
 use crate::routing::route::Route;
 
 /// A queue group. Stable: tools read it.
@@ -29,6 +30,16 @@ pub(crate) struct QueueGroupStatus {
     refuses_sends: bool,
     /// The last entry that this node has applied; `None` if it has no replica.
     applied_index: Option<u64>,
+}
+
+impl QueueGroupStatus {
+    pub(crate) fn picture(&self) -> GroupPicture {
+        GroupPicture {
+            group: self.group,
+            leader: self.leader,
+            voters: self.voters.iter().copied().collect(),
+        }
+    }
 }
 
 /// Empty in a cluster without queue groups.

@@ -5,7 +5,9 @@
 pub(crate) mod cluster_picture;
 pub(crate) mod node_names;
 pub(crate) mod predict;
+pub(crate) mod queue_groups;
 
 pub use cluster_picture::{Picture, PictureNode, ProcessState};
 pub use node_names::names;
 pub use predict::{Leadership, Prediction, ZoneOutlook, predict};
+pub use queue_groups::{GroupPicture, describe_groups};

@@ -80,33 +80,7 @@ pub fn predict(
     request_timeout: Duration,
     lasts: Option<Duration>,
 ) -> Prediction {
-    let candidates: Vec<u64> = after.ids().filter(|id| after.can_lead(*id)).collect();
-    // A leader with a full disk hands over if other nodes can accept sends.
-    let hands_over =
-        |id: u64| restarted.contains(&id) || (after.is_full(id) && accepts_sends(after));
-    let leadership = match after.leader {
-        Some(leader) if candidates.contains(&leader) && !hands_over(leader) => {
-            if hear_in_time(after, leader) < after.majority() {
-                Leadership::MayChange { candidates }
-            } else {
-                Leadership::Stays { leader }
-            }
-        }
-        _ if candidates.is_empty() => Leadership::Nobody,
-        _ => {
-            let others: Vec<u64> = candidates
-                .iter()
-                .copied()
-                .filter(|id| !hands_over(*id))
-                .collect();
-            let candidates = if others.is_empty() {
-                candidates
-            } else {
-                others
-            };
-            Leadership::Changes { candidates }
-        }
-    };
+    let leadership = leadership(after, restarted);
     let reach = |ids: &mut dyn Iterator<Item = u64>| ids.map(|id| after.reach(id)).max();
     let connected = reach(&mut leadership.leaders().iter().copied())
         .or_else(|| reach(&mut after.ids()))
@@ -141,6 +115,36 @@ pub fn predict(
     }
     prediction.says = says;
     prediction
+}
+
+pub(super) fn leadership(after: &Picture, restarted: &[u64]) -> Leadership {
+    let candidates: Vec<u64> = after.ids().filter(|id| after.can_lead(*id)).collect();
+    // A leader with a full disk hands over if other nodes can accept sends.
+    let hands_over =
+        |id: u64| restarted.contains(&id) || (after.is_full(id) && accepts_sends(after));
+    match after.leader {
+        Some(leader) if candidates.contains(&leader) && !hands_over(leader) => {
+            if hear_in_time(after, leader) < after.majority() {
+                Leadership::MayChange { candidates }
+            } else {
+                Leadership::Stays { leader }
+            }
+        }
+        _ if candidates.is_empty() => Leadership::Nobody,
+        _ => {
+            let others: Vec<u64> = candidates
+                .iter()
+                .copied()
+                .filter(|id| !hands_over(*id))
+                .collect();
+            let candidates = if others.is_empty() {
+                candidates
+            } else {
+                others
+            };
+            Leadership::Changes { candidates }
+        }
+    }
 }
 
 /// What a leader can do for clients that reach it.

@@ -326,10 +326,10 @@ impl NodeStatus {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
-    pub(super) fn node(id: u64, copy: &str, applied_index: u64) -> NodeStatus {
+    pub(crate) fn node(id: u64, copy: &str, applied_index: u64) -> NodeStatus {
         NodeStatus {
             id,
             zone: "a".to_owned(),

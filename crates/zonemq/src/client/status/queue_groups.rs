@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use zonemq_node::prediction::{Picture, names};
+use zonemq_node::prediction::{GroupPicture, names};
 
 /// A queue group, as its leader last reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,14 +57,12 @@ impl QueueGroup {
         }
     }
 
-    /// The same nodes and faults, with the voters and the leader of this group.
-    pub(crate) fn seen_in(&self, cluster: &Picture) -> Picture {
-        let (mut picture, voters) = (cluster.clone(), self.members());
-        picture.leader = self.leader;
-        for node in &mut picture.nodes {
-            node.votes = voters.contains(&node.id);
+    pub(crate) fn picture(&self) -> GroupPicture {
+        GroupPicture {
+            group: self.group,
+            leader: self.leader,
+            voters: self.members(),
         }
-        picture
     }
 
     fn is_current_on(&self, node: u64) -> bool {

@@ -230,3 +230,30 @@ fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
     let are_current = groups.all(|group| group.leader.is_some() && group.behind.is_empty());
     (all_follow && are_current).then_some((id, leader.term?))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::status::queue_groups::QueueGroup;
+    use crate::client::status::tests::node;
+
+    #[test]
+    fn a_cluster_has_recovered_only_when_all_its_queue_groups_have() {
+        let with_group = |leader, behind: &[u64]| {
+            let mut first = node(1, "whole", 1);
+            first.role = Some("leader".to_owned());
+            recovered_leader(&ClusterStatus {
+                cluster: String::new(),
+                nodes: vec![first, node(2, "whole", 1)],
+                queue_groups: vec![QueueGroup {
+                    leader,
+                    behind: behind.iter().copied().collect(),
+                    ..QueueGroup::default()
+                }],
+            })
+        };
+        assert_eq!(with_group(Some(2), &[]), Some((1, 1)));
+        assert_eq!(with_group(Some(2), &[1]), None);
+        assert_eq!(with_group(None, &[]), None);
+    }
+}

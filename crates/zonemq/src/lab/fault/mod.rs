@@ -9,20 +9,20 @@ mod args;
 mod heal;
 mod observe;
 mod plan;
-mod queue_groups;
 mod sides;
 mod target_cluster;
 
 use nix::sys::signal::Signal;
 use serde::Serialize;
 use zonemq_node::Fault;
-use zonemq_node::prediction::{Prediction, names, predict};
+use zonemq_node::prediction::{Prediction, describe_groups, names, predict};
 
 pub(crate) use self::args::{About, ChangeFlags, FaultArgs, FaultCommand, FaultOptions, Slowdown};
 pub(crate) use self::heal::{heal_quietly, undo_quietly};
 use self::observe::{Observation, Watch};
 use self::plan::{Action, Plan, plan};
 use self::target_cluster::{ClusterState, TargetCluster};
+use crate::client::status::queue_groups::QueueGroup;
 use crate::failure::Failure;
 use crate::local::stopped_nodes::{self, StopKind, Stopped};
 use crate::options::{DataArgs, DurationArg};
@@ -133,7 +133,7 @@ async fn planned(
     about: &About,
 ) -> Result<(ClusterState, Plan), Failure> {
     let group = match &about.queue {
-        Some(queue) => queue_groups::group_of(target, queue).await?,
+        Some(queue) => target.group_of(queue).await?,
         None => 0,
     };
     let before = target.state().await?.about(group);
@@ -150,15 +150,16 @@ async fn change(command: &FaultCommand, about: &About, flags: &ChangeFlags) -> R
     let (before, plan) = planned(&target, command, about).await?;
     let after = plan.action.after(&before.picture);
     let lasts = plan.lasts.map(|lasts| lasts.0);
-    let mut prediction = predict(
-        &after,
-        plan.action.restarted(),
-        target.request_timeout(),
-        lasts,
-    );
+    let restarted = plan.action.restarted();
+    let mut prediction = predict(&after, restarted, target.request_timeout(), lasts);
+    let groups: Vec<_> = before
+        .queue_groups
+        .iter()
+        .map(QueueGroup::picture)
+        .collect();
     prediction
         .says
-        .extend(queue_groups::describe(&before, &plan.action));
+        .extend(describe_groups(&after, restarted, &groups, before.group));
     if !flags.json {
         print_expected(&plan.words, &prediction);
     }

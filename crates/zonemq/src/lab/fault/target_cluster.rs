@@ -11,6 +11,7 @@ use zonemq_node::prediction::{Picture, PictureNode, ProcessState, names};
 use zonemq_node::{Effect, Fault};
 
 use crate::client::operator::Operator;
+use crate::client::query::{best_node, get_text};
 use crate::client::status::queue_groups::QueueGroup;
 use crate::client::status::{self, ClusterStatus};
 use crate::client::view::{Process, View, ViewedNode};
@@ -51,7 +52,7 @@ pub(super) struct ClusterState {
     /// Active faults by their numbers.
     pub(super) active: BTreeMap<u64, ActiveFault>,
     /// Why a node rejects faults.
-    pub(super) refusal: Option<String>,
+    refusal: Option<String>,
 }
 
 /// An active fault, and the nodes that have it.
@@ -64,6 +65,14 @@ pub(super) struct ActiveFault {
 #[derive(Debug, Deserialize)]
 struct Listed {
     faults: Vec<Fault>,
+}
+
+/// The field of `/admin/queues/NAME` that is needed.
+#[derive(Debug, Deserialize)]
+struct Queue {
+    /// Missing in releases without queue groups.
+    #[serde(default)]
+    group: u32,
 }
 
 impl TargetCluster {
@@ -113,6 +122,15 @@ impl TargetCluster {
 
     pub(super) async fn status(&self) -> anyhow::Result<ClusterStatus> {
         status::ask_all(&self.client, &self.view()?).await
+    }
+
+    /// The number of the Raft group that holds a queue.
+    pub(super) async fn group_of(&self, queue: &str) -> Result<u32, Failure> {
+        let (client, view) = (&self.client, self.view()?);
+        let node = best_node(client, &view).await?;
+        let text = get_text(client, &view, node, &format!("/admin/queues/{queue}")).await?;
+        let queue: Queue = serde_json::from_str(&text).map_err(anyhow::Error::from)?;
+        Ok(queue.group)
     }
 
     /// While this value exists, no other command on this machine injects or undoes faults in this cluster.
@@ -313,7 +331,7 @@ impl ClusterState {
     /// The same for a queue group. Group 0 is the cluster's own, and changes nothing.
     pub(super) fn about(mut self, group: u32) -> ClusterState {
         if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
-            self.picture = found.seen_in(&self.picture);
+            self.picture = found.picture().seen_in(&self.picture);
             (self.group, self.term) = (group, found.leader.map(|_| found.term));
         }
         self
