@@ -175,6 +175,19 @@ fn several_groups_on_each_node_keep_every_promise() {
     }
 }
 
+/// With this seed, a node learns of a leader only from a snapshot, and leads next. It must not continue from its own
+/// queue time, which is ahead, or hidden messages become visible too early.
+#[test]
+fn groups_that_move_between_failing_nodes_keep_every_promise() {
+    let scenario = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/scenarios/moving-groups.toml"
+    );
+    let options = ["--queue-groups", "3", "--seed", "5977", "--seconds", "19"];
+    let (code, text) = simulate(&[&["run", scenario], &options[..]].concat());
+    assert_eq!(code, Some(0), "{text}");
+}
+
 #[test]
 fn the_heartbeats_of_a_node_keep_the_leaders_of_its_queue_groups() {
     let elections = elections_of_a_queue_group("smoke");

@@ -159,12 +159,12 @@ impl QueueTime {
         self.locked().term = term;
     }
 
-    /// Learns from a snapshot with this latest stamp.
+    /// Learns from the stored snapshot with this latest stamp, at the start.
     pub(crate) fn reached(&self, stamp: Millis) {
         self.applied(0, stamp);
     }
 
-    /// Learns from an applied entry: the term and the stamp of its leader.
+    /// Learns from an applied entry or an installed snapshot: the term of its leader, and the latest stamp.
     pub(crate) fn applied(&self, term: u64, stamp: Millis) {
         let stamp = Duration::from_millis(stamp.0);
         let elapsed = || self.0.clocks.elapsed();

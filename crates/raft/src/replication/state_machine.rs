@@ -188,7 +188,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn install_snapshot(
         &mut self,
-        _meta: &SnapshotMeta,
+        meta: &SnapshotMeta,
         snapshot: SnapshotFile,
     ) -> Result<(), io::Error> {
         let installed = self.snapshot_store.install(&snapshot).await;
@@ -198,7 +198,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         })?;
         self.replica.check(installed.state.cluster().rules)?;
         set_latest(&self.latest, snapshot);
-        self.watchers.time.reached(installed.state.latest_stamp());
+        // This may be all that the node ever gets from a leader whose time is behind its own.
+        let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
+        self.watchers
+            .time
+            .applied(term, installed.state.latest_stamp());
         let mut applied = self.applied.write().unwrap_or_else(PoisonError::into_inner);
         let replaced = std::mem::replace(&mut *applied, installed);
         drop(applied);
