@@ -128,6 +128,13 @@ pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> TimeReply
     let asked = codec::decode::<TimeRequest>(request);
     let applied = raft.metrics().borrow_watched().last_applied;
     let heard = applied.map_or(0, |last| last.leader_id.term);
+    // The first entry of a term has no stamp. The time still goes back with the first one that has, if that is waiting.
+    let is_waiting = raft.data_metrics().borrow_watched().last_log > applied;
+    let heard = if is_waiting {
+        heard.min(time.term())
+    } else {
+        heard
+    };
     let told = time.tell();
     if asked.is_ok_and(|asked| asked.term > heard) {
         told.of_an_earlier_leader()

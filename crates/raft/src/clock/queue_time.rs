@@ -154,6 +154,11 @@ impl QueueTime {
         }
     }
 
+    /// The latest term with whose stamps the time agrees.
+    pub(crate) fn term(&self) -> u64 {
+        self.locked().term
+    }
+
     /// This node leads, and stamps entries, from this term on.
     pub(crate) fn lead(&self, term: u64) {
         self.locked().term = term;
