@@ -13,6 +13,23 @@ pub(super) struct Contents {
     pub(super) queues: BTreeMap<String, Queue>,
     #[serde(default)]
     pub(super) topics: BTreeMap<String, Topic>,
+    /// `None` unless the file was written for `ElasticMQ`.
+    #[serde(skip)]
+    pub(super) elasticmq: Option<ElasticMq>,
+    /// One sentence for each part of the file that does not have the effect that it asks for.
+    #[serde(skip)]
+    pub(super) warnings: Vec<String>,
+}
+
+/// What a file of `ElasticMQ` says besides its queues.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct ElasticMq {
+    /// From `aws.region`.
+    pub(super) region: Option<String>,
+    /// From `aws.accountId`: twelve digits.
+    pub(super) account: Option<String>,
+    /// The template of `auto-create-queues`, if that is enabled.
+    pub(super) auto_create: Option<Queue>,
 }
 
 /// A queue.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::contents::{Contents, DeadLetters, Mistake, Queue};
+use super::contents::{Contents, DeadLetters, ElasticMq, Mistake, Queue};
 
 /// The part of the file that is about queues. Everything else configures that server.
 #[derive(Debug, Deserialize)]
@@ -89,6 +89,7 @@ pub(super) fn read(text: &str) -> Result<Contents, Mistake> {
     }
     Ok(Contents {
         queues,
+        elasticmq: Some(ElasticMq::default()),
         ..Contents::default()
     })
 }
