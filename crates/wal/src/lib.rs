@@ -8,6 +8,7 @@
 //! The README of this crate describes the files and the rules. To see them at work, read `record`, `segment` and
 //! `recovery`, in this order.
 
+mod deprecated;
 mod entry_index;
 mod error;
 mod layout;
@@ -41,6 +42,8 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
 use zonemq_world::{Disk, Urgency, World};
 
+#[expect(deprecated, reason = "exported for programs that use these names")]
+pub use crate::deprecated::{Live, PartPlace, StoppedLog, Stretch, Stretched, stretches};
 pub use crate::entry_index::SealedSegment;
 pub use crate::error::{DiskError, OpenError, WalFailed};
 pub use crate::layout::{Region, RegionKind, regions};
