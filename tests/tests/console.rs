@@ -346,7 +346,16 @@ async fn a_call_of_the_page_goes_to_the_node_that_it_names_and_no_further(cluste
         assert!(why.contains(part), "{why}");
     }
     let lessons = json_of(cluster, 1, "/console/lessons").await;
-    assert_eq!(lessons["lessons"].as_array().map(Vec::len), Some(10));
+    let lessons = lessons["lessons"].as_array().expect("a list");
+    assert_eq!(lessons.len(), 10);
+    let steps = lessons.iter().filter_map(|it| it["steps"].as_array());
+    for act in steps.flatten().map(|step| &step["act"]) {
+        let who = match act["fault"]["kind"].as_str() {
+            Some("lose_answers") => &json!("leader"),
+            _ => &act["fault"]["who"],
+        };
+        assert_eq!(act["who"], *who, "the act names the target of its fault");
+    }
 }
 
 async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours(cluster: &TestCluster) {
