@@ -66,6 +66,10 @@ fn main() -> ExitCode {
 }
 
 fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
+    anyhow::ensure!(
+        zonemq_sim_determinism::IS_SUPPORTED,
+        "it can replace the clock and the random numbers of the system only on Linux: run it there, or in a container"
+    );
     // It would end with the first panic, and tell nothing of it.
     anyhow::ensure!(
         cfg!(panic = "unwind"),

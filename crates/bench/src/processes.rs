@@ -66,6 +66,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn nothing_is_told_of_processes_that_are_gone() {
         let this = std::process::id();
         assert!(cpu_seconds(&[this]).is_some());

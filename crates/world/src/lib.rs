@@ -76,8 +76,8 @@ pub trait Clock: Clone + Send + Sync + 'static {
     /// Milliseconds since the Unix epoch.
     fn now_millis(&self) -> u64;
 
-    /// The time since some fixed moment before the start of this process. Never goes back. On Linux it includes the
-    /// time in which the machine slept.
+    /// The time since some fixed moment before the start of this process. Never goes back, and includes the time
+    /// in which the machine slept.
     fn elapsed(&self) -> Duration;
 }
 

@@ -18,6 +18,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use rand::rngs::OsRng;
 use rand::{Rng, TryRngCore};
 use rustix::fs::{Mode, OFlags};
+use rustix::time::{ClockId, clock_gettime};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::time::sleep;
 
@@ -32,6 +33,11 @@ use crate::{
 const RETRY: Duration = Duration::from_millis(50);
 /// Only the owner may read or write in a directory.
 const PRIVATE: u32 = 0o700;
+/// The clock that continues while the machine sleeps. That of `Instant` stands still, on Linux and on macOS.
+#[cfg(target_os = "linux")]
+const SINCE_BOOT: ClockId = ClockId::Boottime;
+#[cfg(not(target_os = "linux"))]
+const SINCE_BOOT: ClockId = ClockId::Monotonic;
 
 /// The machine on which this process runs.
 #[derive(Clone, Debug)]
@@ -46,7 +52,7 @@ impl RealWorld {
     /// Creates the world.
     pub fn new() -> Self {
         RealWorld {
-            clock: SystemClock::new(),
+            clock: SystemClock,
             disk: FileSystem::default(),
             network: Tcp,
             chance: OsChance,
@@ -93,7 +99,7 @@ impl World for RealWorld {
         tokio::task::spawn_blocking(work).await.ok()
     }
     fn usage(&self) -> Option<Usage> {
-        let cpu = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+        let cpu = clock_gettime(ClockId::ProcessCPUTime);
         let open_files = std::fs::read_dir("/dev/fd").map_or(0, Iterator::count);
         Some(Usage {
             cpu: Duration::try_from(cpu).unwrap_or_default(),
@@ -115,20 +121,7 @@ fn resident_bytes() -> Option<u64> {
 
 /// The system clocks.
 #[derive(Clone, Debug)]
-pub struct SystemClock {
-    /// Other systems than Linux: does not include the time in which the machine slept.
-    #[cfg(not(target_os = "linux"))]
-    started: std::time::Instant,
-}
-
-impl SystemClock {
-    fn new() -> Self {
-        SystemClock {
-            #[cfg(not(target_os = "linux"))]
-            started: std::time::Instant::now(),
-        }
-    }
-}
+pub struct SystemClock;
 
 impl Clock for SystemClock {
     fn now_millis(&self) -> u64 {
@@ -140,16 +133,9 @@ impl Clock for SystemClock {
             })
     }
 
-    #[cfg(target_os = "linux")]
     fn elapsed(&self) -> Duration {
-        let since_boot = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
         // It is never negative.
-        Duration::try_from(since_boot).unwrap_or_default()
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    fn elapsed(&self) -> Duration {
-        self.started.elapsed()
+        Duration::try_from(clock_gettime(SINCE_BOOT)).unwrap_or_default()
     }
 }
 
@@ -474,7 +460,9 @@ impl Listener for TcpListener {
 
     async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, peer) = TcpListener::accept(self).await?;
-        stream.set_nodelay(true)?;
+        // macOS refuses this if the peer has already reset the connection. That is no failure of the listener, and the
+        // first read reports it.
+        let _ = stream.set_nodelay(true);
         Ok((stream, peer))
     }
 }

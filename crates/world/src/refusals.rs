@@ -26,6 +26,8 @@ pub(crate) fn has_no_folder_syncs(error: &io::Error) -> bool {
         Errno::INVAL,
         Errno::BADF,
         Errno::NOTSUP,
+        // The same number on Linux, but not on macOS.
+        Errno::OPNOTSUPP,
         Errno::NOSYS,
         Errno::ACCESS,
     ];

@@ -29,7 +29,10 @@ impl ProcessCopy {
             -1 => Err(io::Error::last_os_error()),
             0 => {
                 // SAFETY: a call into the kernel that touches no memory of ours.
-                unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+                #[cfg(target_os = "linux")]
+                unsafe {
+                    libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
+                }
                 drop(told);
                 let worked = catch_unwind(AssertUnwindSafe(|| work(&mut tells)));
                 let code = if worked.is_ok() { 0 } else { PANICKED };

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
-use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use tokio::task::JoinSet;
 
 use crate::cluster::{Status, TestCluster};
 use crate::store::backlog::tell_losses;
 use crate::store::load::{BATCH, Load, PAUSE_AFTER_ERROR};
 use crate::store::report::{Report, mib};
+use crate::store::tmpfs;
 
 /// How small the disks are.
 #[derive(Args, Clone, Debug)]
@@ -61,16 +61,8 @@ impl SmallDisk {
 
     fn mount(path: &Path, size_mib: u64) -> anyhow::Result<SmallDisk> {
         std::fs::create_dir_all(path)?;
-        let size = format!("size={size_mib}m");
-        let flags = MsFlags::MS_NODEV | MsFlags::MS_NOSUID | MsFlags::MS_NOEXEC;
-        mount(
-            Some("tmpfs"),
-            path,
-            Some("tmpfs"),
-            flags,
-            Some(size.as_str()),
-        )
-        .with_context(|| format!("a tmpfs cannot be mounted on {}", path.display()))?;
+        tmpfs::mount(path, size_mib)
+            .with_context(|| format!("a tmpfs cannot be mounted on {}", path.display()))?;
         Ok(SmallDisk {
             path: path.to_owned(),
         })
@@ -84,8 +76,7 @@ impl SmallDisk {
     }
 
     fn free_bytes(&self) -> nix::Result<u64> {
-        let stat = nix::sys::statvfs::statvfs(&self.path)?;
-        Ok(stat.blocks_available() * stat.fragment_size())
+        tmpfs::free_bytes(&self.path)
     }
 
     fn free(&self) -> std::io::Result<()> {
@@ -95,8 +86,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // At once for everybody who looks; in truth when the last process that uses it is gone.
-        if let Err(error) = umount2(&self.path, MntFlags::MNT_DETACH) {
+        if let Err(error) = tmpfs::unmount(&self.path) {
             eprintln!("{} is still mounted: {error}", self.path.display());
         }
     }

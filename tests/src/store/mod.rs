@@ -16,3 +16,4 @@ pub mod report;
 pub mod restart;
 pub mod snapshots;
 pub mod soak;
+mod tmpfs;

@@ -56,7 +56,7 @@ pub(crate) fn holder(path: &Path) -> io::Result<Option<Pid>> {
     };
     let mut lock = byte(HOLDER, libc::F_WRLCK);
     fcntl(&file, FcntlArg::F_GETLK(&mut lock))?;
-    let free = libc::c_int::from(lock.l_type) == libc::F_UNLCK;
+    let free = lock.l_type == short(libc::F_UNLCK);
     Ok((!free).then(|| Pid::from_raw(lock.l_pid)))
 }
 
@@ -76,9 +76,12 @@ fn wait_for(file: &File, lock: &libc::flock) -> io::Result<()> {
     }
 }
 
-fn byte(which: libc::off_t, kind: libc::c_int) -> libc::flock {
-    // The constants are small and fit; their types differ between systems.
-    let short = |value: libc::c_int| libc::c_short::try_from(value).unwrap_or_default();
+/// The constants of locks are small and fit; their types differ between systems.
+fn short(constant: impl TryInto<libc::c_short>) -> libc::c_short {
+    constant.try_into().unwrap_or_default()
+}
+
+fn byte(which: libc::off_t, kind: impl TryInto<libc::c_short>) -> libc::flock {
     libc::flock {
         l_type: short(kind),
         l_whence: short(libc::SEEK_SET),

@@ -1,16 +1,20 @@
 //! The limit of open files, which include connections.
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, rlim_t, setrlimit};
 use zonemq_node::NodeConfig;
 
 use crate::failure::Failure;
+
+/// What macOS always allows (`OPEN_MAX`). Its hard limit is infinite by default, or more than it grants.
+const ALWAYS_GRANTED: rlim_t = 10_240;
 
 /// Raises the limit as far as allowed, and returns it. Shells and service managers set 1,024 for the sake of old
 /// programs, but allow far more.
 pub(crate) fn raise_limit() -> Result<usize, Failure> {
     let limit = getrlimit(Resource::RLIMIT_NOFILE).map(|(soft, hard)| {
-        let raised = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
-        raised.map_or(soft, |()| hard)
+        raised(soft, hard, |limit| {
+            setrlimit(Resource::RLIMIT_NOFILE, limit, hard).is_ok()
+        })
     });
     // If the limit is unknown, assume the usual one.
     let limit = limit.map_or(1024, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
@@ -22,4 +26,32 @@ pub(crate) fn raise_limit() -> Result<usize, Failure> {
         )));
     }
     Ok(limit)
+}
+
+/// The highest finite limit that `set` accepts. It is never lower than before.
+fn raised(soft: rlim_t, hard: rlim_t, set: impl Fn(rlim_t) -> bool) -> rlim_t {
+    if soft == RLIM_INFINITY {
+        return ALWAYS_GRANTED;
+    }
+    [hard, hard.min(ALWAYS_GRANTED)]
+        .into_iter()
+        .find(|&limit| limit != RLIM_INFINITY && limit > soft && set(limit))
+        .unwrap_or(soft)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_is_raised_to_a_finite_number_that_the_system_grants() {
+        assert_eq!(raised(1024, 524_288, |_| true), 524_288);
+        assert_eq!(raised(1024, 4096, |_| false), 1024);
+        let like_macos = |limit| limit <= 24_576;
+        assert_eq!(raised(256, RLIM_INFINITY, like_macos), 10_240);
+        assert_eq!(raised(256, 200_000, like_macos), 10_240);
+        assert_eq!(raised(20_000, RLIM_INFINITY, like_macos), 20_000);
+        assert_eq!(raised(256, RLIM_INFINITY, |_| true), 10_240);
+        assert_eq!(raised(RLIM_INFINITY, RLIM_INFINITY, |_| true), 10_240);
+    }
 }
