@@ -1,9 +1,11 @@
 //! Reads and creates files with a cluster key.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{StatVfsMountFlags, statvfs};
+use rustix::process::geteuid;
 use tracing::warn;
 use zonemq_keys::ClusterKey;
 use zonemq_world::real::RealWorld;
@@ -12,8 +14,10 @@ use zonemq_world::{Chance, World};
 use crate::failure::Failure;
 use crate::files::text_file;
 
-/// Permissions of other users.
-const OTHERS: u32 = 0o077;
+/// Permissions of the file's group.
+const GROUP: u32 = 0o070;
+/// Permissions of all users.
+const EVERYONE: u32 = 0o007;
 
 /// Stands for nodes without a key.
 pub(crate) const NONE: &str = "none";
@@ -55,16 +59,43 @@ pub(crate) fn read_file(path: &Path) -> Result<ClusterKey, Failure> {
     Ok(key)
 }
 
+/// Logs a warning if more users than necessary can read a file with secrets.
 pub(crate) fn warn_if_open(path: &Path) {
-    if fs::metadata(path).is_ok_and(|file| file.permissions().mode() & OTHERS != 0) {
-        let shown = path.display();
-        warn!("other users of this machine can read {shown}: run `chmod 600 {shown}`");
+    let Ok(file) = fs::metadata(path) else { return };
+    let user = geteuid();
+    let is_read_only = statvfs(path).is_ok_and(|it| it.f_flag.contains(StatVfsMountFlags::RDONLY));
+    let can_change = !is_read_only && (user.is_root() || user.as_raw() == file.uid());
+    if let Some(remedy) = remedy(path, file.mode(), can_change) {
+        warn!(
+            "other users of this machine can read {}: {remedy}",
+            path.display()
+        );
+    }
+}
+
+/// What to do about this mode, if anything. Kubernetes and systemd hand over secrets in files that the node cannot
+/// change, and that it reads through the permissions of the group.
+fn remedy(path: &Path, mode: u32, can_change: bool) -> Option<String> {
+    if can_change {
+        (mode & (GROUP | EVERYONE) != 0).then(|| format!("run `chmod 600 {}`", path.display()))
+    } else {
+        (mode & EVERYONE != 0)
+            .then(|| "provide the file with mode 0440, and with the group of this node".to_owned())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_advice_on_a_mode_never_locks_the_node_out_of_its_key() {
+        let advice = |mode, can_change| remedy(Path::new("k"), mode, can_change);
+        assert_eq!(advice(0o440, false), None);
+        assert!(advice(0o644, false).is_some_and(|it| it.contains("mode 0440")));
+        assert_eq!(advice(0o600, true), None);
+        assert_eq!(advice(0o440, true).as_deref(), Some("run `chmod 600 k`"));
+    }
 
     #[test]
     fn several_files_are_named_at_once_and_one_that_has_commas_is_one() {
