@@ -24,6 +24,7 @@ pub mod raw_http;
 pub mod recorded_load;
 pub mod recording;
 pub mod senders;
+pub mod single_node;
 pub mod speed;
 pub mod store;
 pub mod upgrade;

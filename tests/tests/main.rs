@@ -10,6 +10,7 @@ mod fault_words;
 mod faults;
 mod first_minute;
 mod heal;
+mod health;
 mod http;
 mod imports;
 mod leader_loss;

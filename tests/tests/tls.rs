@@ -1,9 +1,8 @@
 //! Clients that speak TLS with a node whose certificate lies in files.
 
-use std::fs::{self, File};
-use std::net::{SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -12,11 +11,10 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair,
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
-use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use zonemq_tests::binary;
+use zonemq_tests::single_node::SingleNode;
 
 const SOON: Duration = Duration::from_secs(30);
 /// Who is silent within a handshake is let go after ten seconds.
@@ -51,54 +49,9 @@ fn issue(authority: &CertifiedIssuer<'_, KeyPair>, about: &CertificateParams) ->
     }
 }
 
-/// A node by itself. It ends, and its folder goes, when this is dropped.
-struct Node {
-    home: TempDir,
-    api: SocketAddr,
-    process: Child,
-}
-
-impl Node {
-    fn start(shown: &Issued) -> Node {
-        let home = tempfile::tempdir().expect("a folder");
-        let free = || {
-            let free = TcpListener::bind("127.0.0.1:0").expect("a free port");
-            free.local_addr().expect("an address")
-        };
-        let (api, peer) = (free(), free());
-        let file = |name: &str| home.path().join(name);
-        fs::write(file("cert"), &shown.certificate).expect("written");
-        fs::write(file("key"), &shown.key).expect("written");
-        let process = Command::new(binary::path())
-            .args(["node", "--cluster", "alone", "--id", "1", "--bootstrap"])
-            .args(["--member", &format!("1=a@{api}/{peer}"), "--data"])
-            .arg(file("n1"))
-            .arg("--tls-cert")
-            .arg(file("cert"))
-            .arg("--tls-key")
-            .arg(file("key"))
-            .stderr(File::create(file("log")).expect("a file"))
-            .spawn()
-            .expect("zonemq can be started");
-        Node { home, api, process }
-    }
-
-    fn file(&self, name: &str) -> PathBuf {
-        self.home.path().join(name)
-    }
-
-    /// How often its log says this.
-    fn says(&self, words: &str) -> usize {
-        let log = fs::read_to_string(self.file("log")).expect("a log");
-        log.matches(words).count()
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+fn start_node(shown: &Issued) -> SingleNode {
+    let files = [("cert", shown.certificate.as_str()), ("key", &shown.key)];
+    SingleNode::start(&["--tls-cert", "./cert", "--tls-key", "./key"], &files)
 }
 
 /// Puts a file into the place of another one, as whoever renews certificates does.
@@ -152,7 +105,7 @@ async fn a_renewed_certificate_counts_at_once_and_a_wrong_one_never_and_no_call_
         issue(&authority, &localhost()),
         issue(&authority, &localhost()),
     );
-    let node = Node::start(&first);
+    let node = start_node(&first);
     until("the node answers", async || {
         call(node.api, &tls).await.is_ok()
     })
@@ -208,7 +161,7 @@ async fn an_operator_is_told_of_a_certificate_that_expires_by_the_log_and_by_met
     let mut about = localhost();
     about.not_before = date_time_ymd(2000, 1, 1);
     about.not_after = date_time_ymd(2001, 1, 1);
-    let node = Node::start(&issue(&authority(), &about));
+    let node = start_node(&issue(&authority(), &about));
     until("the log tells of it", async || {
         node.says("/cert expired on 2001-01-01, and clients reject it") == 1
     })

@@ -1,6 +1,7 @@
 //! Assembles, starts and stops a node.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -18,7 +19,7 @@ use zonemq_world::{Chance, Clock, World};
 use crate::access::authentication::Authenticator;
 use crate::access::policies::authorizer::Authorizer;
 use crate::api::endpoints::Endpoints;
-use crate::config::NodeConfig;
+use crate::config::{ClientTls, NodeConfig};
 use crate::console::queue_query::QueueReadings;
 use crate::console::viewers::{ClusterViews, Detail};
 use crate::console::{aggregation, peer_queries};
@@ -37,6 +38,7 @@ use crate::http::listener::{LocalhostListener, listen};
 use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
+use crate::http::startup::Startup;
 use crate::leader::admission::Admission;
 use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
@@ -59,7 +61,8 @@ use crate::routing::forwarding;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
-use crate::tls::acceptor::port;
+use crate::tls::acceptor::TlsDetector;
+use crate::tls::certificate_authority::issue_own_certificate;
 use crate::webhooks::workers;
 
 const WAITING_FORWARDED: usize = 1024;
@@ -73,6 +76,7 @@ pub struct Node {
     wal: Wal,
     /// Why a replica of a queue group has ended.
     replica_ended: watch::Receiver<Option<Ended>>,
+    is_stopping: Arc<AtomicBool>,
     /// Tells the other nodes not to hand leadership to this one.
     leave: watch::Sender<bool>,
     stop: watch::Sender<bool>,
@@ -98,11 +102,20 @@ impl Node {
         let shown = config.tls.certificate();
         let mut metrics = Metrics::new(&config, shown.as_ref(), now);
         let file_descriptors = FileDescriptors::of(config.open_files);
+        let limit = ConnectionLimit::new(file_descriptors.clients);
+        let connections = limit.usage();
+        let tls = shown.clone().map(TlsDetector::new).transpose();
+        let tls = tls.map_err(StartError::Tls)?;
+        let (stop, stopping) = watch::channel(false);
+        let (startup, gate) = Startup::begin();
+        let answer = move |caller, request| gate.answer(caller, request);
+        let mut serving = JoinSet::new();
+        serving.spawn(server::serve(api, tls, answer, limit, stopping.clone()));
+
         let log = log_options(&config, &file_descriptors);
         let (wal, mut recovered) = Wal::open(&world, log).await?;
         metrics.add_log(wal.stats());
-        let limit = ConnectionLimit::new(file_descriptors.clients);
-        metrics.add_connections(limit.usage());
+        metrics.add_connections(connections);
         let log = recovered
             .groups
             .remove(&GroupId::CLUSTER)
@@ -124,7 +137,6 @@ impl Node {
         let of_cluster = config.of_group(GroupId::CLUSTER);
         let cluster = Arc::new(Group::start(&world, &host, of_cluster, log, applied_events).await?);
 
-        let (stop, stopping) = watch::channel(false);
         let disk_monitor = DiskMonitor::new(wal.stats());
         let (settled, bootstrap_barrier) = BootstrapBarrier::channel();
         let keyring = Arc::new(Keyring::new(&config.cluster_keys, cluster.clone()));
@@ -180,7 +192,7 @@ impl Node {
             wants_queue_groups: config.queue_groups > 0,
             bootstrap_barrier,
             request_timeout: config.request_timeout,
-            stopping: stopping.clone(),
+            stopping,
             failures: LogThrottle::default(),
         };
         let state = Arc::new(NodeState {
@@ -195,6 +207,7 @@ impl Node {
             config,
             groups: groups.clone(),
             reports,
+            is_stopping: Arc::default(),
             recovery: watch::Sender::default(),
             router,
             disk_monitor,
@@ -219,15 +232,16 @@ impl Node {
             }
             .run(state.clone()),
         );
-        let tls = port(&state, shown, &mut background).map_err(StartError::Tls)?;
-        let mut serving = JoinSet::new();
-        let endpoints = Arc::new(Endpoints::new(state));
-        let answer = move |caller, request| endpoints.clone().answer(caller, request);
-        serving.spawn(server::serve(api, tls, answer, limit, stopping));
+        if let (ClientTls::Auto, Some(shown)) = (&state.config.tls, shown) {
+            background.spawn(issue_own_certificate(state.clone(), shown));
+        }
+        let is_stopping = state.is_stopping.clone();
+        startup.finish(Endpoints::new(state));
         Ok(Node {
             groups,
             wal,
             replica_ended,
+            is_stopping,
             leave,
             stop,
             serving,
@@ -283,8 +297,14 @@ impl Node {
         }
     }
 
+    /// Makes `/health` fail, so that load balancers choose other nodes. The node still serves all requests.
+    pub fn announce_shutdown(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+    }
+
     /// Hands over the groups that this node leads, lets running requests finish, and stops.
     pub async fn shutdown(mut self) {
+        self.announce_shutdown();
         self.leave.send_replace(true);
         self.groups.news.send_replace(());
         join_all(

@@ -1,6 +1,7 @@
 //! The parts of a running node that its request handlers and background tasks share.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -35,6 +36,8 @@ pub(crate) struct NodeState<W: World> {
     pub(crate) defaults: zonemq_sqs::Defaults,
     pub(crate) groups: Arc<Groups>,
     pub(crate) reports: Arc<Reports>,
+    /// Whether the node is about to stop.
+    pub(crate) is_stopping: Arc<AtomicBool>,
     /// When an operator last accepted the loss of data, and the node whose data counts.
     pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
     pub(crate) router: Router,

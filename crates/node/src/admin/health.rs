@@ -1,6 +1,7 @@
 //! Health checks, for load balancers and orchestrators.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use axum::Json;
 use axum::extract::State;
@@ -24,6 +25,8 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
     let group = node.cluster().status();
     let reason = health_problem(&group, disk_monitor.leader_hears_majority());
     let reason = reason.or_else(|| queue_groups::health_problem(&node));
+    let is_stopping = node.is_stopping.load(Ordering::Relaxed);
+    let reason = is_stopping.then_some("this node is stopping").or(reason);
     let status = if reason.is_some() {
         StatusCode::SERVICE_UNAVAILABLE
     } else {

@@ -41,7 +41,7 @@ const OWN_PREFIXES: [&str; 6] = [
 ];
 
 /// Responses of SQS are complete; those of other endpoints may be streamed.
-type ApiResponse = Response<Either<Full<Bytes>, Body>>;
+pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
 
 /// All endpoints of the API port.
 pub(crate) struct Endpoints<W: World> {

@@ -9,3 +9,4 @@ pub(crate) mod listener;
 pub(crate) mod origin_check;
 pub(crate) mod request_body;
 pub(crate) mod server;
+pub(crate) mod startup;

@@ -5,17 +5,12 @@ use std::sync::Arc;
 
 use rustls::ServerConfig;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader};
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use zonemq_queue::cluster::asked_by::Transport;
-use zonemq_world::World;
 
 use super::certificate::{ShownCertificate, cryptography};
-use super::certificate_authority::issue_own_certificate;
-use crate::config::ClientTls;
 use crate::http::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT};
-use crate::node_state::NodeState;
 
 /// The first byte of a TLS connection. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -35,23 +30,8 @@ pub(crate) struct TlsDetector {
     certificate: ShownCertificate,
 }
 
-/// Enables TLS if it is configured.
-pub(crate) fn port<W: World>(
-    node: &Arc<NodeState<W>>,
-    certificate: Option<ShownCertificate>,
-    background: &mut JoinSet<()>,
-) -> Result<Option<TlsDetector>, rustls::Error> {
-    let Some(certificate) = certificate else {
-        return Ok(None);
-    };
-    if matches!(node.config.tls, ClientTls::Auto) {
-        background.spawn(issue_own_certificate(node.clone(), certificate.clone()));
-    }
-    TlsDetector::new(certificate).map(Some)
-}
-
 impl TlsDetector {
-    fn new(certificate: ShownCertificate) -> Result<TlsDetector, rustls::Error> {
+    pub(crate) fn new(certificate: ShownCertificate) -> Result<TlsDetector, rustls::Error> {
         let config = ServerConfig::builder_with_provider(Arc::new(cryptography()))
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

@@ -148,6 +148,17 @@ pub(crate) struct NodeArgs {
         env = "ZONEMQ_RAISE_RULES"
     )]
     pub(crate) raise_rules: RaiseRules,
+    /// After SIGTERM, keep serving for this time while /health returns 503, so that load balancers can remove the node
+    /// before it stops, for example `5s`. A second signal ends the delay
+    #[arg(
+        help_heading = NETWORK,
+        long,
+        value_name = "TIME",
+        default_value = "0s",
+        value_parser = time_or_zero,
+        env = "ZONEMQ_SHUTDOWN_DELAY"
+    )]
+    pub(crate) shutdown_delay: Duration,
     /// Number of threads that serve requests [default: one less than the number of CPU cores, and at least one]
     #[arg(long, value_name = "COUNT", value_parser = threads, env = "ZONEMQ_THREADS")]
     pub(crate) threads: Option<NonZero<usize>>,
@@ -235,4 +246,11 @@ fn threads(count: &str) -> Result<NonZero<usize>, String> {
     count
         .parse()
         .map_err(|_| "expected a number of at least 1".to_owned())
+}
+
+fn time_or_zero(text: &str) -> Result<Duration, String> {
+    match text {
+        "0" | "0s" | "0ms" => Ok(Duration::ZERO),
+        _ => text.parse().map(|DurationArg(time)| time),
+    }
 }

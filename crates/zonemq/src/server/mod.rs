@@ -37,7 +37,7 @@ use crate::local::parent_process::parent_ended;
 use crate::options::members::MemberArg;
 use crate::options::{Auth, Switch};
 use crate::terminal::read_progress;
-use crate::terminal::stop_signal::StopSignal;
+use crate::terminal::stop_signal::{Stop, StopSignal};
 
 /// Version, commit and build profile, for the status, metrics and the log.
 const RELEASE: &str = env!("ZONEMQ_RELEASE");
@@ -123,7 +123,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
                 }
             });
         }
-        () = stop.received() => "signal",
+        () = told_to_stop(&node, &mut stop, args.shutdown_delay) => "signal",
         () = &mut parent_ended => "the parent process ended",
     };
     info!(reason, "stopping");
@@ -133,6 +133,15 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         () = stop.received() => info!("received a second signal: exiting immediately"),
     }
     Ok(())
+}
+
+/// Waits for a signal, and then gives load balancers this time to notice that the node stops. Ctrl-C does not wait.
+async fn told_to_stop(node: &Node, stop: &mut StopSignal, delay: Duration) {
+    if stop.next().await == Stop::Told && !delay.is_zero() {
+        node.announce_shutdown();
+        info!(?delay, "reporting 503 on /health before stopping");
+        let _ = tokio::time::timeout(delay, stop.received()).await;
+    }
 }
 
 fn start_log(format: LogFormat) {
