@@ -46,8 +46,17 @@ spec:
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
+          # With fewer zones, pods stay pending. Otherwise two nodes would share a zone, although their names differ.
+          minDomains: 3
           whenUnsatisfiable: DoNotSchedule
           labelSelector: { matchLabels: { app: zonemq } }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: { matchLabels: { app: zonemq } }
+      # The variables for a service named zonemq would begin with ZONEMQ_, like settings.
+      enableServiceLinks: false
       securityContext: { runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532 }
       terminationGracePeriodSeconds: 30
       containers:
@@ -63,6 +72,8 @@ spec:
             - { name: ZONEMQ_BOOTSTRAP, value: "false" }
             - { name: ZONEMQ_BOOTSTRAP_ON, value: "1" }
             - { name: ZONEMQ_CLUSTER_KEY, value: /key/cluster.key }
+            # Time for the service to stop sending requests to a pod that terminates.
+            - { name: ZONEMQ_SHUTDOWN_DELAY, value: 5s }
           ports:
             - { name: api, containerPort: 9324 }
             - { name: peer, containerPort: 9424 }
