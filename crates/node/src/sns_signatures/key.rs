@@ -73,6 +73,7 @@ impl SigningKey {
             SignatureVersion::Sha1 => {
                 let (scheme, digest) = (Pkcs1v15Sign::new::<Sha1>(), Sha1::digest(text));
                 // Without blinding, which would take twice as long: the exponentiation takes constant time.
+                // `.deny.toml` explains why RUSTSEC-2023-0071 is accepted.
                 self.for_sha1.sign(scheme, &digest)?
             }
             SignatureVersion::Sha256 => self.for_sha256.sign(text.as_bytes())?,
