@@ -143,9 +143,45 @@ impl Server {
         if let Ok(host) = HeaderValue::from_str(host) {
             headers.insert(HOST, host);
         }
-        let basic = user.map(|user| format!("Basic {}", BASE64.encode(user)));
+        let basic = user.map(|user| format!("Basic {}", BASE64.encode(credentials(user))));
         if let Some(Ok(basic)) = basic.map(|basic| HeaderValue::from_str(&basic)) {
             headers.insert(AUTHORIZATION, basic);
+        }
+    }
+}
+
+/// `user:password` for basic authentication, from the part of a URL before its `@`. A `%` that begins no escape stays.
+fn credentials(user_info: &str) -> Vec<u8> {
+    let mut parts = user_info.split('%');
+    let mut decoded = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        let escape = part.split_at_checked(2).and_then(|(digits, rest)| {
+            let byte = u8::from_str_radix(digits, 16).ok()?;
+            (!digits.starts_with('+')).then_some((byte, rest))
+        });
+        let (byte, rest) = escape.unwrap_or((b'%', part));
+        decoded.push(byte);
+        decoded.extend_from_slice(rest.as_bytes());
+    }
+    if !user_info.contains(':') {
+        decoded.push(b':');
+    }
+    decoded
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_user_and_password_of_a_url_are_decoded() {
+        for (written, sent) in [
+            ("user:p%40ss", "user:p@ss"),
+            ("a%40b.example:%C3%a9+%2540", "a@b.example:é+%40"),
+            ("user:100%%zz%+1%4", "user:100%%zz%+1%4"),
+            ("token", "token:"),
+        ] {
+            assert_eq!(credentials(written), sent.as_bytes(), "{written}");
         }
     }
 }
