@@ -43,7 +43,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "A message is more than an hour old, in a queue without metrics of its own"
-          action: "With more than about 1,000 queues, only the busiest ones have metrics of their own, and those that are requested with /metrics?queue=NAME. `zonemq top` lists queues with the age of their oldest message."
+          action: "At most 20,000 queues have metrics of their own. To choose them, request /metrics?queue=NAME. `zonemq top` lists queues with the age of their oldest message."
 
       - alert: ZonemqDiskIsFull
         expr: zonemq_disk_free_bytes < zonemq_disk_reserve_bytes

@@ -237,6 +237,7 @@ pub(crate) fn node_config(
         webhooks_to: Vec::new(),
         webhooks_ca: Authorities::default(),
         metrics_from: Vec::new(),
+        metrics_all_queues: false,
         admin_from: Vec::new(),
         clock_command: ClockCommand::FromAnywhere,
         faults: None,

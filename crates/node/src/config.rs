@@ -223,6 +223,8 @@ pub struct NodeConfig {
     /// Networks that may read `/metrics`, besides the node's own machine and `admin_from`. If empty, every network
     /// may.
     pub metrics_from: Vec<Subnet>,
+    /// Whether empty queues have their own series in `/metrics` even if there are many queues.
+    pub metrics_all_queues: bool,
     /// Networks with operator access besides the node's own machine.
     pub admin_from: Vec<Subnet>,
     /// Access to the command that advances the clock of the queues.

@@ -47,6 +47,7 @@ pub(crate) async fn metrics<W: World>(
         return (StatusCode::FORBIDDEN, format!("{error}\n")).into_response();
     }
     let named = match NamedQueues::in_query(query.as_deref().unwrap_or_default()) {
+        Ok(_) if config.metrics_all_queues => NamedQueues::all(),
         Ok(named) => named,
         Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
     };

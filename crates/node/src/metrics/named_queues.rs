@@ -30,6 +30,11 @@ pub(super) enum NamedQueuesError {
 }
 
 impl NamedQueues {
+    /// Every queue, as with `?queue=*`.
+    pub(super) fn all() -> NamedQueues {
+        NamedQueues(vec![Name::Prefix(String::new())])
+    }
+
     /// Reads each parameter `queue`. Others are ignored.
     pub(super) fn in_query(query: &str) -> Result<NamedQueues, NamedQueuesError> {
         let parameters = form_urlencoded::parse(query.as_bytes());

@@ -1,8 +1,8 @@
 //! Metrics of queues: their content as applied on this node, and messages that passed through them.
 //!
-//! The series of 20,000 queues would need 15 MB of text. So the series have a limit in bytes, which also holds for long
-//! names: above it, only the queues that the request names and the busiest ones have their own series. The others are
-//! summed up, so each queue is counted exactly once in each text.
+//! Queues that hold messages, and those that the request names, always have their own series, up to 20,000. Their
+//! series need up to 25 MB of text, so other queues only have theirs if they are among the busiest, whose series have a
+//! limit in bytes. The rest is summed up, so each queue is counted exactly once in each text.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -23,7 +23,10 @@ use crate::leader::message_counts::Counts;
 use crate::leader::queue_readings::read_all_queues;
 use crate::routing::groups::Groups;
 
-/// The series of single queues. All other metrics need at most 150 kB, so the text stays below 1 MB.
+/// The most queues with their own series.
+const MAX_QUEUES: usize = 20_000;
+/// The series of the busiest queues. All other metrics need at most 150 kB, so if few queues hold messages, the text
+/// stays below 1 MB.
 const MAX_SERIES_BYTES: usize = 850_000;
 /// Series of each queue.
 const SERIES: usize = 8;
@@ -85,7 +88,7 @@ impl Queue {
 }
 
 impl Read {
-    /// Selects the queues whose series fit into `max_bytes`: first the named ones, then the busiest.
+    /// Selects the queues that are named or hold messages, and the busiest ones whose series fit into `max_bytes`.
     fn of(mut all: Vec<Queue>, named: &NamedQueues, max_bytes: usize, moved: Counts) -> Read {
         let mut others = Others::default();
         if all.iter().map(Queue::series_bytes).sum::<usize>() > max_bytes {
@@ -93,13 +96,18 @@ impl Read {
             all.sort_by_cached_key(|queue| {
                 (!named.contain(&queue.key.name), Reverse(queue.weight()))
             });
-            let mut bytes = 0;
-            let fits = |queue: &&Queue| {
+            let (mut bytes, mut ranked) = (0, Vec::with_capacity(all.len()));
+            for queue in all {
                 bytes += queue.series_bytes();
-                bytes <= max_bytes
-            };
-            let shown = all.iter().take_while(fits).count();
-            for queue in all.drain(shown..) {
+                let is_named = named.contain(&queue.key.name);
+                let holds_messages = queue.holds.messages() > 0;
+                let is_wanted = holds_messages || is_named || bytes <= max_bytes;
+                ranked.push((Reverse((holds_messages, is_wanted)), queue));
+            }
+            ranked.sort_by_key(|(rank, _)| *rank);
+            let wanted = ranked.partition_point(|(Reverse((_, is_wanted)), _)| *is_wanted);
+            all = ranked.into_iter().map(|(_, queue)| queue).collect();
+            for queue in all.drain(wanted.min(MAX_QUEUES)..) {
                 others.queues += 1;
                 others.holds.add(&queue.holds);
                 others.oldest_seconds = others.oldest_seconds.max(queue.oldest_seconds);
@@ -254,14 +262,11 @@ impl Read {
             series.encode_gauge(&gauge_value(count))?;
         }
         let all = self.shown.len() as u64 + others.queues;
-        let help_of_others = format!(
-            "Queues without their own series: if those of all queues are longer than {} kB, only the busiest queues \
-             have them, and those that are requested with /metrics?queue=NAME",
-            MAX_SERIES_BYTES / 1000
-        );
+        let help_of_others = "Queues without their own series: if there are many queues, empty ones only have them if \
+                              they are among the busiest, or requested with /metrics?queue=NAME or --metrics-all-queues";
         for (name, help, unit, value) in [
             ("queues", "Number of queues", None, all),
-            ("other_queues", &help_of_others, None, others.queues),
+            ("other_queues", help_of_others, None, others.queues),
             (
                 "other_queues_oldest_message",
                 "Age of the oldest message in queues without their own series",
@@ -312,7 +317,6 @@ mod tests {
             },
             holds: QueueStatistics {
                 visible: messages,
-                in_flight: 1,
                 ..QueueStatistics::default()
             },
             oldest_seconds: number * 10,
@@ -337,47 +341,29 @@ mod tests {
         text
     }
 
+    /// The first holds messages, and the others are empty.
     fn four_queues() -> Vec<Queue> {
         vec![
             queue(1, 5, 0),
             queue(2, 0, 60),
-            queue(3, 7, 0),
+            queue(3, 0, 70),
             queue(4, 0, 0),
         ]
     }
 
-    /// Those of the four queues that have series of their own if there is room for two.
+    /// Those of the four queues that have series of their own if there is room for the two busiest.
     fn shown(query: &str) -> Vec<u64> {
-        let bytes = queue(2, 0, 60).series_bytes() + queue(3, 7, 0).series_bytes();
-        let series = text(four_queues(), query, bytes);
+        let series = text(four_queues(), query, 2 * queue(2, 0, 60).series_bytes());
         let has_series = |number: &u64| series.contains(&format!("queue=\"q{number}\""));
         (1..=4).filter(has_series).collect()
     }
 
     #[test]
-    fn above_the_limit_the_busiest_queues_have_their_own_series_and_the_others_sums() {
-        assert_eq!(shown(""), [2, 3]);
-        let two = queue(2, 0, 60).series_bytes() + queue(3, 7, 0).series_bytes();
-        let series = text(four_queues(), "", two);
-        for line in [
-            r#"zonemq_messages{account="0",region="r",queue="q2",state="visible"} 0"#,
-            r#"zonemq_messages{account="0",region="r",queue="q3",state="visible"} 7"#,
-            r#"zonemq_messages_sent_total{account="0",region="r",queue="q2"} 60"#,
-            r#"zonemq_oldest_message_seconds{account="0",region="r",queue="q3"} 30"#,
-            r#"zonemq_other_queues_messages{state="visible"} 5"#,
-            r#"zonemq_other_queues_messages{state="in_flight"} 2"#,
-            "zonemq_other_queues_oldest_message_seconds 40",
-            "zonemq_other_queues 2",
-            "zonemq_queues 4",
-            "zonemq_all_queues_messages_sent_total 77",
-        ] {
-            assert!(
-                series.lines().any(|series| series == line),
-                "{line}: {series}"
-            );
-        }
+    fn empty_queues_have_their_own_series_if_they_are_busy_or_named() {
+        assert_eq!(shown(""), [1, 2, 3]);
+        assert_eq!(shown("queue=q4&queue=absent"), [1, 3, 4]);
+        assert_eq!(shown("queue=*"), [1, 2, 3, 4]);
         let series = text(four_queues(), "", MAX_SERIES_BYTES);
-        assert!(series.contains("q1") && series.contains("q4"), "{series}");
         assert!(
             series.lines().any(|line| line == "zonemq_other_queues 0"),
             "{series}"
@@ -385,18 +371,33 @@ mod tests {
     }
 
     #[test]
-    fn named_queues_have_their_own_series_before_busier_ones() {
-        assert_eq!(shown("queue=q4"), [2, 4]);
-        assert_eq!(shown("queue=q4&queue=q1&queue=absent"), [1, 4]);
-        // Of too many named ones, the busiest.
-        assert_eq!(shown("queue=q*"), [2, 3]);
+    fn queues_with_messages_have_their_own_series_up_to_20000_and_the_others_sums() {
+        let with_messages = (1..=20_002).map(|number| queue(number, number, 0));
+        let all = with_messages.chain([queue(0, 0, 1_000_000)]).collect();
+        let series = text(all, "", MAX_SERIES_BYTES);
+        let of_queues = series
+            .lines()
+            .filter(|it| it.starts_with("zonemq_oldest_message_seconds{"));
+        assert_eq!(of_queues.count(), 20_000);
+        for line in [
+            r#"zonemq_messages{account="0",region="r",queue="q3",state="visible"} 3"#,
+            r#"zonemq_messages_sent_total{account="0",region="r",queue="q3"} 0"#,
+            r#"zonemq_oldest_message_seconds{account="0",region="r",queue="q3"} 30"#,
+            r#"zonemq_other_queues_messages{state="visible"} 3"#,
+            "zonemq_other_queues_oldest_message_seconds 20",
+            "zonemq_other_queues 3",
+            "zonemq_queues 20003",
+            "zonemq_all_queues_messages_sent_total 77",
+        ] {
+            assert!(series.lines().any(|series| series == line), "{line}");
+        }
     }
 
     #[test]
-    fn the_series_of_ten_thousand_queues_keep_to_their_limit_whatever_their_names_are() {
+    fn the_series_of_ten_thousand_empty_queues_keep_to_their_limit_whatever_their_names_are() {
         for name_length in [5, 80] {
             let named = |number: u64| {
-                let mut queue = queue(number, number * 1_000, u64::MAX >> (number % 60));
+                let mut queue = queue(number, 0, u64::MAX >> (number % 60));
                 queue.key.name = format!("{number:0name_length$}");
                 queue
             };

@@ -16,7 +16,7 @@ use super::named_queues::NamedQueues;
 /// The pause after rendering, relative to its duration: this uses a hundredth of one processor.
 const PAUSE_SHARE: u32 = 100;
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// Callers that may wait at the same time. Each gets up to 1 MB a second.
+/// Callers that may wait at the same time. Each gets one text a second.
 const MAX_WAITING: usize = 64;
 
 /// Renders the text on request.

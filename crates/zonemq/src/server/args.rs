@@ -26,6 +26,10 @@ Exit codes:
 
 #[derive(Args, Debug)]
 #[command(after_help = NODE_EXIT_CODES)]
+#[allow(
+    clippy::struct_excessive_bools,
+    reason = "each is a flag of the command"
+)]
 pub(crate) struct NodeArgs {
     /// Name of the cluster. A data folder belongs to the same cluster permanently
     #[arg(
@@ -129,6 +133,10 @@ pub(crate) struct NodeArgs {
         env = "ZONEMQ_METRICS_FROM"
     )]
     pub(crate) metrics_from: Vec<Subnet>,
+    /// Report each empty queue in /metrics even if there are more than about 1,000 queues. Queues that hold messages are
+    /// always reported
+    #[arg(help_heading = NETWORK, long, env = "ZONEMQ_METRICS_ALL_QUEUES")]
+    pub(crate) metrics_all_queues: bool,
     /// Create a new cluster if no node has data. Set this on one node only. It has no effect once the cluster exists,
     /// but remove it before you start this node with an empty data folder
     #[arg(help_heading = CLUSTER, long, env = "ZONEMQ_BOOTSTRAP")]

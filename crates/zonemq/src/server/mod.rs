@@ -235,6 +235,7 @@ fn config(
         link_keys: keys.links,
         cluster_keys: keys.cluster.into_iter().chain(keys.own).collect(),
         metrics_from: args.metrics_from.clone(),
+        metrics_all_queues: args.metrics_all_queues,
         admin_from: args.admin_from.clone(),
         // This crate's files are in the parent folder, because the node recognizes a new disk by an empty folder.
         data: store_folder(&args.data),
