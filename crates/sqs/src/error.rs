@@ -48,6 +48,8 @@ pub(crate) enum ErrorCode {
     SignatureDoesNotMatch,
     TooManyEntriesInBatchRequest,
     UnknownOperation,
+    /// An operation whose target does not begin with the name of SQS.
+    UnknownService,
     UnsupportedOperation,
 }
 
@@ -98,7 +100,7 @@ impl ErrorCode {
             ErrorCode::ServiceUnavailable => (MODEL, "ServiceUnavailable", "ServiceUnavailable", StatusCode::SERVICE_UNAVAILABLE),
             ErrorCode::SignatureDoesNotMatch => (FRAMEWORK, "InvalidSignatureException", "SignatureDoesNotMatch", FORBIDDEN),
             ErrorCode::TooManyEntriesInBatchRequest => (MODEL, "TooManyEntriesInBatchRequest", "AWS.SimpleQueueService.TooManyEntriesInBatchRequest", BAD_REQUEST),
-            ErrorCode::UnknownOperation => (FRAMEWORK, "UnknownOperationException", "InvalidAction", BAD_REQUEST),
+            ErrorCode::UnknownOperation | ErrorCode::UnknownService => (FRAMEWORK, "UnknownOperationException", "InvalidAction", BAD_REQUEST),
             ErrorCode::UnsupportedOperation => (MODEL, "UnsupportedOperation", "AWS.SimpleQueueService.UnsupportedOperation", BAD_REQUEST),
         }
     }

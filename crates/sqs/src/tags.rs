@@ -9,7 +9,7 @@ use crate::limits;
 use crate::shapes::Text;
 
 /// The tags of a request, by key.
-pub(crate) type TagsInput<'a> = BTreeMap<Text<'a>, Text<'a>>;
+pub(crate) type TagsInput<'a> = BTreeMap<Text<'a>, Option<Text<'a>>>;
 
 /// The prefix that AWS reserves for itself, in keys and in values.
 const RESERVED_PREFIX: &str = "aws:";
@@ -21,6 +21,8 @@ pub(crate) fn checked(input: TagsInput<'_>) -> Result<Tags, Error> {
         .map(|(key, value)| {
             check_key(key.as_str())?;
             check_characters("keys", key.as_str())?;
+            let null = || Error::invalid_parameter("the parameter 'value' may not be null");
+            let value = value.ok_or_else(null)?;
             check_value(value.as_str())?;
             Ok((key.into_string(), value.into_string()))
         })

@@ -36,10 +36,10 @@ pub(super) fn operation(request: &Request<Bytes>) -> Result<OperationName, Error
         .get(TARGET)
         .and_then(|target| target.to_str().ok())
         .ok_or_else(|| unknown("The header X-Amz-Target must name the operation."))?;
-    target
-        .strip_prefix(TARGET_PREFIX)
-        .and_then(OperationName::named)
-        .ok_or_else(|| unknown(&format!("SQS has no operation {target}.")))
+    let refusal = |code| Error::new(code, format!("SQS has no operation {target}."));
+    let name = target.strip_prefix(TARGET_PREFIX);
+    let name = name.ok_or_else(|| refusal(ErrorCode::UnknownService))?;
+    OperationName::named(name).ok_or_else(|| refusal(ErrorCode::UnknownOperation))
 }
 
 pub(super) fn read<'b, T: Deserialize<'b>>(body: &'b [u8]) -> Result<T, Error> {
@@ -81,7 +81,7 @@ pub(super) fn write_error(error: &Error) -> Bytes {
 
     let message = Some(error.message.as_str());
     let (message, framework_message) = match error.code {
-        ErrorCode::UnknownOperation => (None, None),
+        ErrorCode::UnknownOperation | ErrorCode::UnknownService => (None, None),
         ErrorCode::AccessDenied | ErrorCode::Serialization => (None, message),
         _ => (message, None),
     };

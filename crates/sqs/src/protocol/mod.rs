@@ -148,9 +148,11 @@ impl Refusal {
                 let body = json::write_error(&error);
                 let status = error.code.status();
                 let mut response = Protocol::Json.respond(status, body, request_id);
-                response
-                    .headers_mut()
-                    .insert(QUERY_ERROR, query_error(error.code));
+                // At AWS, such a request does not reach the part of SQS that adds the header.
+                if error.code != ErrorCode::UnknownService {
+                    let headers = response.headers_mut();
+                    headers.insert(QUERY_ERROR, query_error(error.code));
+                }
                 response
             }
             Refusal::Query(refusal, format) => {

@@ -124,6 +124,17 @@ const DIFFERENCES: &[Difference] = &[
         let tasks = server.ok("ListMessageMoveTasks", &source);
         assert_eq!(tasks["Results"][0]["Status"], "CANCELLED");
     }),
+    (
+        "a longer delay of a FIFO queue does not hide messages that are already visible",
+        |server| {
+            let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
+            let message = json!({"QueueUrl": queue, "MessageBody": "m", "MessageGroupId": "g"});
+            server.ok("SendMessage", &message);
+            let delay = json!({"QueueUrl": queue, "Attributes": {"DelaySeconds": "900"}});
+            server.ok("SetQueueAttributes", &delay);
+            assert_eq!(server.bodies(&queue), ["m"]);
+        },
+    ),
     ("a purge also deletes deduplication ids", |server| {
         let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
         let message = json!({"QueueUrl": queue, "MessageBody": "m", "MessageGroupId": "g"});

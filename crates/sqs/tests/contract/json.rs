@@ -298,8 +298,6 @@ fn requests_without_a_known_target_are_unknown_operations() {
         request("Teleport", "{}"),
         request("sendmessage", "{}"),
         post(&[json]),
-        post(&[json, ("x-amz-target", "SendMessage")]),
-        post(&[json, ("x-amz-target", "DynamoDB_20120810.GetItem")]),
     ] {
         assert!(shape(&respond(&request)).ends_with("UnknownOperationException"));
         let expected = Refused {
@@ -308,6 +306,20 @@ fn requests_without_a_known_target_are_unknown_operations() {
             message: String::new(),
         };
         assert_eq!(refused(&request), expected);
+    }
+    for target in [
+        "SendMessage",
+        "AmazonSNS.ListQueues",
+        "DynamoDB_20120810.GetItem",
+    ] {
+        let response = respond(&post(&[json, ("x-amz-target", target)]));
+        assert_eq!(response.status(), 400);
+        assert!(shape(&response).ends_with("UnknownOperationException"));
+        assert_eq!(
+            response.headers().get("x-amzn-query-error"),
+            None,
+            "{target}"
+        );
     }
     let target = ("x-amz-target", "AmazonSQS.ListQueues");
     for request in [
@@ -319,5 +331,26 @@ fn requests_without_a_known_target_are_unknown_operations() {
         assert_eq!(response.status(), 404);
         assert_eq!(response.headers().get("content-type"), None);
         assert_eq!(response.body(), "<UnknownOperationException/>");
+    }
+}
+
+#[test]
+fn the_value_of_a_tag_may_not_be_null() {
+    for (operation, input) in [
+        (
+            "TagQueue",
+            json!({"QueueUrl": url("q"), "Tags": {"a": null, "b": ""}}),
+        ),
+        (
+            "CreateQueue",
+            json!({"QueueName": "q", "tags": {"a": null}}),
+        ),
+    ] {
+        let expected = Refused {
+            status: 400,
+            code: "InvalidParameterValue".to_owned(),
+            message: "the parameter 'value' may not be null".to_owned(),
+        };
+        assert_eq!(refused(&request(operation, input.to_string())), expected);
     }
 }
