@@ -39,6 +39,18 @@ pub enum PolicyError {
     /// `anything-but` does not support this nested match type.
     #[error("Unsupported anything-but pattern: {0}")]
     UnsupportedAnythingBut(String),
+    /// `prefix` or `suffix` does not support this nested match type.
+    #[error("Unsupported {0} pattern: {1}")]
+    UnsupportedNested(&'static str, String),
+    /// A value of `prefix` or `suffix` within `anything-but` is empty, and so would exclude all strings.
+    #[error("Null prefix/suffix not allowed")]
+    EmptyAffix,
+    /// A pattern has `**` at this position.
+    #[error("Consecutive wildcard characters at pos {0}")]
+    ConsecutiveWildcards(usize),
+    /// The backslash at this position of a pattern is followed by neither `*` nor a backslash.
+    #[error("Invalid escape character at pos {0}")]
+    InvalidEscape(usize),
     /// `anything-but` has no value.
     #[error("Value of anything-but must be an array or single string/number value.")]
     NoAnythingButValue,
@@ -94,7 +106,7 @@ pub enum PolicyError {
     /// `cidr` does not begin with an IP address.
     #[error("Nonstandard IP address: {0}")]
     NoAddress(String),
-    /// The policy has more than 150 combinations of rules.
+    /// The policy has more than 150 combinations of rules, or a pattern has more than three wildcards.
     #[error("Filter policy is too complex")]
     TooComplex,
     /// The policy has more than five keys that must match together.

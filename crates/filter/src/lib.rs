@@ -13,15 +13,17 @@
 //! # Ok::<(), zonemq_filter::PolicyError>(())
 //! ```
 //!
-//! Start with `policy` (parsing), then read `rule` (matching a single value) and `search` (matching all keys of a
-//! policy against nested lists and objects).
+//! Start with `policy` (parsing), then read `rule` and `text_match` (matching a single value) and `search` (matching
+//! all keys of a policy against nested lists and objects).
 
 mod error;
+mod json;
 mod message;
 mod number;
 mod policy;
 mod rule;
 mod search;
+mod text_match;
 
 pub use error::PolicyError;
 pub use message::{Message, of_attributes, of_body};

@@ -1,8 +1,7 @@
 //! Parses policies into combinations of keys, at least one of which must match.
 
-use serde_json::{Map, Value};
-
 use crate::error::PolicyError;
+use crate::json::{Json, Member};
 use crate::message::Message;
 use crate::rule::Rule;
 use crate::search::{self, Missing};
@@ -56,7 +55,7 @@ impl FilterPolicy {
     /// Parses a policy.
     pub fn parse(text: &str, scope: Scope) -> Result<FilterPolicy, PolicyError> {
         let policy = serde_json::from_str(text).map_err(|_| PolicyError::NotJson)?;
-        let Value::Object(members) = policy else {
+        let Json::Object(members) = policy else {
             return Err(PolicyError::NotAnObject);
         };
         let combinations = Place { scope, above: None }.combinations(&members)?;
@@ -65,13 +64,21 @@ impl FilterPolicy {
             if keys.iter().filter(|key| key.depth == 1).count() > MOST_KEYS {
                 return Err(PolicyError::TooManyKeys);
             }
-            let factors = keys.iter().map(|key| key.rules.len() * key.depth);
+            let rules = |key: &Key| key.rules.iter().map(Rule::weight).sum::<usize>();
+            let factors = keys.iter().map(|key| rules(key) * key.depth);
             sum = sum.saturating_add(factors.fold(1, usize::saturating_mul));
         }
         if sum > MOST_COMBINATIONS {
             return Err(PolicyError::TooComplex);
         }
         Ok(FilterPolicy { combinations })
+    }
+
+    /// Whether the policy has rules that earlier releases cannot parse: `wildcard`, `equals-ignore-case` within `prefix`
+    /// or `suffix`, or any match type within `anything-but` other than a single `prefix`.
+    pub fn is_extended(&self) -> bool {
+        let mut keys = self.combinations.iter().flatten();
+        keys.any(|key| key.rules.iter().any(Rule::is_extended))
     }
 
     /// Whether the message matches the policy.
@@ -104,7 +111,7 @@ struct Place<'p> {
 
 impl Place<'_> {
     /// All combinations of keys that satisfy an object of the policy.
-    fn combinations(self, members: &Map<String, Value>) -> Result<Vec<Vec<Key>>, PolicyError> {
+    fn combinations(self, members: &[Member]) -> Result<Vec<Vec<Key>>, PolicyError> {
         // Checked before the following step, which copies all keys for each member.
         match self.above {
             None if members.len() > MOST_KEYS => return Err(PolicyError::TooManyKeys),
@@ -129,15 +136,15 @@ impl Place<'_> {
     }
 
     /// The combinations that satisfy a single member.
-    fn ways(self, name: &str, written: &Value) -> Result<Vec<Vec<Key>>, PolicyError> {
+    fn ways(self, name: &str, written: &Json) -> Result<Vec<Vec<Key>>, PolicyError> {
         let (path, depth) = match self.above {
             None => (name.to_owned(), 1),
             Some((above, depth)) => (format!("{above}.{name}"), depth + 1),
         };
         match written {
-            Value::Array(choices) if name == "$or" && are_choices(choices) => {
+            Json::Array(choices) if name == "$or" && are_choices(choices) => {
                 let mut ways = Vec::new();
-                for choice in choices.iter().filter_map(Value::as_object) {
+                for choice in choices.iter().filter_map(Json::as_object) {
                     if choice.is_empty() {
                         return Err(PolicyError::EmptyObject);
                     }
@@ -145,28 +152,29 @@ impl Place<'_> {
                 }
                 Ok(ways)
             }
-            Value::Array(rules) if rules.is_empty() => Err(PolicyError::EmptyArray),
-            Value::Array(rules) => {
+            Json::Array(rules) if rules.is_empty() => Err(PolicyError::EmptyArray),
+            Json::Array(rules) => {
                 let rules: Result<_, _> = rules.iter().map(Rule::parse).collect();
                 let rules = rules?;
                 Ok(vec![vec![Key { path, rules, depth }]])
             }
-            Value::Object(_) if self.scope == Scope::MessageAttributes => Err(PolicyError::Nested),
-            Value::Object(members) if members.is_empty() => Err(PolicyError::EmptyObject),
-            Value::Object(members) => {
+            Json::Object(_) if self.scope == Scope::MessageAttributes => Err(PolicyError::Nested),
+            Json::Object(members) if members.is_empty() => Err(PolicyError::EmptyObject),
+            Json::Object(members) => {
                 let above = Some((path.as_str(), depth));
                 Place { above, ..self }.combinations(members)
             }
-            _ => Err(PolicyError::NeitherObjectNorArray(name.to_owned())),
+            Json::Scalar(_) => Err(PolicyError::NeitherObjectNorArray(name.to_owned())),
         }
     }
 }
 
 /// Whether `$or` is a choice between keys: two or more objects, none of which is a rule.
-fn are_choices(values: &[Value]) -> bool {
-    let is_choice = |value: &Value| {
-        let mut names = value.as_object().into_iter().flat_map(Map::keys);
-        value.is_object() && !names.any(|name| NAMES_OF_RULES.contains(&name.as_str()))
+fn are_choices(values: &[Json]) -> bool {
+    let is_rule = |(name, _): &Member| NAMES_OF_RULES.contains(&name.as_str());
+    let is_choice = |value: &Json| {
+        let members = value.as_object();
+        members.is_some_and(|members| !members.iter().any(is_rule))
     };
     values.len() >= 2 && values.iter().all(is_choice)
 }

@@ -3,10 +3,12 @@
 use std::net::IpAddr;
 use std::ops::Bound;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::error::PolicyError;
+use crate::json::{Json, Member};
 use crate::number::{Decimal, are_same};
+use crate::text_match::{TextMatch, folded};
 
 /// A rule for the value of a key.
 #[derive(Clone, Debug, PartialEq)]
@@ -15,9 +17,17 @@ pub(crate) enum Rule {
     EqualIgnoringCase(String),
     Prefix(String),
     Suffix(String),
+    Wildcard(TextMatch),
+    /// A prefix or suffix of the [`folded`] value.
+    AffixIgnoringCase(TextMatch),
     /// Any value except these.
     AnythingBut(Vec<Value>),
     AnythingButPrefix(String),
+    /// Any value except strings with one of these prefixes or suffixes.
+    AnythingButAffixes(Vec<TextMatch>),
+    AnythingButWildcards(Vec<TextMatch>),
+    /// Any value except these strings, which are in lower case.
+    AnythingButIgnoringCase(Vec<String>),
     Numeric(Bound<Decimal>, Bound<Decimal>),
     /// A range of IP addresses, inclusive.
     Network(IpAddr, IpAddr),
@@ -27,11 +37,31 @@ pub(crate) enum Rule {
 }
 
 impl Rule {
-    pub(crate) fn parse(written: &Value) -> Result<Rule, PolicyError> {
+    pub(crate) fn parse(written: &Json) -> Result<Rule, PolicyError> {
         match written {
-            Value::Object(members) => named(members),
-            Value::Array(_) => Err(PolicyError::NoMatchValue),
-            value => Ok(Rule::Equal(value.clone())),
+            Json::Object(members) => only_member(members, named),
+            Json::Array(_) => Err(PolicyError::NoMatchValue),
+            Json::Scalar(value) => Ok(Rule::Equal(value.clone())),
+        }
+    }
+
+    /// Whether it is among the [extended rules](crate::FilterPolicy::is_extended).
+    pub(crate) fn is_extended(&self) -> bool {
+        matches!(
+            self,
+            Rule::Wildcard(_)
+                | Rule::AffixIgnoringCase(_)
+                | Rule::AnythingButAffixes(_)
+                | Rule::AnythingButWildcards(_)
+                | Rule::AnythingButIgnoringCase(_)
+        )
+    }
+
+    /// For how many rules it counts in the limit on combinations. Each pattern may search the whole value.
+    pub(crate) fn weight(&self) -> usize {
+        match self {
+            Rule::AnythingButWildcards(patterns) => patterns.len(),
+            _ => 1,
         }
     }
 
@@ -45,6 +75,14 @@ impl Rule {
             }
             Rule::Prefix(prefix) => text.is_some_and(|text| text.starts_with(prefix)),
             Rule::Suffix(suffix) => text.is_some_and(|text| text.ends_with(suffix)),
+            Rule::Wildcard(pattern) => text.is_some_and(|text| pattern.matches(text)),
+            Rule::AffixIgnoringCase(affix) => text.is_some_and(|text| affix.matches(&folded(text))),
+            Rule::AnythingButAffixes(others) | Rule::AnythingButWildcards(others) => {
+                !text.is_some_and(|text| others.iter().any(|other| other.matches(text)))
+            }
+            Rule::AnythingButIgnoringCase(others) => {
+                !text.is_some_and(|text| others.contains(&text.to_lowercase()))
+            }
             Rule::AnythingBut(others) => !others.iter().any(|other| are_equal(other, value)),
             Rule::AnythingButPrefix(prefix) => !text.is_some_and(|text| text.starts_with(prefix)),
             Rule::Numeric(bottom, top) => {
@@ -75,56 +113,114 @@ fn is_within(number: Decimal, bottom: Bound<Decimal>, top: Bound<Decimal>) -> bo
     std::ops::RangeBounds::contains(&(bottom, top), &number)
 }
 
-/// Parses a rule of the form `{"match-type": value}`.
-fn named(members: &Map<String, Value>) -> Result<Rule, PolicyError> {
-    let mut members = members.iter();
-    let (name, value) = members.next().ok_or(PolicyError::NoMatchType)?;
-    if members.next().is_some() {
+/// Parses an object of the form `{"match-type": value}`. An error in its first member is reported before a second one.
+fn only_member(
+    members: &[Member],
+    parse: impl FnOnce(&str, &Json) -> Result<Rule, PolicyError>,
+) -> Result<Rule, PolicyError> {
+    let (name, value) = members.first().ok_or(PolicyError::NoMatchType)?;
+    let rule = parse(name, value)?;
+    if members.len() > 1 {
         return Err(PolicyError::SeveralMatchTypes);
     }
-    let text = |rule| {
-        let text = value.as_str().map(str::to_owned);
-        text.ok_or(PolicyError::NotAString(rule))
-    };
-    match name.as_str() {
-        "prefix" => text("prefix").map(Rule::Prefix),
-        "suffix" => text("suffix").map(Rule::Suffix),
-        "equals-ignore-case" => {
-            text("equals-ignore-case").map(|text| Rule::EqualIgnoringCase(text.to_lowercase()))
-        }
-        "exists" => match value {
-            Value::Bool(true) => Ok(Rule::Exists),
-            Value::Bool(false) => Ok(Rule::Absent),
-            _ => Err(PolicyError::NotABoolean),
-        },
-        "anything-but" => anything_but(value),
-        "numeric" => match value {
-            Value::Array(expression) => numeric(expression),
-            _ => Err(PolicyError::NumericNotAnArray),
-        },
-        // AWS's message says `prefix` here.
-        "cidr" => network(&text("prefix")?),
-        _ => Err(PolicyError::UnknownMatchType(name.clone())),
+    Ok(rule)
+}
+
+fn string(value: &Json, match_type: &'static str) -> Result<String, PolicyError> {
+    let text = value.as_str().map(str::to_owned);
+    text.ok_or(PolicyError::NotAString(match_type))
+}
+
+/// Reads a string or a list of strings.
+fn strings(value: &Json, match_type: &'static str) -> Result<Vec<String>, PolicyError> {
+    match value {
+        Json::Array(values) if values.is_empty() => Err(PolicyError::EmptyArray),
+        Json::Array(values) => values.iter().map(|it| string(it, match_type)).collect(),
+        value => Ok(vec![string(value, match_type)?]),
     }
 }
 
-fn anything_but(value: &Value) -> Result<Rule, PolicyError> {
-    let others = match value {
-        Value::String(_) | Value::Number(_) => vec![value.clone()],
-        Value::Array(others) => others.clone(),
-        Value::Object(members) => {
-            let mut members = members.iter();
-            let (name, value) = members.next().ok_or(PolicyError::NoMatchType)?;
-            if name != "prefix" {
-                return Err(PolicyError::UnsupportedAnythingBut(name.clone()));
-            }
-            if members.next().is_some() {
-                return Err(PolicyError::SeveralMatchTypes);
-            }
-            let prefix = value.as_str().ok_or(PolicyError::NotAString("prefix"))?;
-            return Ok(Rule::AnythingButPrefix(prefix.to_owned()));
+/// Parses the value of a match type.
+fn named(name: &str, value: &Json) -> Result<Rule, PolicyError> {
+    match (name, value) {
+        ("prefix", Json::Object(members)) => ignoring_case("prefix", TextMatch::Prefix, members),
+        ("suffix", Json::Object(members)) => ignoring_case("suffix", TextMatch::Suffix, members),
+        ("prefix", _) => string(value, "prefix").map(Rule::Prefix),
+        ("suffix", _) => string(value, "suffix").map(Rule::Suffix),
+        ("wildcard", _) => TextMatch::wildcard(&string(value, "wildcard")?).map(Rule::Wildcard),
+        ("equals-ignore-case", _) => {
+            let text = string(value, "equals-ignore-case")?;
+            Ok(Rule::EqualIgnoringCase(text.to_lowercase()))
         }
-        Value::Null | Value::Bool(_) => return Err(PolicyError::NoAnythingButValue),
+        ("exists", Json::Scalar(Value::Bool(true))) => Ok(Rule::Exists),
+        ("exists", Json::Scalar(Value::Bool(false))) => Ok(Rule::Absent),
+        ("exists", _) => Err(PolicyError::NotABoolean),
+        ("anything-but", Json::Object(members)) => only_member(members, anything_but_matching),
+        ("anything-but", _) => anything_but(value.to_value()),
+        ("numeric", _) => match value.to_value() {
+            Value::Array(expression) => numeric(&expression),
+            _ => Err(PolicyError::NumericNotAnArray),
+        },
+        // AWS's message says `prefix` here.
+        ("cidr", _) => network(&string(value, "prefix")?),
+        _ => Err(PolicyError::UnknownMatchType(name.to_owned())),
+    }
+}
+
+/// Parses `{"equals-ignore-case": "text"}` within `prefix` or `suffix`.
+fn ignoring_case(
+    match_type: &'static str,
+    affix: fn(String) -> TextMatch,
+    members: &[Member],
+) -> Result<Rule, PolicyError> {
+    only_member(members, |name, value| {
+        if name != "equals-ignore-case" {
+            return Err(PolicyError::UnsupportedNested(match_type, name.to_owned()));
+        }
+        let text = string(value, "equals-ignore-case")?;
+        Ok(Rule::AffixIgnoringCase(affix(folded(&text))))
+    })
+}
+
+/// Parses a match type within `anything-but`.
+fn anything_but_matching(name: &str, value: &Json) -> Result<Rule, PolicyError> {
+    let affixes = |match_type, affix: fn(String) -> TextMatch| {
+        let texts = strings(value, match_type)?;
+        if texts.iter().any(String::is_empty) {
+            return Err(PolicyError::EmptyAffix);
+        }
+        Ok(Rule::AnythingButAffixes(
+            texts.into_iter().map(affix).collect(),
+        ))
+    };
+    match (name, value.as_str()) {
+        ("prefix", Some(prefix)) => Ok(Rule::AnythingButPrefix(prefix.to_owned())),
+        ("prefix", None) => affixes("prefix", TextMatch::Prefix),
+        ("suffix", _) => affixes("suffix", TextMatch::Suffix),
+        ("wildcard", _) => {
+            let patterns = strings(value, "wildcard")?;
+            let patterns = patterns.iter().map(|it| TextMatch::wildcard(it));
+            Ok(Rule::AnythingButWildcards(
+                patterns.collect::<Result<_, _>>()?,
+            ))
+        }
+        ("equals-ignore-case", _) => {
+            let texts = strings(value, "equals-ignore-case")?;
+            let texts = texts.iter().map(|text| text.to_lowercase());
+            Ok(Rule::AnythingButIgnoringCase(texts.collect()))
+        }
+        _ => Err(PolicyError::UnsupportedAnythingBut(name.to_owned())),
+    }
+}
+
+/// Parses `anything-but` with a value or a list of values.
+fn anything_but(value: Value) -> Result<Rule, PolicyError> {
+    let others = match value {
+        Value::String(_) | Value::Number(_) => vec![value],
+        Value::Array(others) => others,
+        Value::Null | Value::Bool(_) | Value::Object(_) => {
+            return Err(PolicyError::NoAnythingButValue);
+        }
     };
     let are_texts = others.iter().all(Value::is_string);
     let are_numbers = others.iter().all(Value::is_number);

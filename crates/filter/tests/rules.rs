@@ -220,10 +220,7 @@ fn invalid_policies_are_rejected_with_the_messages_of_sns() {
             r#"{"key":[{"prefix":"a","suffix":"b"}]}"#,
             "Only one key allowed in match expression",
         ),
-        (
-            r#"{"key":[{"wildcard":"a*"}]}"#,
-            "Unrecognized match type wildcard",
-        ),
+        (r#"{"key":[{"glob":"a*"}]}"#, "Unrecognized match type glob"),
         (
             r#"{"key":[{"suffix":1}]}"#,
             "suffix match pattern must be a string",
@@ -233,8 +230,8 @@ fn invalid_policies_are_rejected_with_the_messages_of_sns() {
             "exists match pattern must be either true or false.",
         ),
         (
-            r#"{"key":[{"anything-but":{"suffix":"a"}}]}"#,
-            "Unsupported anything-but pattern: suffix",
+            r#"{"key":[{"anything-but":{"cidr":"a"}}]}"#,
+            "Unsupported anything-but pattern: cidr",
         ),
         (
             r#"{"key":[{"cidr":"10.0.0.0"}]}"#,
@@ -363,4 +360,136 @@ fn nested_lists_do_not_take_exponential_time() {
         element(keys.len())
     );
     assert!(matches(&policy, &body(&with)));
+}
+
+#[test]
+fn wildcards_and_nested_match_types_select_strings() {
+    for (rule, matching, others) in [
+        (
+            r#"{"wildcard":"*.png"}"#,
+            r#"["a.png", ".png"]"#,
+            r#"["a.PNG", "a.png2", 1, null]"#,
+        ),
+        (
+            r#"{"wildcard":"ab*ba"}"#,
+            r#"["abba", "ab-é-ba"]"#,
+            r#"["aba", "xabba"]"#,
+        ),
+        (
+            r#"{"wildcard":"*a*ab*"}"#,
+            r#"["aab", "-a-a-ab-"]"#,
+            r#"["ab", "aba"]"#,
+        ),
+        (r#"{"wildcard":"*"}"#, r#"["", "a"]"#, "[1, true]"),
+        (
+            r#"{"wildcard":"a?\\*\\\\"}"#,
+            r#"["a?*\\"]"#,
+            r#"["ab*\\", "a?b\\"]"#,
+        ),
+        (
+            r#"{"prefix":{"equals-ignore-case":"ΟΔΟΣ"}}"#,
+            r#"["οδος", "ΟΔΟΣΑ"]"#,
+            r#"["ΑΟΔΟΣ", 1]"#,
+        ),
+        (
+            r#"{"suffix":{"equals-ignore-case":".Png"}}"#,
+            r#"["a.pNG"]"#,
+            r#"[".pngs"]"#,
+        ),
+        (
+            r#"{"anything-but":{"suffix":".tmp"}}"#,
+            r#"["a.txt", 1]"#,
+            r#"["a.tmp"]"#,
+        ),
+        (
+            r#"{"anything-but":{"suffix":["a","b"]}}"#,
+            r#"["abc"]"#,
+            r#"["ca", "cb"]"#,
+        ),
+        (
+            r#"{"anything-but":{"prefix":["a","b"]}}"#,
+            r#"["cab"]"#,
+            r#"["ac", "bc"]"#,
+        ),
+        (
+            r#"{"anything-but":{"wildcard":["*/x/*","y"]}}"#,
+            r#"["/x", "yy"]"#,
+            r#"["a/x/b", "y"]"#,
+        ),
+        (
+            r#"{"anything-but":{"equals-ignore-case":"Ab"}}"#,
+            r#"["abc"]"#,
+            r#"["aB"]"#,
+        ),
+    ] {
+        let policy = format!(r#"{{"key":[{rule}]}}"#);
+        let parsed = FilterPolicy::parse(&policy, Scope::MessageBody).expect(rule);
+        assert!(parsed.is_extended(), "{rule}");
+        assert!(!parsed.matches(&body(r#"{"other":"a"}"#)), "{rule}");
+        for (values, expected) in [(matching, true), (others, false)] {
+            let values: Vec<serde_json::Value> = serde_json::from_str(values).expect(values);
+            for value in values {
+                let message = body(&format!(r#"{{"key":{value}}}"#));
+                assert_eq!(parsed.matches(&message), expected, "{rule} {value}");
+            }
+        }
+    }
+    let plain = r#"{"key":[{"anything-but":{"prefix":""}},{"prefix":"a"},{"suffix":"*"}]}"#;
+    let plain = FilterPolicy::parse(plain, Scope::MessageBody).expect("a policy");
+    assert!(!plain.is_extended());
+}
+
+#[test]
+fn invalid_wildcards_and_nested_match_types_are_rejected() {
+    let many = format!(
+        r#"{{"anything-but":{{"wildcard":[{}]}}}}"#,
+        [r#""*a*""#; 151].join(",")
+    );
+    for (rule, message) in [
+        (
+            r#"{"wildcard":"a**b"}"#,
+            "Consecutive wildcard characters at pos 2",
+        ),
+        (
+            r#"{"wildcard":"a\\b"}"#,
+            "Invalid escape character at pos 2",
+        ),
+        (
+            r#"{"wildcard":["a"]}"#,
+            "wildcard match pattern must be a string",
+        ),
+        (r#"{"wildcard":"*a*b*c*"}"#, "Filter policy is too complex"),
+        (many.as_str(), "Filter policy is too complex"),
+        (
+            r#"{"prefix":{"suffix":"a"}}"#,
+            "Unsupported prefix pattern: suffix",
+        ),
+        (
+            r#"{"anything-but":{"suffix":""}}"#,
+            "Null prefix/suffix not allowed",
+        ),
+        (
+            r#"{"anything-but":{"suffix":[]}}"#,
+            "Empty arrays are not allowed",
+        ),
+    ] {
+        refusals(&[(&format!(r#"{{"key":[{rule}]}}"#), message)]);
+    }
+}
+
+#[test]
+fn the_first_error_in_the_text_is_reported() {
+    refusals(&[
+        (
+            r#"{"key":{"suffix":"v","prefix":"v"}}"#,
+            "\"suffix\" must be an object or an array",
+        ),
+        (r#"{"b":[],"a":1}"#, "Empty arrays are not allowed"),
+        (
+            r#"{"key":[{"suffix":1,"prefix":"a"}]}"#,
+            "suffix match pattern must be a string",
+        ),
+    ]);
+    // Stored policies may repeat a key.
+    assert!(matches(r#"{"a":1,"a":[2]}"#, &body(r#"{"a":2}"#)));
 }

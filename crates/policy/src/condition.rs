@@ -5,13 +5,11 @@ use std::net::IpAddr;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
 
-use crate::condition_key::{ConditionKey, Context, ContextValue};
+use crate::condition_key::{ConditionKey, ContextValue};
 use crate::moment::seconds;
+use crate::partition;
 use crate::subnet::Subnet;
-use crate::wildcard::Pattern;
-
-/// `${*}`, `${?}` and `${$}` stand for the literal characters.
-const SPECIAL_CHARACTERS: [&str; 3] = ["*", "?", "$"];
+use crate::variable::Values;
 
 /// One operator and key of a `Condition`. All of them must hold.
 #[derive(Clone, Debug, PartialEq)]
@@ -102,15 +100,20 @@ impl Condition {
     }
 
     /// Whether the condition holds for a request with these condition keys.
-    pub(crate) fn holds(&self, context: &Context<'_>) -> bool {
-        let value = self.key.as_ref().and_then(context);
+    pub(crate) fn holds(&self, request: Values<'_>) -> bool {
+        let value = self.key.as_ref().and_then(request.context);
         if self.test == Test::Absent {
             let is_absent = Wanted::Flag(value.is_none());
             return self.values.contains(&is_absent);
         }
+        let is_wanted = |value: &str| self.values.iter().any(|it| self.fits(value, it, request));
         let passes = |value: &String| {
-            let mut wanted = self.values.iter();
-            wanted.any(|wanted| self.fits(value, wanted, context)) != self.is_negated
+            let is_wanted = if self.key.as_ref().is_some_and(ConditionKey::is_arn) {
+                partition::either(value, is_wanted)
+            } else {
+                is_wanted(value)
+            };
+            is_wanted != self.is_negated
         };
         match (value, self.quantifier) {
             (None, _) => self.when_absent,
@@ -121,19 +124,20 @@ impl Condition {
         }
     }
 
-    fn fits(&self, value: &str, wanted: &Wanted, context: &Context<'_>) -> bool {
+    fn fits(&self, value: &str, wanted: &Wanted, request: Values<'_>) -> bool {
         match (self.test, wanted) {
-            (Test::Equal, Wanted::Text(wanted)) => {
-                filled_in(wanted, context).is_some_and(|wanted| wanted == value)
-            }
-            (Test::EqualIgnoringCase, Wanted::Text(wanted)) => filled_in(wanted, context)
+            (Test::Equal, Wanted::Text(wanted)) => request
+                .filled_in(wanted)
+                .is_some_and(|wanted| wanted == value),
+            (Test::EqualIgnoringCase, Wanted::Text(wanted)) => request
+                .filled_in(wanted)
                 .is_some_and(|wanted| wanted.to_lowercase() == value.to_lowercase()),
-            (Test::Like, Wanted::Text(wanted)) => {
-                pattern(wanted, context).is_some_and(|wanted| wanted.matches(value))
-            }
-            (Test::Arn, Wanted::Text(wanted)) => {
-                pattern(wanted, context).is_some_and(|wanted| wanted.matches_arn(value))
-            }
+            (Test::Like, Wanted::Text(wanted)) => request
+                .pattern(wanted)
+                .is_some_and(|wanted| wanted.matches(value)),
+            (Test::Arn, Wanted::Text(wanted)) => request
+                .pattern(wanted)
+                .is_some_and(|wanted| wanted.matches_arn(value)),
             (Test::Bool, Wanted::Flag(wanted)) => {
                 value.eq_ignore_ascii_case(if *wanted { "true" } else { "false" })
             }
@@ -236,59 +240,4 @@ fn wanted(how: Test, value: &Value) -> Result<Wanted, String> {
             bytes.map_err(|_| format!("{text:?} is not valid base64"))
         }
     }
-}
-
-/// Replaces variables such as `${aws:username}` by the request's values. `None` if the request lacks one of them:
-/// such a text matches nothing.
-fn filled_in(text: &str, context: &Context<'_>) -> Option<String> {
-    let mut filled = String::new();
-    fill_in(text, context, |part| {
-        filled.push_str(match part {
-            Part::Written(text) | Part::Value(text) => text,
-        });
-    })?;
-    Some(filled)
-}
-
-/// The same for a text in which `*` and `?` are wildcards. In the request's values, they are not.
-pub(crate) fn pattern(text: &str, context: &Context<'_>) -> Option<Pattern> {
-    let mut pattern = Pattern::default();
-    fill_in(text, context, |part| match part {
-        Part::Written(text) => pattern.add(text),
-        Part::Value(text) => pattern.add_literally(text),
-    })?;
-    Some(pattern)
-}
-
-enum Part<'t> {
-    Written(&'t str),
-    Value(&'t str),
-}
-
-fn fill_in(text: &str, context: &Context<'_>, mut add: impl FnMut(Part<'_>)) -> Option<()> {
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once("${") {
-        let (name, after) = after.split_once('}')?;
-        add(Part::Written(before));
-        if SPECIAL_CHARACTERS.contains(&name) {
-            add(Part::Value(name));
-        } else if let ContextValue::One(value) = context(&ConditionKey::named(name)?)? {
-            add(Part::Value(&value));
-        } else {
-            return None;
-        }
-        rest = after;
-    }
-    add(Part::Written(rest));
-    Some(())
-}
-
-/// The first variable in a text that requests never have.
-pub(crate) fn unknown_variable(text: &str) -> Option<&str> {
-    let mut variables = text.split("${").skip(1);
-    variables.find_map(|rest| {
-        let name = rest.split_once('}').map_or(rest, |(name, _)| name);
-        let is_known = SPECIAL_CHARACTERS.contains(&name) || ConditionKey::named(name).is_some();
-        (!is_known).then_some(name)
-    })
 }

@@ -106,6 +106,12 @@ condition_keys! {
 }
 
 impl ConditionKey {
+    /// Whether its value can be the ARN of a user, queue or topic.
+    pub(crate) fn is_arn(&self) -> bool {
+        use ConditionKey as Key;
+        matches!(self, Key::PrincipalArn | Key::SourceArn | Key::SnsEndpoint)
+    }
+
     /// Whether requests of this caller already had this condition key when [legacy policies](crate::Policy::legacy)
     /// were set.
     pub(crate) fn is_known_to_legacy_policies(&self, caller: Caller<'_>) -> bool {

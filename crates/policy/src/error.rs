@@ -23,7 +23,7 @@ pub enum PolicyError {
         /// The duplicate key.
         key: String,
     },
-    /// A condition uses a key that requests never have, so it would be always true or always false.
+    /// A condition uses a key that AWS does not have either. It is probably misspelled.
     #[error("Condition in statement {statement}: requests never have the key {key}")]
     ConditionKey {
         /// The position of the statement, counted from 1.

@@ -20,20 +20,23 @@
 //! ```
 //!
 //! Start with `policy`, then read `statement` and `principal` (to which requests a statement applies), and
-//! `condition` and `condition_key` (further restrictions).
+//! `condition`, `condition_key` and `variable` (further restrictions).
 
+mod absent_key;
 mod caller;
 mod condition;
 mod condition_key;
 mod error;
 mod listed;
 mod moment;
+mod partition;
 mod policy;
 mod principal;
 mod repeated_key;
 mod request;
 mod statement;
 mod subnet;
+mod variable;
 mod wildcard;
 
 pub use caller::Caller;

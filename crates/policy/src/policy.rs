@@ -1,15 +1,20 @@
 //! Parses and evaluates policies.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
+use crate::absent_key::exists_in_aws;
 use crate::caller::Caller;
-use crate::condition_key::{ConditionKey, Context};
+use crate::condition_key::{ConditionKey, ContextValue};
 use crate::error::PolicyError;
 use crate::listed::Listed;
+use crate::partition;
 use crate::principal::{Exceptions, Named};
 use crate::repeated_key::repeated_key;
 use crate::request::Request;
-use crate::statement::{Effect, Kind, Statement, unknown_condition_key};
+use crate::statement::{Effect, Kind, Statement, condition_keys};
+use crate::variable::Values;
 
 /// The first version of the policy language with variables such as `${aws:username}`.
 const WITH_VARIABLES: &str = "2012-10-17";
@@ -18,7 +23,17 @@ const WITH_VARIABLES: &str = "2012-10-17";
 #[derive(Clone, Debug, PartialEq)]
 pub struct Policy {
     statements: Vec<Statement>,
-    is_legacy: bool,
+    age: Age,
+    absent_keys: BTreeSet<String>,
+    has_defaults: bool,
+}
+
+/// The release that stored a policy, as far as it affects the decisions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Age {
+    Legacy,
+    WithoutPartitions,
+    Current,
 }
 
 /// The decision of a policy on a request, with the `Sid` of the decisive statement if it has one.
@@ -55,8 +70,12 @@ impl Policy {
 
     /// Parses a stored policy. Rejects policies with unsupported elements.
     pub fn read(kind: Kind, text: &str) -> Result<Policy, PolicyError> {
-        let statements = statements(text)?;
-        let statements = (1..).zip(&statements).map(|(number, statement)| {
+        let written = statements(text)?;
+        let keys: Vec<_> = written.iter().flat_map(condition_keys).collect();
+        let absent = keys
+            .iter()
+            .filter(|it| ConditionKey::named(it.key).is_none());
+        let statements = (1..).zip(&written).map(|(number, statement)| {
             Statement::parse(kind, statement).map_err(|(what, why)| PolicyError::Part {
                 statement: number,
                 what,
@@ -65,12 +84,14 @@ impl Policy {
         });
         Ok(Policy {
             statements: statements.collect::<Result<_, _>>()?,
-            is_legacy: false,
+            age: Age::Current,
+            absent_keys: absent.map(|it| it.key.to_owned()).collect(),
+            has_defaults: keys.iter().any(|it| it.default.is_some()),
         })
     }
 
     /// Parses a new policy. Also rejects what may have another effect than intended: duplicate keys, `NotPrincipal`
-    /// with `Allow`, and condition keys that requests never have.
+    /// with `Allow`, and condition keys that AWS does not have.
     pub fn read_new(kind: Kind, text: &str) -> Result<Policy, PolicyError> {
         if let Some(key) = repeated_key(text) {
             return Err(PolicyError::Repeated { key });
@@ -87,8 +108,10 @@ impl Policy {
             });
         }
         for (number, statement) in (1..).zip(&statements(text)?) {
-            if let Some(key) = unknown_condition_key(statement) {
-                let statement = number;
+            let mut keys = condition_keys(statement).into_iter().map(|it| it.key);
+            let is_unknown = |key: &&str| ConditionKey::named(key).is_none() && !exists_in_aws(key);
+            if let Some(key) = keys.find(is_unknown) {
+                let (statement, key) = (number, key.to_owned());
                 return Err(PolicyError::ConditionKey { statement, key });
             }
         }
@@ -97,13 +120,34 @@ impl Policy {
 
     /// Marks a policy as legacy. It was set when requests had fewer [condition keys](ConditionKey), and when
     /// `NotPrincipal` excepted all users of a listed account. It is evaluated under both the old and the current
-    /// rules: it allows what both allow, and denies what either denies.
+    /// rules: it allows what both allow, and denies what either denies. It is also
+    /// [without partitions](Policy::without_partitions).
     #[must_use]
     pub fn legacy(self) -> Policy {
         Policy {
-            is_legacy: true,
+            age: Age::Legacy,
             ..self
         }
+    }
+
+    /// Marks a policy that was set when the ARNs of all requests had the partition `aws`, and variables had no default
+    /// values. It is still evaluated in that way.
+    #[must_use]
+    pub fn without_partitions(self) -> Policy {
+        Policy {
+            age: Age::WithoutPartitions,
+            ..self
+        }
+    }
+
+    /// The condition keys in the policy that no request has, as they are written.
+    pub fn absent_keys(&self) -> impl Iterator<Item = &str> {
+        self.absent_keys.iter().map(String::as_str)
+    }
+
+    /// Whether a variable has a default value, as in `${aws:username, 'nobody'}`.
+    pub fn has_default_values(&self) -> bool {
+        self.has_defaults
     }
 
     /// The size of the policy.
@@ -121,29 +165,53 @@ impl Policy {
 
     /// Evaluates the policy for a request. `Deny` takes precedence over `Allow`.
     pub fn evaluate(&self, request: &Request<'_>) -> Decision {
-        let decision = self.evaluate_with(request, request.context);
-        if !self.is_legacy {
+        if self.age == Age::Current {
+            return self.evaluate_as_given(request);
+        }
+        let in_aws = |key: &ConditionKey| match (request.context)(key)? {
+            ContextValue::One(arn) if key.is_arn() => {
+                Some(partition::in_aws(&arn).into_owned().into())
+            }
+            value => Some(value),
+        };
+        let request = Request {
+            resource: &partition::in_aws(request.resource),
+            context: &in_aws,
+            ..*request
+        };
+        let decision = self.evaluate_as_given(&request);
+        if self.age == Age::WithoutPartitions {
             return decision;
         }
         let of_then = |key: &ConditionKey| {
             let was_known = key.is_known_to_legacy_policies(request.caller);
-            was_known.then(|| (request.context)(key)).flatten()
+            was_known.then(|| in_aws(key)).flatten()
         };
-        decision.or_stricter(self.evaluate_with(request, &of_then))
+        decision.or_stricter(self.evaluate_as_given(&Request {
+            context: &of_then,
+            ..request
+        }))
     }
 
-    fn evaluate_with(&self, request: &Request<'_>, context: &Context<'_>) -> Decision {
+    fn evaluate_as_given(&self, request: &Request<'_>) -> Decision {
         let mut decision = Decision::Nothing;
         let action = request.action.to_ascii_lowercase();
-        let exceptions = if self.is_legacy {
+        let exceptions = if self.age == Age::Legacy {
             Exceptions::AccountOrUser
         } else {
             Exceptions::AccountAndUser
         };
-        let about = |statement: &&Statement| statement.is_about(&action, request, context);
+        let values = Values {
+            context: request.context,
+            applies_defaults: self.age == Age::Current,
+        };
+        let partition = partition::of(request.resource);
+        let about = |statement: &&Statement| statement.is_about(&action, request.resource, values);
         for statement in self.statements.iter().filter(about) {
             let label = statement.sid.clone();
-            let named = statement.principals.names(request.caller, exceptions);
+            let named = statement
+                .principals
+                .names(request.caller, partition, exceptions);
             // Earlier releases accepted `NotPrincipal` with `Allow`, which must not allow unsigned requests.
             let is_all_but = matches!(statement.principals, Listed::AllBut(_));
             match (statement.effect, named) {

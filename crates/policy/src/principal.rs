@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::caller::Caller;
 use crate::listed::{Listed, texts};
+use crate::partition;
 
 /// The minimum length of a unique id such as `AIDACKCEVSQ6C2EXAMPLE`.
 const UNIQUE_ID_LETTERS: usize = 16;
@@ -40,16 +41,23 @@ pub(crate) enum Exceptions {
 }
 
 impl Listed<Principal> {
-    /// Whether and how the element refers to the caller.
-    pub(crate) fn names(&self, caller: Caller<'_>, exceptions: Exceptions) -> Option<Named> {
+    /// Whether and how the element refers to the caller, whose request is for a resource in this partition.
+    pub(crate) fn names(
+        &self,
+        caller: Caller<'_>,
+        partition: &str,
+        exceptions: Exceptions,
+    ) -> Option<Named> {
         match self {
-            Listed::These(these) if these.iter().any(|it| it.is(caller)) => Some(Named::Itself),
+            Listed::These(these) if these.iter().any(|it| it.is(caller, partition)) => {
+                Some(Named::Itself)
+            }
             Listed::These(these) => {
                 let is_account = these.iter().any(|it| it.is_account_of(caller));
                 is_account.then_some(Named::Account)
             }
             Listed::AllBut(these) => {
-                let is_excepted = is_excepted(these, caller, exceptions);
+                let is_excepted = is_excepted(these, caller, partition, exceptions);
                 (!is_excepted).then_some(Named::Itself)
             }
         }
@@ -62,9 +70,14 @@ impl Listed<Principal> {
     }
 }
 
-fn is_excepted(these: &[Principal], caller: Caller<'_>, exceptions: Exceptions) -> bool {
+fn is_excepted(
+    these: &[Principal],
+    caller: Caller<'_>,
+    partition: &str,
+    exceptions: Exceptions,
+) -> bool {
     let has = |is: &dyn Fn(&Principal) -> bool| these.iter().any(is);
-    let is_listed = has(&|it| it.is(caller));
+    let is_listed = has(&|it| it.is(caller, partition));
     let Caller::User { account, .. } = caller else {
         return is_listed || has(&|it| it.is_account_of(caller));
     };
@@ -82,11 +95,12 @@ fn is_excepted(these: &[Principal], caller: Caller<'_>, exceptions: Exceptions) 
 }
 
 impl Principal {
-    fn is(&self, caller: Caller<'_>) -> bool {
+    fn is(&self, caller: Caller<'_>, partition: &str) -> bool {
         match (self, caller) {
             (Principal::Everybody, _) => true,
             (Principal::User(named), Caller::User { account, name }) => {
-                *named == format!("arn:aws:iam::{account}:user/{name}")
+                let arn = format!("arn:{partition}:iam::{account}:user/{name}");
+                partition::either(&arn, |arn| arn == named)
             }
             (Principal::Service(named), Caller::Service(name)) => named == name,
             _ => false,

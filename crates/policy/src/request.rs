@@ -10,7 +10,7 @@ pub struct Request<'r> {
     pub caller: Caller<'r>,
     /// The action, for example `sqs:SendMessage`, also for batches.
     pub action: &'r str,
-    /// The ARN of the queue or topic.
+    /// The ARN of the queue or topic, in the partition of its region.
     pub resource: &'r str,
     /// The values of its condition keys.
     pub context: &'r Context<'r>,

@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value};
 
-use crate::condition::{Condition, pattern, unknown_variable};
-use crate::condition_key::{ConditionKey, Context};
+use crate::condition::Condition;
 use crate::listed::{Listed, texts};
+use crate::partition;
 use crate::principal::{Principal, principals};
-use crate::request::Request;
+use crate::variable::{Values, Variable};
 use crate::wildcard::is_like;
 
 const PARTS: [&str; 9] = [
@@ -93,40 +93,35 @@ impl Statement {
     }
 
     /// Whether the statement applies to this action (in lower case) on this resource, and its conditions hold.
-    pub(crate) fn is_about(
-        &self,
-        action: &str,
-        request: &Request<'_>,
-        context: &Context<'_>,
-    ) -> bool {
+    pub(crate) fn is_about(&self, action: &str, resource: &str, request: Values<'_>) -> bool {
         let is_resource = |wanted: &String| {
             if !wanted.contains("${") {
-                return is_like(request.resource, wanted);
+                return partition::either(resource, |arn| is_like(arn, wanted));
             }
-            pattern(wanted, context).is_some_and(|wanted| wanted.matches(request.resource))
+            let wanted = request.pattern(wanted);
+            wanted.is_some_and(|wanted| partition::either(resource, |arn| wanted.matches(arn)))
         };
         let mut conditions = self.conditions.iter();
         self.actions.has(|pattern| is_like(action, pattern))
             && self.resources.has(is_resource)
-            && conditions.all(|condition| condition.holds(context))
+            && conditions.all(|condition| condition.holds(request))
     }
 }
 
-/// The first condition key in a statement that requests never have, in conditions or as a variable.
-pub(crate) fn unknown_condition_key(statement: &Value) -> Option<String> {
+/// The condition keys that a statement refers to, in conditions or as variables.
+pub(crate) fn condition_keys(statement: &Value) -> Vec<Variable<'_>> {
     let operators = statement["Condition"].as_object().into_iter().flatten();
     let keys = operators.filter_map(|(_, keys)| keys.as_object()).flatten();
-    let mut keys = keys.map(|(key, _)| key);
-    let unknown = keys.find(|key| ConditionKey::named(key).is_none()).cloned();
-    unknown.or_else(|| unknown_variable_in(statement).map(str::to_owned))
+    let keys = keys.map(|(key, _)| Variable { key, default: None });
+    keys.chain(variables_in(statement)).collect()
 }
 
-fn unknown_variable_in(value: &Value) -> Option<&str> {
+fn variables_in(value: &Value) -> Vec<Variable<'_>> {
     match value {
-        Value::String(text) => unknown_variable(text),
-        Value::Array(values) => values.iter().find_map(unknown_variable_in),
-        Value::Object(parts) => parts.values().find_map(unknown_variable_in),
-        Value::Null | Value::Bool(_) | Value::Number(_) => None,
+        Value::String(text) => Variable::all_in(text).collect(),
+        Value::Array(values) => values.iter().flat_map(variables_in).collect(),
+        Value::Object(parts) => parts.values().flat_map(variables_in).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
     }
 }
 

@@ -15,8 +15,8 @@ fn new_policies_with_unintended_effects_are_rejected() {
         ),
         (
             r#"{"Effect": "Deny", "Principal": "*", "Action": "*",
-                "Condition": {"StringNotEquals": {"aws:SourceVpce": "vpce-1"}}}"#,
-            "Condition in statement 1: requests never have the key aws:SourceVpce",
+                "Condition": {"StringNotEquals": {"aws:SourceVpcEndpoint": "vpce-1"}}}"#,
+            "Condition in statement 1: requests never have the key aws:SourceVpcEndpoint",
         ),
         (
             r#"{"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "arn:aws:sqs:*:*:${aws:user}-*"}"#,
@@ -137,5 +137,32 @@ fn policies_written_by_common_tools_are_accepted() {
     for (who, policy) in OF_TOOLS {
         let read = Policy::parse(policy);
         assert!(read.is_ok(), "{who}: {read:?}");
+    }
+}
+
+#[test]
+fn condition_keys_of_aws_that_requests_lack_are_accepted_and_listed() {
+    let policy = |key: &str| {
+        let statement = format!(
+            r#"{{"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "arn:aws:sqs:*:*:${{{key}}}",
+                "Condition": {{"StringNotEquals": {{"{key}": "a", "aws:username": "b"}}}}}}"#
+        );
+        let policy = format!(r#"{{"Version": "2012-10-17", "Statement": {statement}}}"#);
+        Policy::read_new(Kind::Resource, &policy)
+    };
+    for key in [
+        "aws:sourceVpce",
+        "aws:PrincipalOrgID",
+        "aws:PrincipalTag/team",
+        "aws:MultiFactorAuthPresent",
+        "lambda:SourceFunctionArn",
+        "token.actions.githubusercontent.com:sub",
+    ] {
+        let policy = policy(key).expect(key);
+        assert_eq!(policy.absent_keys().collect::<Vec<_>>(), [key]);
+    }
+    for key in ["aws:PrincipalTag", "sns:Colour", "SourceVpce", "ec2:"] {
+        let refused = policy(key).expect_err(key);
+        assert!(matches!(refused, PolicyError::ConditionKey { .. }), "{key}");
     }
 }

@@ -197,6 +197,14 @@ impl Channels {
         self.purged_below.remove(&queue);
     }
 
+    /// The size of the items in all channels.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.outgoing
+            .values()
+            .map(|channel| channel.bytes as u64)
+            .sum()
+    }
+
     /// The number of items in all channels.
     pub(crate) fn len(&self) -> u64 {
         let channels = self.outgoing.values();

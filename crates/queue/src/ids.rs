@@ -5,6 +5,26 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+/// The partition of most regions. Earlier releases used it in the policies of all regions.
+pub const AWS_PARTITION: &str = "aws";
+
+/// The partition in the ARNs of a region, as in the table of AWS's SDKs.
+pub fn partition_of(region: &str) -> &'static str {
+    let partitions = [
+        ("cn-", "aws-cn"),
+        ("eu-isoe-", "aws-iso-e"),
+        ("eusc-de-", "aws-eusc"),
+        ("us-gov-", "aws-us-gov"),
+        ("us-iso-", "aws-iso"),
+        ("us-isob-", "aws-iso-b"),
+        ("us-isof-", "aws-iso-f"),
+    ];
+    let found = partitions
+        .iter()
+        .find(|(prefix, _)| region.starts_with(prefix));
+    found.map_or(AWS_PARTITION, |(_, partition)| partition)
+}
+
 /// A queue as clients name it: account, region and name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QueueKey {
@@ -19,12 +39,21 @@ pub struct QueueKey {
 impl QueueKey {
     /// The Amazon Resource Name of the queue.
     pub fn arn(&self) -> String {
-        format!("arn:aws:sqs:{}:{}:{}", self.region, self.account, self.name)
+        self.arn_in(partition_of(&self.region))
     }
 
-    /// Parses an Amazon Resource Name. The queue need not exist.
+    /// The same in another partition.
+    pub fn arn_in(&self, partition: &str) -> String {
+        format!(
+            "arn:{partition}:sqs:{}:{}:{}",
+            self.region, self.account, self.name
+        )
+    }
+
+    /// Parses an Amazon Resource Name of any partition. The queue need not exist.
     pub fn of_arn(arn: &str) -> Option<QueueKey> {
-        let mut parts = arn.strip_prefix("arn:aws:sqs:")?.split(':');
+        let (_partition, rest) = arn.strip_prefix("arn:")?.split_once(':')?;
+        let mut parts = rest.strip_prefix("sqs:")?.split(':');
         let mut part = || parts.next().filter(|part| !part.is_empty());
         let key = QueueKey {
             region: part()?.to_owned(),
@@ -77,7 +106,15 @@ pub struct TopicKey {
 impl TopicKey {
     /// The Amazon Resource Name of the topic.
     pub fn arn(&self) -> String {
-        format!("arn:aws:sns:{}:{}:{}", self.region, self.account, self.name)
+        self.arn_in(partition_of(&self.region))
+    }
+
+    /// The same in another partition.
+    pub fn arn_in(&self, partition: &str) -> String {
+        format!(
+            "arn:{partition}:sns:{}:{}:{}",
+            self.region, self.account, self.name
+        )
     }
 
     /// Whether this is a FIFO topic, which only depends on its name.

@@ -183,6 +183,10 @@ impl Messages {
         self.by_key.len()
     }
 
+    pub(crate) fn content_bytes(&self) -> u64 {
+        self.by_key.content_bytes()
+    }
+
     pub(crate) fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
         self.by_key.iter().map(|(_, message)| message.content)
     }

@@ -18,7 +18,7 @@ use zonemq_planted::{Bug, is_planted};
 
 use crate::channels::Channels;
 use crate::cluster::access_keys::AccessKeys;
-use crate::cluster::legacy_policies::LegacyPolicies;
+use crate::cluster::legacy_policies::{LegacyPolicies, PolicyOf};
 use crate::cluster::members::Members;
 use crate::cluster::rules::{Cluster, Rules};
 use crate::command::{Applied, Batch, Command, CommandError, Event, Outcome, Reply, Sending};
@@ -26,6 +26,7 @@ use crate::ids::{MessageId, QueueKey};
 use crate::message::{ContentPlace, LoggedMessage};
 use crate::messages::move_task::MoveTasks;
 use crate::messages::partition::Partitions;
+use crate::queues::access_policy::Permission;
 use crate::queues::catalog::Catalog;
 use crate::state::clock::QueueClock;
 use crate::state::garbage::Garbage;
@@ -50,7 +51,10 @@ pub struct State {
     pub(crate) topics: Topics,
     pub(crate) access_keys: AccessKeys,
     pub(crate) members: Members,
+    /// Policies from before rules 8.
     pub(crate) legacy_policies: LegacyPolicies,
+    /// Policies from before rules 10.
+    pub(crate) policies_without_partitions: LegacyPolicies,
     pub(crate) channels: Channels,
 }
 
@@ -177,6 +181,7 @@ impl State {
                 }
                 if reply.is_ok() {
                     self.legacy_policies.note(&request.command);
+                    self.policies_without_partitions.note(&request.command);
                 }
                 if is_worth_remembering(&request.command, &reply) {
                     self.sessions.remember(request, reply.clone());
@@ -250,15 +255,11 @@ impl State {
                 Ok(Outcome::Tags(self.catalog.find(queue)?.tags.clone()))
             }
             Command::AddPermission {
-                queue: key,
+                queue,
                 label,
                 accounts,
                 actions,
-            } => {
-                let entry = self.catalog.find_mut(key)?;
-                entry.add_permission(now, key, label, accounts, actions)?;
-                self.update_partition_attributes(key)
-            }
+            } => self.add_permission(queue, label, accounts, actions),
             Command::RemovePermission { queue, label } => {
                 let entry = self.catalog.find_mut(queue)?;
                 entry.remove_permission(now, label)?;
@@ -294,19 +295,42 @@ impl State {
         }
     }
 
+    fn add_permission(
+        &mut self,
+        queue: &QueueKey,
+        label: &str,
+        accounts: &[String],
+        actions: &[String],
+    ) -> Reply<ContentPlace> {
+        let partition = self.partition_in_policy(PolicyOf::Queue(queue), &queue.region);
+        let permission = Permission {
+            label,
+            accounts,
+            actions,
+            partition,
+        };
+        let entry = self.catalog.find_mut(queue)?;
+        entry.add_permission(self.clock.now(), queue, permission)?;
+        self.update_partition_attributes(queue)
+    }
+
     fn advance_clock(&mut self, millis: u64, context: &mut Context<'_>) -> Outcome<ContentPlace> {
         self.clock.advance(millis);
         context.events.push(Event::ClockAdvanced);
         Outcome::ClockAdvanced(self.clock.now())
     }
 
-    /// Switches to the next rules. Policies that exist when requests get all condition keys become legacy policies.
+    /// Switches to the next rules. If they evaluate policies differently, the existing ones are marked.
     pub(crate) fn raise_rules(&mut self, to: Rules) -> Outcome<ContentPlace> {
-        let knew_all = self.cluster.rules.know_all_condition_keys();
+        let before = self.cluster.rules;
         self.cluster.raise(to);
-        if !knew_all && self.cluster.rules.know_all_condition_keys() {
-            self.legacy_policies =
-                LegacyPolicies::of(&self.catalog, &self.topics, &self.access_keys);
+        let begin_to = |know: fn(Rules) -> bool| !know(before) && know(self.cluster.rules);
+        let existing = || LegacyPolicies::of(&self.catalog, &self.topics, &self.access_keys);
+        if begin_to(Rules::know_all_condition_keys) {
+            self.legacy_policies = existing();
+        }
+        if begin_to(Rules::know_partitions) {
+            self.policies_without_partitions = existing();
         }
         Outcome::Done
     }

@@ -381,12 +381,10 @@ impl Topics {
     fn add_permission(
         &mut self,
         key: &TopicKey,
-        label: &str,
-        accounts: &[String],
-        actions: &[String],
+        permission: access_policy::Permission<'_>,
     ) -> Result<(), CommandError> {
         let before = self.find(key)?.policy();
-        let policy = access_policy::of_topic_with_statement(before, key, label, accounts, actions)?;
+        let policy = access_policy::of_topic_with_statement(before, key, permission)?;
         if policy.len() > POLICY_BYTES {
             return Err(CommandError::TooManyPermissions);
         }

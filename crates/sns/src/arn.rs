@@ -1,7 +1,7 @@
 //! Amazon Resource Names of topics and subscriptions.
 
 use zonemq_queue::ids::{SubscriptionId, TopicKey};
-use zonemq_sqs::shared::arn_of_topic;
+use zonemq_sqs::shared::{arn_of_topic, is_partition_of};
 
 use crate::error::Error;
 
@@ -23,7 +23,8 @@ pub(crate) fn topic(arn: Option<&str>, parameter: &str, region: &str) -> Result<
         account: parts[4].to_owned(),
         name: parts[5].to_owned(),
     };
-    let is_ours = parts.len() == PARTS && topic.region == region && arn_of_topic(&topic) == arn;
+    let is_ours = matches!(parts[..], ["arn", partition, "sns", named, _, _]
+        if named == region && is_partition_of(partition, region));
     is_ours
         .then_some(topic)
         .ok_or_else(|| Error::invalid(parameter))

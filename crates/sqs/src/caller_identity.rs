@@ -6,6 +6,7 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Request, Response};
 use zonemq_queue::cluster::asked_by::Proven;
+use zonemq_queue::ids::partition_of;
 
 use crate::caller::{Identity, unverified};
 use crate::defaults::Defaults;
@@ -40,28 +41,34 @@ impl CallerIdentity {
         defaults: &Defaults,
         identity: &Identity,
     ) -> Option<CallerIdentity> {
-        let (account, access_key, name) = match identity {
+        let (account, access_key, region, name) = match identity {
             Identity::Anonymous => return None,
             Identity::Unverified => {
-                let (account, access_key, _) = unverified(request, defaults);
-                (account, access_key, Cow::from("root"))
+                let (account, access_key, region) = unverified(request, defaults);
+                let region = region.unwrap_or(&defaults.region);
+                (account, access_key, region, Cow::from("root"))
             }
             Identity::Signed {
                 account,
                 access_key,
+                region,
                 who,
-                ..
             } => {
                 let name = match who {
                     Proven::User(name) => Cow::from(format!("user/{name}")),
                     Proven::Root | Proven::Anonymous => Cow::from("root"),
                 };
-                (account.as_str(), Some(access_key.as_str()), name)
+                (
+                    account.as_str(),
+                    Some(access_key.as_str()),
+                    region.as_str(),
+                    name,
+                )
             }
         };
         Some(CallerIdentity {
             account: account.to_owned(),
-            arn: format!("arn:aws:iam::{account}:{name}"),
+            arn: format!("arn:{}:iam::{account}:{name}", partition_of(region)),
             user_id: access_key.unwrap_or(account).to_owned(),
         })
     }
@@ -120,5 +127,14 @@ mod tests {
             "{xml}"
         );
         assert_eq!(of(Identity::Anonymous), None);
+    }
+
+    /// Terraform builds its ARNs with this partition.
+    #[test]
+    fn the_arn_of_the_caller_has_the_partition_of_its_region() {
+        let request =
+            asked("AWS4-HMAC-SHA256 Credential=a/20261223/eusc-de-east-1/sts/aws4_request");
+        let caller = CallerIdentity::of(&request, &Defaults::default(), &Identity::Unverified);
+        assert_eq!(caller.unwrap().arn, "arn:aws-eusc:iam::000000000000:root");
     }
 }

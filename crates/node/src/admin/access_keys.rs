@@ -17,11 +17,13 @@ use serde::{Deserialize, Serialize};
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
 use zonemq_queue::cluster::asked_by::{AskedBy, Proven, Transport};
+use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use crate::access::operator_request::OperatorRequest;
+use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::console::group_queries::GroupQuery;
 use crate::encryption::cluster_secrets::ensure_key;
 use crate::leader::service::LeaderService;
@@ -282,6 +284,14 @@ async fn check_policy<W: World>(node: &NodeState<W>, policy: &str) -> Result<(),
     Policy::read_new(Kind::Identity, policy).map_err(|error| {
         error_response(StatusCode::BAD_REQUEST, &format!("the policy: {error}"))
     })?;
+    if needs_next_rules(Kind::Identity, policy)
+        && !node.router.rules_support(Rules::know_partitions).await
+    {
+        return Err(error_response(
+            StatusCode::SERVICE_UNAVAILABLE,
+            NEEDS_NEXT_RULES,
+        ));
+    }
     if node.router.supports_encryption().await {
         return Ok(());
     }

@@ -165,7 +165,8 @@ async fn answer<W: World>(
     {
         return call.unavailable(&why, request_id);
     }
-    if let Err(why) = service_call::adapt_to_rules(&mut command, router).await {
+    let policies_apply = by.as_ref().is_some_and(|by| by.proven.is_some());
+    if let Err(why) = service_call::adapt_to_rules(&mut command, router, policies_apply).await {
         return call.unavailable(why, request_id);
     }
     let mut asked_by = by.or_else(|| call.take_asked_by().map(Box::new));

@@ -3,6 +3,7 @@
 use axum::http::{Request, Response};
 use bytes::Bytes;
 use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::{Publication, TopicCommand};
@@ -11,6 +12,7 @@ use zonemq_sqs::shared::Signatures;
 use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 
 use crate::access::authentication::Denied;
+use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, NewPolicy};
 use crate::routing::router::Router;
 
 /// A valid call to one of the services. Boxed, since it passes through several futures.
@@ -57,8 +59,24 @@ pub(crate) fn decode(
 pub(crate) async fn adapt_to_rules(
     command: &mut Command,
     router: &Router,
+    policies_apply: bool,
 ) -> Result<(), &'static str> {
+    if policies_apply
+        && NewPolicy::of(command).is_some_and(NewPolicy::needs_next_rules)
+        && !router.rules_support(Rules::know_partitions).await
+    {
+        return Err(NEEDS_NEXT_RULES);
+    }
     match command {
+        Command::Topic(about)
+            if about.sets_extended_filter()
+                && !router.rules_support(Rules::know_extended_filters).await =>
+        {
+            return Err(
+                "Filter policies can have wildcards and nested match types ten minutes after all nodes run a release \
+                 that supports them (rules version 10): see `zonemq status`.",
+            );
+        }
         Command::Publish { messages, .. }
             if !messages.iter().all(Publication::is_message)
                 && !router.supports_encryption().await =>

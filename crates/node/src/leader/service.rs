@@ -28,6 +28,7 @@ use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::topic_contracts::ContractChecker;
 use crate::access::policies::authorizer::{Authorizer, States};
+use crate::access::policies::new_policy::NewPolicy;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::message_bodies::Encryption;
 
@@ -91,6 +92,7 @@ impl LeaderService {
         if !is_part && request.command.spans_groups() && self.has_directory().await? {
             return Ok(LeaderReply::Done(Err(CommandError::NeedsDirectory)));
         }
+        let policies_apply = by.as_ref().is_some_and(|by| by.proven.is_some());
         if let Some(by) = by {
             if let Err(mut refusal) = self.allows(&by, &request.command) {
                 // Another group has the policy that may allow it.
@@ -104,6 +106,11 @@ impl LeaderService {
             }
             let changes = request.command.changes_queues();
             request.asked_by = changes.then(|| Box::new(by.for_the_log()));
+        }
+        if (policies_apply || matches!(request.command, Command::AccessKey(_)))
+            && let Some(policy) = NewPolicy::of(&request.command)
+        {
+            policy.warn_of_absent_keys();
         }
         let counted = self.message_counters.request(&request.command);
         let reply = self.execute(request).await?;

@@ -4,8 +4,9 @@
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use zonemq_queue::cluster::asked_by::AskedBy;
-use zonemq_queue::command::{Command, CommandError, Outcome};
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::topics::command::TopicError;
 
 use super::route::Route;
 use super::router::{Router, Unavailable};
@@ -37,6 +38,36 @@ impl Router {
             return Ok(Some(CommandError::MoveSourceIsNotDeadLetterQueue));
         }
         Ok(None)
+    }
+
+    /// Executes a ConfirmSubscription in the group that has its token, which is usually that of the topic it names.
+    pub(super) async fn confirm_anywhere(
+        &self,
+        home: &Route,
+        command: &Command,
+        by: Option<&AskedBy>,
+    ) -> Result<Reply, Unavailable> {
+        let unknown: Reply = Err(TopicError::TokenIsUnknown.into());
+        let reply = self.execute_in(home, command, by).await?;
+        if reply != unknown {
+            return Ok(reply);
+        }
+        // Checks need no log entries, which anybody could cause with a wrong token.
+        let others = self.groups.routes_to_queues().filter(|it| it.id != home.id);
+        let mut checks = FuturesUnordered::new();
+        for route in others {
+            checks.push(async move { (route, self.check(route, command, by).await) });
+        }
+        while let Some((route, checked)) = checks.next().await {
+            if checked.is_ok_and(|checked| checked != unknown) {
+                let reply = self.execute_in(route, command, by).await?;
+                // Under earlier rules, only the group of the named topic may confirm.
+                if !matches!(reply, Err(CommandError::NeedsDirectory)) {
+                    return Ok(reply);
+                }
+            }
+        }
+        Ok(unknown)
     }
 
     /// Nobody looks at the dead-letter queue of a queue that is created although it exists, or changed although it does

@@ -151,6 +151,8 @@ impl Router {
             let home = self.groups.route(home.unwrap_or(GroupNumber::CLUSTER));
             let reply = if directory.is_in_force() && command.spans_groups() {
                 Box::pin(self.execute_across(home, &command, asked_by)).await?
+            } else if directory.is_in_force() && command.confirmation_token().is_some() {
+                Box::pin(self.confirm_anywhere(home, &command, asked_by)).await?
             } else {
                 self.execute_in(home, &command, asked_by).await?
             };
@@ -276,7 +278,8 @@ impl Router {
         self.rules_support(Rules::know_encryption).await
     }
 
-    async fn rules_support(&self, enough: fn(Rules) -> bool) -> bool {
+    /// Whether the current rules pass this test. In a new cluster, waits until they are settled.
+    pub(crate) async fn rules_support(&self, enough: fn(Rules) -> bool) -> bool {
         let group = self.groups.cluster();
         let is_supported = || group.read(|state| enough(state.cluster().rules));
         if !is_supported() {

@@ -78,6 +78,14 @@ impl Cluster {
         }
     }
 
+    /// The token of the only subscription of an HTTP endpoint to a topic.
+    pub(crate) async fn token_of(&self, topic: &str) -> String {
+        let group = self.nodes[0].groups().swap_remove(group_of(topic));
+        let server = || group.read(|state| state.topics().webhooks().next()?.web_server);
+        group.wait_for(|_| server().is_some()).await;
+        server().unwrap().token.to_string()
+    }
+
     pub(crate) async fn stop(self) {
         futures_util::future::join_all(self.nodes.into_iter().map(Node::shutdown)).await;
     }
@@ -229,6 +237,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         host_names: Vec::new(),
         webhooks_to: Vec::new(),
         metrics_from: Vec::new(),
+        metrics_all_queues: false,
         admin_from: Vec::new(),
     }
 }

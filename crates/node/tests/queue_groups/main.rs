@@ -293,3 +293,31 @@ async fn a_new_cluster_that_asks_for_signatures_still_does_once_it_has_queue_gro
     assert_eq!(cluster.unsigned().await, 403);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_confirms_with_the_arn_of_a_topic_in_another_group() {
+    let (topic, missing) = ("news", "fruit");
+    let cluster = Cluster::start(&[(topic, missing)]).await;
+    cluster
+        .sns("CreateTopic", &[("Name", topic)])
+        .await
+        .unwrap();
+    let endpoint = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/", endpoint.local_addr().unwrap());
+    let (topic_arn, missing_arn) = (topic_arn(topic), topic_arn(missing));
+    let subscribe = [
+        ("TopicArn", &*topic_arn),
+        ("Protocol", "http"),
+        ("Endpoint", &url),
+    ];
+    cluster.sns("Subscribe", &subscribe).await.unwrap();
+    let confirm = async |token: &str| {
+        let input = [("TopicArn", &*missing_arn), ("Token", token)];
+        cluster.sns("ConfirmSubscription", &input).await
+    };
+    let refused = confirm(&"0".repeat(32)).await.unwrap_err();
+    assert!(refused.contains("Invalid parameter: Token"), "{refused}");
+    let confirmed = confirm(&cluster.token_of(topic).await).await.unwrap();
+    assert!(confirmed.contains(&format!("{topic_arn}:")), "{confirmed}");
+    cluster.stop().await;
+}

@@ -7,8 +7,8 @@ use crate::command::{Command, CommandError, Outcome, Reply};
 use crate::ids::QueueKey;
 use crate::queues::attributes::Change;
 use crate::state::State;
-use crate::topics::command::{SubscriptionChange, TopicCommand};
-use crate::topics::endpoint::Endpoint;
+use crate::topics::command::{SubscriptionChange, TopicCommand, TopicError};
+use crate::topics::endpoint::{Endpoint, Token};
 
 impl Command {
     /// Whether other groups than its own may have a say in the command.
@@ -16,6 +16,17 @@ impl Command {
         self.limit_across_groups().is_some()
             || matches!(self, Command::StartMessageMoveTask { .. })
             || !self.mentioned_queues().is_empty()
+    }
+
+    /// The token of a ConfirmSubscription, which may belong to a topic of another group than the one that it names.
+    pub fn confirmation_token(&self) -> Option<Token> {
+        match self {
+            Command::Topic(command) => match **command {
+                TopicCommand::ConfirmWith { token, .. } => Some(token),
+                _ => None,
+            },
+            _ => None,
+        }
     }
 
     /// The queues to which the command will let messages go.
@@ -54,8 +65,13 @@ impl Command {
 
 impl State {
     /// Checks what a command requires of the queues of this group, wherever it will be applied. For a move task, the
-    /// reply names a queue of this group whose dead letters go to its source, if there is one.
+    /// reply names a queue of this group whose dead letters go to its source, if there is one. A confirmation requires
+    /// its token.
     pub fn check_mentions(&self, command: &Command) -> Reply {
+        let token = command.confirmation_token();
+        if token.is_some_and(|token| self.topics.topic_of_token(token).is_none()) {
+            return Err(TopicError::TokenIsUnknown.into());
+        }
         let mut mentioned = command.mentioned_queues();
         mentioned.retain(|queue| self.is_home_of(queue));
         match command {

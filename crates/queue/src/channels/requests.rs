@@ -55,7 +55,16 @@ impl State {
         let home = || command.group(self.directory());
         self.channels.are_used()
             && home().is_some_and(|home| home != self.channels.group)
+            && !self.confirms_own_subscription(command)
             && !is_planted(Bug::DirectoryDisagrees)
+    }
+
+    /// Whether this is a ConfirmSubscription whose token is here. That decides, whichever topic the request names.
+    fn confirms_own_subscription(&self, command: &Command) -> bool {
+        let token = command.confirmation_token();
+        token.is_some_and(|token| {
+            self.cluster.rules.confirm_by_region() && self.topics.topic_of_token(token).is_some()
+        })
     }
 
     /// Whether a queue of this name belongs to this group.

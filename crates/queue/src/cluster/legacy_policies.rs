@@ -1,6 +1,10 @@
-//! Policies that were set before rules 8, when requests had fewer condition keys. With the new keys, such a policy
-//! could grant access that it denied before. So these policies are marked until they are set again, and evaluated
-//! with both sets of keys.
+//! Policies that were set under earlier rules. Under the current ones, such a policy could grant access that it denied
+//! before, so it is marked until it is set again.
+//!
+//! | set before | what was different | how the policy is evaluated |
+//! |---|---|---|
+//! | rules 8 | requests had fewer condition keys | with both sets of keys |
+//! | rules 10 | all ARNs had the partition `aws`, and variables had no default values | as it was then |
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +29,7 @@ pub enum PolicyOf<'p> {
     AccessKey(&'p str),
 }
 
-/// Owners of policies from before rules 8. Clones share them.
+/// Owners of the policies from before one version of the rules. Clones share them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LegacyPolicies(Arc<Owners>);
 
@@ -148,6 +152,7 @@ mod tests {
     use crate::ids::{RequestId, SessionId};
     use crate::queues::attributes::{AttributeChanges, Change};
     use crate::state::State;
+    use crate::state::snapshot::SnapshotAssembly;
     use crate::time::Millis;
 
     const POLICY: &str = r#"{"Statement": []}"#;
@@ -261,5 +266,55 @@ mod tests {
             apply(&mut state, command);
             assert_eq!(are_earlier(&state), then);
         }
+    }
+
+    #[test]
+    fn policies_from_before_rules_10_keep_the_partition_aws_until_they_are_set_again() {
+        let orders = QueueKey {
+            region: "cn-north-1".to_owned(),
+            ..queue("orders")
+        };
+        // Whether the policy gets ARNs of the region's partition.
+        let add_permission = |state: &mut State, label: &str| {
+            let add = Command::AddPermission {
+                queue: orders.clone(),
+                label: label.to_owned(),
+                accounts: vec!["222222222222".to_owned()],
+                actions: vec!["SendMessage".to_owned()],
+            };
+            apply(state, add);
+            let policy = state.queue_policy(&orders).flatten().expect("a policy");
+            assert_ne!(policy.contains("arn:aws:"), policy.contains("arn:aws-cn:"));
+            policy.contains("arn:aws-cn:")
+        };
+        let mut state = State::default();
+        for to in 2..=9 {
+            apply(&mut state, Command::RaiseRules { to: Rules(to) });
+        }
+        let create = Command::CreateQueue {
+            queue: orders.clone(),
+            attributes: Box::default(),
+            tags: BTreeMap::new(),
+            cooldown: Cooldown::Off,
+        };
+        apply(&mut state, create);
+        assert!(!add_permission(&mut state, "before"));
+        apply(&mut state, Command::RaiseRules { to: Rules(10) });
+
+        let mut assembly = SnapshotAssembly::default();
+        for chunk in state.into_chunks() {
+            assembly.push(chunk).expect("a chunk");
+        }
+        let mut state = assembly.finish().expect("a state");
+        assert!(!add_permission(&mut state, "after"));
+        assert!(state.is_policy_without_partitions(PolicyOf::Queue(&orders)));
+        assert!(!state.is_legacy_policy(PolicyOf::Queue(&orders)));
+
+        let set = Command::SetQueueAttributes {
+            queue: orders.clone(),
+            changes: with_policy(),
+        };
+        apply(&mut state, set);
+        assert!(add_permission(&mut state, "again"));
     }
 }

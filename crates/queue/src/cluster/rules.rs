@@ -15,7 +15,8 @@
 //! | 7 | nodes can join and leave | the same |
 //! | 8 | content-based deduplication uses the SHA-256 of the plaintext body, whether or not the body is encrypted, and clusters of releases without encryption begin to encrypt bodies; a new delay of a FIFO queue applies to messages that are already delayed; filter policies treat missing and empty values as SNS does; links that are sent to HTTP endpoints use the URL at which the client reached the service, and an ended subscription gets a new token; ConfirmSubscription checks the topic and supports `AuthenticateOnUnsubscribe`; contracts may add optional properties to their definitions; CancelMessageMoveTask distinguishes a deleted queue from an unknown task; policies have more condition keys, and existing policies are marked, since they are evaluated with the old keys as well; single dead letters can be returned | the same |
 //! | 9 | a cluster can get queue groups | the same |
-//! | 10, only in the simulator's build | message keys have gaps | |
+//! | 10 | filter policies can have wildcards and nested match types; access policies can have all condition keys of AWS, default values of variables, and ARNs in the partition of their region, which AddPermission writes as well, and existing policies are marked, since they keep their decisions; ConfirmSubscription only checks the region of its topic | the release after that |
+//! | 11, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,7 @@ use zonemq_planted::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules of the released build.
-const RELEASED: u16 = 9;
+const RELEASED: u16 = 10;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -125,6 +126,22 @@ impl Rules {
     /// Whether the cluster can get [queue groups](crate::directory).
     pub fn know_queue_groups(self) -> bool {
         self.0 >= 9
+    }
+
+    /// Whether filter policies may be [extended](zonemq_filter::FilterPolicy::is_extended).
+    pub fn know_extended_filters(self) -> bool {
+        self.0 >= 10
+    }
+
+    /// Whether new access policies may have partitions in ARNs, default values of variables, and condition keys that
+    /// requests never have.
+    pub fn know_partitions(self) -> bool {
+        self.0 >= 10
+    }
+
+    /// Whether ConfirmSubscription accepts a token with the ARN of any topic in its region.
+    pub fn confirm_by_region(self) -> bool {
+        self.0 >= 10
     }
 
     /// Whether message keys have gaps, which is only visible when states are compared.

@@ -19,6 +19,7 @@ use crate::topics::subscription::Notification;
 pub(crate) struct Pages {
     by_number: BTreeMap<PageNumber, Arc<Page>>,
     len: u64,
+    content_bytes: u64,
 }
 
 /// The number of a page: message key divided by 64.
@@ -100,6 +101,10 @@ impl Pages {
         self.len
     }
 
+    pub(crate) fn content_bytes(&self) -> u64 {
+        self.content_bytes
+    }
+
     pub(crate) fn get(&self, key: MessageKey) -> Option<&StoredMessage> {
         let (number, bit) = split(key);
         let page = self.by_number.get(&number)?;
@@ -118,6 +123,7 @@ impl Pages {
         let (number, bit) = split(key);
         let page = self.by_number.entry(number).or_default();
         assert_eq!(page.occupied & bit, 0, "a key is used once");
+        self.content_bytes += u64::from(message.content.length);
         Arc::make_mut(page).insert(bit, message);
         self.len += 1;
     }
@@ -132,6 +138,7 @@ impl Pages {
             self.by_number.remove(&number);
         }
         self.len -= 1;
+        self.content_bytes -= u64::from(message.content.length);
         Some(message)
     }
 
@@ -172,6 +179,8 @@ impl Pages {
         number.0.checked_mul(KEYS_IN_A_WORD)?;
         let keys = keys_in(number.0, page.occupied).collect();
         self.len += page.messages.len() as u64;
+        let lengths = page.content_places().map(|place| u64::from(place.length));
+        self.content_bytes += lengths.sum::<u64>();
         self.by_number.insert(number, page);
         Some(keys)
     }

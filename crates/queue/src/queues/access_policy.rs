@@ -9,40 +9,50 @@ use crate::ids::{QueueKey, TopicKey};
 /// The limit of AWS.
 const STATEMENT_LIMIT: usize = 20;
 
+/// The statement that AddPermission adds.
+#[derive(Clone, Copy)]
+pub(crate) struct Permission<'c> {
+    pub(crate) label: &'c str,
+    pub(crate) accounts: &'c [String],
+    pub(crate) actions: &'c [String],
+    /// The partition of its ARNs.
+    pub(crate) partition: &'c str,
+}
+
 /// Adds a statement to the policy of a queue.
 pub(crate) fn with_statement(
     policy: Option<&str>,
     queue: &QueueKey,
-    label: &str,
-    accounts: &[String],
-    actions: &[String],
+    permission: Permission<'_>,
 ) -> Result<String, CommandError> {
+    let arn = queue.arn_in(permission.partition);
     let policy = parsed(policy).unwrap_or_else(|| {
         json!({
             "Version": "2008-10-17",
-            "Id": format!("{}/SQSDefaultPolicy", queue.arn()),
+            "Id": format!("{arn}/SQSDefaultPolicy"),
             "Statement": [],
         })
     });
-    let actions = actions.iter().map(|name| format!("SQS:{name}")).collect();
-    with(policy, &queue.arn(), label, accounts, actions)
+    with(policy, &arn, "SQS", permission)
 }
 
 /// Adds a statement to the policy of a topic.
 pub(crate) fn of_topic_with_statement(
     policy: Option<&str>,
     topic: &TopicKey,
-    label: &str,
-    accounts: &[String],
-    actions: &[String],
+    permission: Permission<'_>,
 ) -> Result<String, CommandError> {
-    let policy = parsed(policy).unwrap_or_else(|| of_topic(topic));
-    let actions = actions.iter().map(|name| format!("SNS:{name}")).collect();
-    with(policy, &topic.arn(), label, accounts, actions)
+    let arn = topic.arn_in(permission.partition);
+    let policy = parsed(policy).unwrap_or_else(|| of_topic_named(topic, &arn));
+    with(policy, &arn, "SNS", permission)
 }
 
 /// The default policy of a topic, which grants all access to its own account.
 pub fn of_topic(topic: &TopicKey) -> Value {
+    of_topic_named(topic, &topic.arn())
+}
+
+fn of_topic_named(topic: &TopicKey, arn: &str) -> Value {
     let actions = [
         "GetTopicAttributes",
         "SetTopicAttributes",
@@ -61,7 +71,7 @@ pub fn of_topic(topic: &TopicKey) -> Value {
             "Sid": "__default_statement_ID",
             "Principal": {"AWS": "*"},
             "Action": actions.map(|action| format!("SNS:{action}")),
-            "Resource": topic.arn(),
+            "Resource": arn,
             "Condition": {"StringEquals": {"AWS:SourceOwner": topic.account}},
         }],
     })
@@ -70,13 +80,22 @@ pub fn of_topic(topic: &TopicKey) -> Value {
 fn with(
     mut policy: Value,
     resource: &str,
-    label: &str,
-    accounts: &[String],
-    actions: Vec<String>,
+    service: &str,
+    permission: Permission<'_>,
 ) -> Result<String, CommandError> {
+    let Permission {
+        label,
+        accounts,
+        actions,
+        partition,
+    } = permission;
+    let actions = actions
+        .iter()
+        .map(|name| format!("{service}:{name}"))
+        .collect();
     let principals = accounts
         .iter()
-        .map(|account| format!("arn:aws:iam::{account}:root"))
+        .map(|account| format!("arn:{partition}:iam::{account}:root"))
         .collect();
     let statement = json!({
         "Sid": label,
@@ -159,13 +178,13 @@ mod tests {
 
     fn add(policy: Option<&str>, label: &str) -> Result<String, CommandError> {
         let accounts = ["222222222222".to_owned()];
-        with_statement(
-            policy,
-            &queue(),
+        let permission = Permission {
             label,
-            &accounts,
-            &["SendMessage".to_owned()],
-        )
+            accounts: &accounts,
+            actions: &["SendMessage".to_owned()],
+            partition: "aws",
+        };
+        with_statement(policy, &queue(), permission)
     }
 
     #[test]

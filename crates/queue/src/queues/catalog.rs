@@ -403,12 +403,10 @@ impl CatalogEntry {
         &mut self,
         now: Millis,
         key: &QueueKey,
-        label: &str,
-        accounts: &[String],
-        actions: &[String],
+        permission: access_policy::Permission<'_>,
     ) -> Result<(), CommandError> {
         let before = self.attributes.policy.as_deref();
-        let policy = access_policy::with_statement(before, key, label, accounts, actions)?;
+        let policy = access_policy::with_statement(before, key, permission)?;
         Arc::make_mut(&mut self.attributes).policy = Some(policy);
         self.last_modified_at = now;
         Ok(())

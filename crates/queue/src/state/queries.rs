@@ -3,7 +3,7 @@
 use super::State;
 use crate::channels::Item;
 use crate::cluster::legacy_policies::PolicyOf;
-use crate::ids::{MoveTaskId, QueueKey, TopicKey};
+use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, TopicKey, partition_of};
 use crate::message::ContentPlace;
 use crate::queues::attributes::Tags;
 use crate::time::{Millis, Seconds};
@@ -161,6 +161,27 @@ impl State {
     /// Whether a policy was set when requests had fewer condition keys.
     pub fn is_legacy_policy(&self, policy: PolicyOf<'_>) -> bool {
         !self.cluster.rules.know_all_condition_keys() || self.legacy_policies.has(policy)
+    }
+
+    /// Whether a policy was set when the ARNs of all requests had the partition `aws`.
+    pub fn is_policy_without_partitions(&self, policy: PolicyOf<'_>) -> bool {
+        !self.cluster.rules.know_partitions() || self.policies_without_partitions.has(policy)
+    }
+
+    /// The partition that a new statement of this policy needs to match requests in a region.
+    pub(crate) fn partition_in_policy(&self, policy: PolicyOf<'_>, region: &str) -> &'static str {
+        if self.is_policy_without_partitions(policy) {
+            AWS_PARTITION
+        } else {
+            partition_of(region)
+        }
+    }
+
+    /// The size of the contents of all messages in queues and channels. Shared contents count for each message.
+    pub fn content_bytes(&self) -> u64 {
+        let partitions = self.partitions.iter();
+        let queued = partitions.map(|(_, partition)| partition.messages.content_bytes());
+        queued.sum::<u64>() + self.channels.bytes()
     }
 
     fn master_key(&self, name: &str) -> Option<String> {

@@ -61,6 +61,8 @@ enum Part {
     LegacyPolicies(LegacyPoliciesPart),
     /// After the legacy policies. Only in clusters with queue groups.
     Channels(ChannelsPart),
+    /// After the channels. Since rules 10.
+    PoliciesWithoutPartitions(LegacyPoliciesPart),
 }
 
 /// Small parts of the state that are stored together.
@@ -86,6 +88,7 @@ impl SnapshotChunk {
             | Part::AccessKeys(_)
             | Part::Members(_)
             | Part::LegacyPolicies(_)
+            | Part::PoliciesWithoutPartitions(_)
             | Part::Channels(_) => None,
         });
         let items = self.parts.iter().filter_map(|part| match part {
@@ -109,7 +112,7 @@ impl Part {
             Part::Topics(part) => part.size_bytes(),
             Part::AccessKeys(part) => part.size_bytes(),
             Part::Members(part) => part.size_bytes(),
-            Part::LegacyPolicies(part) => part.size_bytes(),
+            Part::LegacyPolicies(part) | Part::PoliciesWithoutPartitions(part) => part.size_bytes(),
             Part::Channels(part) => part.size_bytes(),
         }
     }
@@ -164,6 +167,7 @@ impl State {
             access_keys,
             members,
             legacy_policies,
+            policies_without_partitions,
             channels,
         } = self;
         let (catalog, entries) = catalog.into_parts();
@@ -188,6 +192,11 @@ impl State {
             .chain(members.into_parts().map(Part::Members))
             .chain(legacy_policies.into_parts().map(Part::LegacyPolicies))
             .chain(channels.into_parts().map(Part::Channels))
+            .chain(
+                policies_without_partitions
+                    .into_parts()
+                    .map(Part::PoliciesWithoutPartitions),
+            )
             .chain(queues)
     }
 }
@@ -205,6 +214,7 @@ pub struct SnapshotAssembly {
     access_keys: AccessKeys,
     members: Members,
     legacy_policies: LegacyPolicies,
+    policies_without_partitions: LegacyPolicies,
     channels: Channels,
     /// The queue whose messages are being restored.
     partition: Option<(QueueKey, Partition)>,
@@ -281,6 +291,7 @@ impl SnapshotAssembly {
             Part::AccessKeys(part) => self.access_keys.restore(part),
             Part::Members(part) => self.members.restore(part),
             Part::LegacyPolicies(part) => self.legacy_policies.restore(part),
+            Part::PoliciesWithoutPartitions(part) => self.policies_without_partitions.restore(part),
             Part::Channels(part) => self.channels.restore(part),
             Part::Queue(key, entry) => {
                 self.finish_partition()?;
@@ -331,6 +342,7 @@ impl SnapshotAssembly {
             access_keys: self.access_keys,
             members: self.members,
             legacy_policies: self.legacy_policies,
+            policies_without_partitions: self.policies_without_partitions,
             channels: self.channels,
         })
     }

@@ -10,7 +10,9 @@ use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::message::NewMessage;
 use crate::queues::attributes::Tags;
 use crate::topics::endpoint::{Confirmation, NewSubscriber, Scheme, Token, WebServer};
-use crate::topics::subscription::{DeliveryFormat, FilterScope, Subscription, SubscriptionOptions};
+use crate::topics::subscription::{
+    DeliveryFormat, Filter, FilterScope, Subscription, SubscriptionOptions,
+};
 
 /// Attributes of a topic by SNS name.
 pub type TopicAttributes = BTreeMap<String, String>;
@@ -215,6 +217,22 @@ impl TopicCommand {
             | TopicCommand::Tag { topic, .. }
             | TopicCommand::Untag { topic, .. }
             | TopicCommand::ListTags { topic, .. } => Some(topic),
+        }
+    }
+
+    /// Whether the command sets an [extended filter policy](Filter::is_extended).
+    pub fn sets_extended_filter(&self) -> bool {
+        let has_one =
+            |it: &SubscriptionOptions| it.filter.as_ref().is_some_and(Filter::is_extended);
+        match self {
+            TopicCommand::Subscribe { wanted, .. } => has_one(wanted),
+            TopicCommand::SubscribeWith { subscriber, .. }
+            | TopicCommand::SubscribeWebServer { subscriber, .. } => has_one(&subscriber.wanted),
+            TopicCommand::SetSubscription {
+                change: SubscriptionChange::Filter(Some(text)),
+                ..
+            } => Filter::parse(text, FilterScope::MessageBody).is_ok_and(|it| it.is_extended()),
+            _ => false,
         }
     }
 
@@ -443,7 +461,8 @@ pub enum TopicError {
         /// The place in the schema or message, and the reason.
         why: String,
     },
-    /// ConfirmWith: the token belongs to a subscription to another topic. Since rules 8.
+    /// ConfirmWith: the token belongs to a subscription to another topic (since rules 8) in another region (since
+    /// rules 10).
     #[error("the token is for a subscription to another topic")]
     TokenIsOfOtherTopic,
 }

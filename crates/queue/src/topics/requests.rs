@@ -1,9 +1,11 @@
 //! The SNS operations, except publishing.
 
+use crate::cluster::legacy_policies::PolicyOf;
 use crate::command::{Cooldown, Outcome, Reply};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::message::ContentPlace;
 use crate::messages::identity::Identity;
+use crate::queues::access_policy::Permission;
 use crate::queues::attributes::{AttributeChanges, Tags};
 use crate::state::{Context, State};
 use crate::time::Seconds;
@@ -105,8 +107,7 @@ impl State {
                 accounts,
                 actions,
             } => {
-                topics.add_permission(topic, label, accounts, actions)?;
-                return Ok(Outcome::Done);
+                return self.add_topic_permission(topic, label, accounts, actions);
             }
             TopicCommand::SetContract { topic, contract } => {
                 let rules = self.cluster.rules;
@@ -118,6 +119,24 @@ impl State {
             }
         };
         Ok(outcome?)
+    }
+
+    fn add_topic_permission(
+        &mut self,
+        topic: &TopicKey,
+        label: &str,
+        accounts: &[String],
+        actions: &[String],
+    ) -> Reply<ContentPlace> {
+        let partition = self.partition_in_policy(PolicyOf::Topic(topic), &topic.region);
+        let permission = Permission {
+            label,
+            accounts,
+            actions,
+            partition,
+        };
+        self.topics.add_permission(topic, permission)?;
+        Ok(Outcome::Done)
     }
 
     fn delete_topic(&mut self, topic: &TopicKey, context: &mut Context<'_>) -> Reply<ContentPlace> {
@@ -154,7 +173,12 @@ impl State {
         given: Confirmation,
     ) -> Reply<ContentPlace> {
         let now = self.clock.now();
-        let (topic, id) = self.topics.confirm(of, token, given, now)?;
+        let actual = self.topics.topic_of_token(token).filter(|actual| {
+            self.cluster.rules.confirm_by_region()
+                && of.is_some_and(|of| of.region == actual.region)
+        });
+        let of = actual.or(of).cloned();
+        let (topic, id) = self.topics.confirm(of.as_ref(), token, given, now)?;
         let attributes = AttributeChanges {
             message_retention_period: Some(OUTBOX_RETENTION),
             ..AttributeChanges::default()

@@ -155,6 +155,11 @@ impl Filter {
         &self.text
     }
 
+    /// Whether only nodes that [know extended filters](Rules::know_extended_filters) can parse it.
+    pub fn is_extended(&self) -> bool {
+        self.policy.is_extended()
+    }
+
     pub(crate) fn scope(&self) -> FilterScope {
         self.scope
     }

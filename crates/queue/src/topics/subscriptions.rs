@@ -183,6 +183,19 @@ impl Topics {
         }
     }
 
+    /// The topic of the subscription, current or ended, whose endpoint was sent this token.
+    pub fn topic_of_token(&self, token: Token) -> Option<&TopicKey> {
+        let current = self
+            .web_servers
+            .iter()
+            .map(|(key, server)| (key, Some(server)));
+        let ended = self.ended.iter();
+        let ended = ended.map(|(key, ended)| (key, ended.subscriber.web_server.as_ref()));
+        let mut all = current.chain(ended);
+        let found = all.find(|(_, server)| server.is_some_and(|it| it.token == token));
+        found.map(|((topic, _), _)| topic)
+    }
+
     /// Confirms a subscription, or restores an ended one. Confirming twice is not an error.
     pub(super) fn confirm(
         &mut self,

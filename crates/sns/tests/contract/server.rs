@@ -16,6 +16,7 @@ use crate::log::Logged;
 
 pub(crate) struct Server {
     pub(crate) logged: Logged,
+    pub(crate) defaults: Defaults,
     requests: u64,
 }
 
@@ -26,6 +27,7 @@ impl Server {
     pub(crate) fn new() -> Server {
         Server {
             logged: Logged::by(Rules::NEWEST),
+            defaults: Defaults::default(),
             requests: 0,
         }
     }
@@ -66,15 +68,14 @@ impl Server {
             .body(Bytes::from(form))
             .expect("a request");
         assert!(zonemq_sns::is_asked(&request));
-        let response =
-            match zonemq_sns::decode(&request, &Defaults::default(), &Identity::Unverified) {
-                Ok(mut call) => {
-                    let command = call.take_command().expect("a command");
-                    let reply = self.carry_out(command);
-                    call.answer(reply, "request-1")
-                }
-                Err(failure) => failure.into_response("request-1"),
-            };
+        let response = match zonemq_sns::decode(&request, &self.defaults, &Identity::Unverified) {
+            Ok(mut call) => {
+                let command = call.take_command().expect("a command");
+                let reply = self.carry_out(command);
+                call.answer(reply, "request-1")
+            }
+            Err(failure) => failure.into_response("request-1"),
+        };
         let text = std::str::from_utf8(response.body()).expect("UTF-8");
         let document = Document::parse(text).expect("XML");
         let root = document.root_element();
@@ -120,8 +121,8 @@ impl Server {
             .header("x-amz-target", format!("AmazonSQS.{operation}"))
             .body(Bytes::from(input.to_string()))
             .expect("a request");
-        let mut call = zonemq_sqs::decode(&request, &Defaults::default(), &Identity::Unverified)
-            .expect("a call");
+        let mut call =
+            zonemq_sqs::decode(&request, &self.defaults, &Identity::Unverified).expect("a call");
         let reply = call.take_command().map(|command| self.carry_out(command));
         let response = call.answer(reply, "request-1");
         assert_eq!(response.status(), 200, "{response:?}");

@@ -192,13 +192,6 @@ fn web_servers_receive_nothing_until_they_confirm() {
             (400, "InvalidParameter", why),
         );
     }
-    server.ok("CreateTopic", &[("Name", "invoices")]);
-    let other = TOPIC.replace("orders", "invoices");
-    server.refuses(
-        "ConfirmSubscription",
-        &[("TopicArn", &other), ("Token", &token)],
-        (400, "InvalidParameter", "Invalid parameter: Topic"),
-    );
     for _ in 0..2 {
         server.ok("ConfirmSubscription", &confirm(&token));
     }
@@ -294,4 +287,58 @@ fn web_servers_can_restore_a_subscription_within_two_days() {
     server.ok("DeleteTopic", &[("TopicArn", TOPIC)]);
     server.ok("CreateTopic", &[("Name", "orders")]);
     server.refuses("ConfirmSubscription", &confirm, refused);
+}
+
+#[test]
+fn a_token_confirms_with_the_arn_of_any_topic_in_its_region() {
+    let mut server = server_with_a_topic();
+    server.subscribe(TOPIC, "http", "http://127.0.0.1:8080/orders", &[]);
+    let subscriber = |server: &Server| server.logged.state.topics().webhooks().next().expect("one");
+    let token = subscriber(&server)
+        .web_server
+        .expect("a server")
+        .token
+        .to_string();
+    let elsewhere = TOPIC.replace("us-east-1", "eu-west-1");
+    for (region, topic) in [
+        ("eu-west-1", elsewhere.as_str()),
+        ("us-east-1", elsewhere.as_str()),
+        ("us-east-1", "orders"),
+    ] {
+        server.defaults.region = region.to_owned();
+        let refusal = (400, "InvalidParameter", "Invalid parameter: Topic");
+        server.refuses(
+            "ConfirmSubscription",
+            &[("TopicArn", topic), ("Token", &token)],
+            refusal,
+        );
+    }
+    assert!(!subscriber(&server).is_confirmed());
+    let missing = TOPIC.replace("orders", "missing");
+    let confirmed = server.ok(
+        "ConfirmSubscription",
+        &[("TopicArn", &missing), ("Token", &token)],
+    );
+    assert!(
+        confirmed.starts_with(&format!("SubscriptionArn={TOPIC}:")),
+        "{confirmed}"
+    );
+    assert!(subscriber(&server).is_confirmed());
+}
+
+#[test]
+fn filters_with_wildcards_select_messages_after_a_restart() {
+    let mut server = server_with_a_topic();
+    let filter = [
+        ("FilterPolicy", r#"{"file": [{"wildcard": "*.png"}]}"#),
+        ("FilterPolicyScope", "MessageBody"),
+        ("RawMessageDelivery", "true"),
+    ];
+    server.subscribed("pictures", &filter);
+    server.logged.restore_from_snapshot();
+    let [picture, text] = [r#"{"file": "a.png"}"#, r#"{"file": "a.txt"}"#];
+    for message in [picture, text] {
+        server.ok("Publish", &[("TopicArn", TOPIC), ("Message", message)]);
+    }
+    assert_eq!(server.bodies("pictures"), [picture]);
 }

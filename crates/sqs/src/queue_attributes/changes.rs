@@ -236,7 +236,7 @@ impl Setting<'_> {
                     "{invalid} Reason: {error}."
                 )));
             }
-            // AWS has this condition key, and policies do not apply here anyway.
+            // AWS may have added this condition key, and policies do not apply here anyway.
             Err(PolicyError::ConditionKey { .. }) => Policy::parse(self.text),
             policy => policy,
         };

@@ -1,8 +1,8 @@
 //! Evaluates access policies. The leader does, since it has the newest ones. If signatures are not required, no
 //! policy applies.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{Display, Write as _};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use zonemq_policy::{Caller, Decision as PolicyDecision, Kind, Policy, Request};
@@ -55,11 +55,13 @@ pub(crate) struct Authorizer(Arc<Mutex<BTreeMap<(Kind, Age), Policies>>>);
 /// By their texts; `None` for an invalid policy.
 type Policies = BTreeMap<String, Option<Arc<Policy>>>;
 
-/// Condition keys that existed when a policy was set.
+/// The rules under which a policy was set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Age {
     /// Requests had [fewer condition keys](Policy::legacy).
     Earlier,
+    /// ARNs had [no partitions](Policy::without_partitions).
+    WithoutPartitions,
     Current,
 }
 
@@ -318,7 +320,7 @@ impl Authorizer {
             read.err().map(|error| error.to_string())
         };
         let own = own.map(|own| own.text);
-        match (decision, resource, identity) {
+        let explanation = match (decision, resource, identity) {
             (Decision::Allowed, PolicyDecision::Deny(_), _) => {
                 "allowed: the operator can always repair a policy".to_owned()
             }
@@ -364,7 +366,8 @@ impl Authorizer {
                 _,
             ) => "denied: this is for the queue's own account, whatever a policy says".to_owned(),
             _ => "denied: no statement allows it".to_owned(),
-        }
+        };
+        explanation + &absent_keys(requested.policy, own)
     }
 
     /// The parsed policy; `None` if it is invalid.
@@ -380,12 +383,35 @@ impl Authorizer {
         let policy = Policy::read(kind, text).ok();
         let policy = policy.map(|policy| match age {
             Age::Earlier => policy.legacy(),
+            Age::WithoutPartitions => policy.without_partitions(),
             Age::Current => policy,
         });
         let policy = policy.map(Arc::new);
         policies.insert(text.to_owned(), policy.clone());
         policy
     }
+}
+
+/// The end of an explanation that names the condition keys of both policies that no request has.
+fn absent_keys(of_resource: Option<&str>, of_access_key: Option<&str>) -> String {
+    let policies = [
+        (Kind::Resource, of_resource),
+        (Kind::Identity, of_access_key),
+    ];
+    let policies = policies.map(|(kind, text)| Policy::read(kind, text?).ok());
+    let keys: BTreeSet<&str> = policies
+        .iter()
+        .flatten()
+        .flat_map(Policy::absent_keys)
+        .collect();
+    keys.iter().fold(String::new(), |mut text, key| {
+        let _ = write!(
+            text,
+            "; the condition key {} is never present",
+            key.escape_debug()
+        );
+        text
+    })
 }
 
 fn attached_policy<'r>(state: &'r State, id: &'r str) -> Option<AttachedPolicy<'r>> {
@@ -397,6 +423,8 @@ fn attached_policy<'r>(state: &'r State, id: &'r str) -> Option<AttachedPolicy<'
 fn age_of(state: &State, of: PolicyOf<'_>) -> Age {
     if state.is_legacy_policy(of) {
         Age::Earlier
+    } else if state.is_policy_without_partitions(of) {
+        Age::WithoutPartitions
     } else {
         Age::Current
     }
@@ -421,7 +449,7 @@ fn refusal(
     } else if *who == Proven::Anonymous {
         format!("Access to the resource {} is denied.", requested.resource)
     } else {
-        let (arn, action) = (arn(by, who), display_name(&requested.action));
+        let (arn, action) = (arn(by, who, requested), display_name(&requested.action));
         let resource = &requested.resource;
         format!("User: {arn} is not authorized to perform: {action} on resource: {resource} {why}")
     };

@@ -6,7 +6,7 @@ use zonemq_policy::{ConditionKey, ContextValue};
 use zonemq_queue::cluster::asked_by::{AskedBy, Proven, Transport};
 use zonemq_queue::cluster::legacy_policies::PolicyOf;
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::TopicKey;
+use zonemq_queue::ids::{AWS_PARTITION, TopicKey};
 use zonemq_queue::queues::attributes::Tags;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
@@ -49,7 +49,7 @@ impl RequestContext<'_> {
                 Some(ANONYMOUS.into())
             }
             ConditionKey::PrincipalAccount => Some(by.account.clone().into()),
-            ConditionKey::PrincipalArn => is_signed.then(|| arn(by, who).into()),
+            ConditionKey::PrincipalArn => is_signed.then(|| arn(by, who, requested).into()),
             ConditionKey::PrincipalIsAwsService => is_signed.then(|| false.into()),
             ConditionKey::PrincipalType => Some(match who {
                 Proven::Anonymous => "Anonymous".into(),
@@ -125,12 +125,17 @@ impl RequestContext<'_> {
     }
 }
 
-/// The ARN of the caller.
-pub(super) fn arn(by: &AskedBy, who: &Proven) -> String {
+/// The ARN of the caller, in the partition of the resource.
+pub(super) fn arn(by: &AskedBy, who: &Proven, requested: &RequestedAction<'_>) -> String {
+    let partition = requested
+        .resource
+        .split(':')
+        .nth(1)
+        .unwrap_or(AWS_PARTITION);
     let account = &by.account;
     match who {
-        Proven::User(name) => format!("arn:aws:iam::{account}:user/{name}"),
-        Proven::Root | Proven::Anonymous => format!("arn:aws:iam::{account}:root"),
+        Proven::User(name) => format!("arn:{partition}:iam::{account}:user/{name}"),
+        Proven::Root | Proven::Anonymous => format!("arn:{partition}:iam::{account}:root"),
     }
 }
 

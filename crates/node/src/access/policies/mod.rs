@@ -2,4 +2,5 @@
 
 pub(crate) mod authorizer;
 pub(crate) mod condition_keys;
+pub(crate) mod new_policy;
 mod requested_actions;

@@ -3,7 +3,7 @@
 use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
 use zonemq_queue::cluster::legacy_policies::PolicyOf;
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey};
+use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey, partition_of};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::{SubscriptionsOf, TopicCommand};
 
@@ -103,7 +103,7 @@ fn main_action<'r>(
         Command::ListQueues {
             account, region, ..
         } => {
-            let all = format!("arn:aws:sqs:{region}:{account}:");
+            let all = format!("arn:{}:sqs:{region}:{account}:", partition_of(region));
             return Some(RequestedAction::in_account(by, "sqs:ListQueues", all));
         }
         Command::Topic(topic) => return RequestedAction::of_topics(state, by, topic),
@@ -181,11 +181,14 @@ impl<'r> RequestedAction<'r> {
                 authenticated_by: None,
                 ..
             } if is_anonymous(by) => None,
-            // Everybody with the token may confirm, if the policy of the access key allows it.
-            TopicCommand::ConfirmWith { topic, .. } => Some(RequestedAction {
-                formerly: Some("sns:Subscribe"),
-                ..RequestedAction::in_account(by, &action, topic.arn())
-            }),
+            // Everybody with the token may confirm, if the policy of the access key allows it for the token's topic.
+            TopicCommand::ConfirmWith { topic, token, .. } => {
+                let topic = state.topics().topic_of_token(*token).unwrap_or(topic);
+                Some(RequestedAction {
+                    formerly: Some("sns:Subscribe"),
+                    ..RequestedAction::in_account(by, &action, topic.arn())
+                })
+            }
             // Sent by nodes of earlier releases.
             TopicCommand::Confirm { .. } => None,
             TopicCommand::Unsubscribe {
@@ -216,7 +219,7 @@ impl<'r> RequestedAction<'r> {
                 of: SubscriptionsOf::Account { account, region },
                 ..
             } => {
-                let all = format!("arn:aws:sns:{region}:{account}:*");
+                let all = format!("arn:{}:sns:{region}:{account}:*", partition_of(region));
                 Some(RequestedAction::in_account(by, &action, all))
             }
             TopicCommand::ListSubscriptions {

@@ -290,6 +290,8 @@ fn the_snapshot_format_of_legacy_policies_is_stable() {
         ),
     ];
     for (part, bytes) in parts {
-        assert_eq!(encode(&Part::LegacyPolicies(part)), bytes);
+        assert_eq!(encode(&Part::LegacyPolicies(part.clone())), bytes);
+        let without_partitions = encode(&Part::PoliciesWithoutPartitions(part));
+        assert_eq!(without_partitions, [b"\x0b", &bytes[1..]].concat());
     }
 }

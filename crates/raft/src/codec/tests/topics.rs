@@ -312,3 +312,12 @@ fn topics_and_deliveries_round_trip_through_snapshots() {
     }
     assert_eq!(assembly.finish().unwrap(), state);
 }
+
+#[test]
+fn filters_with_wildcards_are_stored_as_text() {
+    let filter = Filter::parse(r#"{"a":[{"wildcard":"*b"}]}"#, FilterScope::MessageBody);
+    let filter = filter.expect("a policy");
+    let bytes = b"\x19{\"a\":[{\"wildcard\":\"*b\"}]}\x01";
+    assert_eq!(encode(&filter)[..], bytes[..]);
+    assert_eq!(decode::<Filter>(bytes).expect("a filter"), filter);
+}

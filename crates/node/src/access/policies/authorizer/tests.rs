@@ -13,6 +13,7 @@ use super::*;
 
 mod every_operation;
 mod examples;
+mod partitions;
 
 const OWNER: &str = "111111111111";
 

@@ -382,7 +382,7 @@ fn policies_of_queues_have_conditions_on_time_address_and_transport() {
 /// These refer to organisations, private networks and sessions, which do not exist here. AWS decides the same for
 /// requests from outside of them.
 #[test]
-fn policies_with_unsupported_condition_keys_are_rejected() {
+fn condition_keys_that_requests_never_have_are_absent_and_explained() {
     let from_outside = || vec![denies(send()), denies(send()).of_newcomer()];
     for (effect, condition, key, requests) in [
         (
@@ -413,6 +413,14 @@ fn policies_with_unsupported_condition_keys_are_rejected() {
         let statement = format!(
             r#"{{"Effect": "{effect}", "Principal": "*", "Action": "sqs:*", "Resource": "*", "Condition": {condition}}}"#
         );
-        check(Of::Queue, &statement, Some(key), requests);
+        check(Of::Queue, &statement, None, requests);
+        let state = state(Some(&format!(r#"{{"Statement": {statement}}}"#)));
+        let (by, action) = (by(OWNER, user()), "sqs:SendMessage");
+        let explained = Authorizer::default().explain(&state, &by, action, &queue(), Millis(1));
+        let explained = explained.expect("the queue exists");
+        assert!(
+            explained.ends_with(&format!("; the condition key {key} is never present")),
+            "{explained}"
+        );
     }
 }

@@ -1,0 +1,44 @@
+//! Policies of queues outside of the partition `aws`, before and after an upgrade.
+
+use zonemq_queue::queues::attributes::{AttributeChanges, Change};
+
+use super::*;
+
+#[test]
+fn a_stored_policy_keeps_its_decisions_until_it_is_set_again() {
+    let queue = QueueKey {
+        region: "us-iso-east-1".to_owned(),
+        ..queue()
+    };
+    for (partition, was_allowed) in [("aws", true), ("aws-iso", false)] {
+        let policy = format!(
+            r#"{{"Statement": {{"Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "{}"}}}}"#,
+            queue.arn_in(partition)
+        );
+        let changes = Box::new(AttributeChanges {
+            policy: Some(Change::Set(policy)),
+            ..AttributeChanges::default()
+        });
+        let is_allowed = |state: &State| {
+            let (by, queue) = (by("222222222222", user()), queue.clone());
+            let command = Command::GetQueueUrl { queue };
+            Authorizer::default()
+                .check(state, &by, &command, Millis(1))
+                .is_ok()
+        };
+        let mut state = state_by(Rules(9), None, None);
+        let create = Command::CreateQueue {
+            queue: queue.clone(),
+            attributes: changes.clone(),
+            tags: BTreeMap::new(),
+            cooldown: Cooldown::Off,
+        };
+        for command in [create, Command::RaiseRules { to: Rules(10) }] {
+            apply(&mut state, [command]);
+            assert_eq!(is_allowed(&state), was_allowed, "{partition}");
+        }
+        let queue = queue.clone();
+        apply(&mut state, [Command::SetQueueAttributes { queue, changes }]);
+        assert!(is_allowed(&state), "{partition}");
+    }
+}

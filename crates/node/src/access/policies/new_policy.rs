@@ -1,0 +1,82 @@
+//! Policies that are being set: whether they must wait for the next rules, and warnings about their condition keys.
+
+use zonemq_policy::{Kind, Policy};
+use zonemq_queue::cluster::access_keys::AccessKeyCommand;
+use zonemq_queue::command::Command;
+use zonemq_queue::queues::attributes::Change;
+use zonemq_queue::topics::command::TopicCommand;
+
+/// Why such a policy is not accepted yet.
+pub(crate) const NEEDS_NEXT_RULES: &str = "Policies can have condition keys that requests never have, default values of variables, and ARNs of the \
+     partitions aws-eusc and aws-iso ten minutes after all nodes run a release that supports them (rules version 10): \
+     see `zonemq status`.";
+
+/// Whether nodes of earlier releases reject a policy, or would not apply it to the ARNs that this release gives out. If
+/// it were set under their rules, it would keep [their decisions](Policy::without_partitions).
+pub(crate) fn needs_next_rules(kind: Kind, text: &str) -> bool {
+    let is_extended =
+        |policy: Policy| policy.absent_keys().next().is_some() || policy.has_default_values();
+    let partitions = ["arn:aws-eusc:", "arn:aws-iso"];
+    partitions.iter().any(|it| text.contains(it)) || Policy::read(kind, text).is_ok_and(is_extended)
+}
+
+/// A policy that a command sets.
+#[derive(Clone, Copy)]
+pub(crate) struct NewPolicy<'c> {
+    kind: Kind,
+    text: &'c str,
+    /// The name of its queue, topic or user.
+    owner: &'c str,
+}
+
+impl<'c> NewPolicy<'c> {
+    pub(crate) fn of(command: &'c Command) -> Option<NewPolicy<'c>> {
+        let (kind, text, owner) = match command {
+            Command::CreateQueue {
+                queue,
+                attributes: changes,
+                ..
+            }
+            | Command::SetQueueAttributes { queue, changes } => match &changes.policy {
+                Some(Change::Set(text)) => (Kind::Resource, text, &queue.name),
+                _ => return None,
+            },
+            Command::Topic(command) => match &**command {
+                TopicCommand::Create {
+                    topic, attributes, ..
+                } => (Kind::Resource, attributes.get("Policy")?, &topic.name),
+                TopicCommand::SetAttribute { topic, name, value } if name == "Policy" => {
+                    (Kind::Resource, value.as_ref()?, &topic.name)
+                }
+                _ => return None,
+            },
+            Command::AccessKey(command) => match &**command {
+                AccessKeyCommand::CreateWithPolicy { policy, user, .. } => {
+                    (Kind::Identity, policy, user)
+                }
+                _ => return None,
+            },
+            _ => return None,
+        };
+        Some(NewPolicy { kind, text, owner })
+    }
+
+    pub(crate) fn needs_next_rules(self) -> bool {
+        needs_next_rules(self.kind, self.text)
+    }
+
+    /// Logs the condition keys that no request has. The client gets no error for them, as in AWS.
+    pub(crate) fn warn_of_absent_keys(self) {
+        let Ok(policy) = Policy::read(self.kind, self.text) else {
+            return;
+        };
+        let keys: Vec<&str> = policy.absent_keys().collect();
+        if !keys.is_empty() {
+            tracing::warn!(
+                of = self.owner,
+                ?keys,
+                "a policy has condition keys that are never present in a request: they are evaluated as absent"
+            );
+        }
+    }
+}
