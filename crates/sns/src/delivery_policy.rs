@@ -1,5 +1,7 @@
 //! SNS's delivery policies: retries and rate limits for deliveries to web servers.
 
+pub(crate) mod validation;
+
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -23,10 +25,48 @@ pub struct DeliveryPolicy {
     retries: u32,
     shortest: Duration,
     longest: Duration,
+    backoff: Backoff,
     /// Maximum number of messages per second. Unlimited if absent.
     rate: Option<NonZeroU32>,
     /// The `Content-Type` of deliveries.
     pub content_type: String,
+}
+
+/// How the delay grows from the minimum to the maximum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Backoff {
+    Linear,
+    Arithmetic,
+    Geometric,
+    Exponential,
+}
+
+impl Backoff {
+    fn named(name: &str) -> Option<Backoff> {
+        match name.to_ascii_lowercase().as_str() {
+            "linear" => Some(Backoff::Linear),
+            "arithmetic" => Some(Backoff::Arithmetic),
+            "geometric" => Some(Backoff::Geometric),
+            "exponential" => Some(Backoff::Exponential),
+            _ => None,
+        }
+    }
+
+    /// The part of `span` after `step` of `steps`. AWS publishes no formulas, so these fit delays that were measured.
+    fn growth(self, span: Duration, step: u32, steps: u32) -> Duration {
+        let share = f64::from(step) / f64::from(steps);
+        match self {
+            Backoff::Linear => span * step / steps,
+            Backoff::Arithmetic => span * (step * (step + 1)) / (steps * (steps + 1)),
+            Backoff::Geometric => span.mul_f64(share.powf(2.2)),
+            Backoff::Exponential => {
+                let seconds = (span.as_secs_f64() + 1.0).powf(share) - 1.0;
+                Duration::try_from_secs_f64(seconds)
+                    .unwrap_or_default()
+                    .min(span)
+            }
+        }
+    }
 }
 
 impl Default for DeliveryPolicy {
@@ -39,6 +79,7 @@ impl Default for DeliveryPolicy {
             retries: 3,
             shortest: Duration::from_secs(20),
             longest: Duration::from_secs(20),
+            backoff: Backoff::Linear,
             rate: None,
             content_type: "text/plain; charset=UTF-8".to_owned(),
         }
@@ -46,8 +87,8 @@ impl Default for DeliveryPolicy {
 }
 
 impl DeliveryPolicy {
-    /// Merges the policies of a topic and a subscription, which takes precedence. Missing and invalid values are
-    /// replaced by defaults.
+    /// Merges the policies of a topic and a subscription, which takes precedence. Missing values are replaced by
+    /// defaults, as are invalid ones, which earlier releases stored.
     pub fn of(topic: Option<&str>, subscription: Option<&str>) -> DeliveryPolicy {
         let parsed = |text: Option<&str>| -> Value {
             text.and_then(|text| serde_json::from_str(text).ok())
@@ -87,6 +128,8 @@ impl DeliveryPolicy {
         self.shortest = delay("minDelayTarget").unwrap_or(self.shortest);
         self.longest = delay("maxDelayTarget").unwrap_or(self.longest);
         self.longest = self.longest.max(self.shortest);
+        let backoff = retries["backoffFunction"].as_str().and_then(Backoff::named);
+        self.backoff = backoff.unwrap_or(self.backoff);
         if let Some(rate) = throttle["maxReceivesPerSecond"].as_u64() {
             self.rate = NonZeroU32::new(u32::try_from(rate).unwrap_or(u32::MAX));
         }
@@ -109,8 +152,7 @@ impl DeliveryPolicy {
     }
 
     /// The delay after this many attempts, including the first one. Returns nothing after the last attempt, or if all
-    /// attempts together would take longer than an hour. The delay grows linearly from the minimum to the maximum,
-    /// whatever the backoff function.
+    /// attempts together would take longer than an hour.
     pub fn delay_after(&self, tries: u32) -> Option<Duration> {
         let retry = tries.checked_sub(1).filter(|retry| *retry < self.retries)?;
         let so_far: Duration = (0..=retry).map(|retry| self.delay_before(retry)).sum();
@@ -129,7 +171,7 @@ impl DeliveryPolicy {
             _ => {
                 let (step, steps) = (retry - grows_from, grows_until - grows_from);
                 let span = self.longest.saturating_sub(self.shortest);
-                self.shortest + span * step / (steps - 1).max(1)
+                self.shortest + self.backoff.growth(span, step, (steps - 1).max(1))
             }
         }
     }
@@ -180,6 +222,26 @@ mod tests {
         assert_eq!(policy.content_type, "application/json");
         let strict = topic.replace("}}}", "},\"disableSubscriptionOverrides\":true}}");
         assert_eq!(delays(&DeliveryPolicy::of(Some(&strict), Some(own))), [20]);
+    }
+
+    #[test]
+    fn delays_grow_by_the_backoff_function() {
+        for (function, expected) in [
+            ("linear", [2, 10, 19, 28, 37, 46, 55, 64]),
+            ("arithmetic", [2, 4, 8, 15, 24, 35, 48, 64]),
+            ("geometric", [2, 2, 5, 11, 20, 31, 46, 64]),
+            ("EXPONENTIAL", [2, 2, 4, 6, 11, 20, 35, 64]),
+        ] {
+            let own = format!(
+                r#"{{"healthyRetryPolicy":{{"numRetries":8,"minDelayTarget":2,"maxDelayTarget":64,
+                    "backoffFunction":"{function}"}}}}"#
+            );
+            assert_eq!(
+                delays(&DeliveryPolicy::of(None, Some(&own))),
+                expected,
+                "{function}"
+            );
+        }
     }
 
     #[test]

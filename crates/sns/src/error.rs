@@ -54,6 +54,14 @@ impl Error {
         Error::new(Kind::InvalidParameter, format!("Invalid parameter: {what}"))
     }
 
+    /// A required member is missing. `path` is its name in AWS's model, which begins in lower case.
+    pub(crate) fn missing(path: &str) -> Error {
+        let message = format!(
+            "1 validation error detected: Value null at '{path}' failed to satisfy constraint: Member must not be null"
+        );
+        Error::new(Kind::ValidationError, message)
+    }
+
     /// The reply does not match the command, which is a bug in zonemq.
     pub(crate) fn unexpected_reply() -> Error {
         Error::new(Kind::InternalError, "The reply does not match the request.")

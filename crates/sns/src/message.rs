@@ -126,13 +126,8 @@ fn attribute(entry: &Parameters, place: &str) -> Result<(String, AttributeValue)
     let name = entry.text("Name").unwrap_or_default();
     check_name(name)?;
     let Some(data_type) = entry.given("Value.DataType") else {
-        return Err(Error::new(
-            Kind::ValidationError,
-            format!(
-                "1 validation error detected: Value null at '{place}messageAttributes.{name}.member.dataType' \
-                 failed to satisfy constraint: Member must not be null"
-            ),
-        ));
+        let path = format!("{place}messageAttributes.{name}.member.dataType");
+        return Err(Error::missing(&path));
     };
     let (base, label) = data_type.split_once('.').unwrap_or((data_type, "none"));
     if !matches!(base, "String" | "Number" | "Binary") || label.is_empty() {

@@ -32,6 +32,11 @@ impl Parameters {
         found.into_values().collect()
     }
 
+    /// Whether a list is in the request. SDKs write an empty list as its name without a value.
+    pub(crate) fn has_list(&self, name: &str) -> bool {
+        self.text(name).is_some() || !self.list(name).is_empty()
+    }
+
     /// The elements of a list.
     pub(crate) fn list(&self, name: &str) -> Vec<Parameters> {
         self.numbered(&format!("{name}.member"))

@@ -26,8 +26,8 @@ const ACTIONS: [&str; 10] = [
 const LABEL_CHARACTERS: usize = 80;
 const ACCOUNT_DIGITS: usize = 12;
 
-/// Rejects policies with unsupported elements. Where policies apply, also rejects condition keys that requests never
-/// have.
+/// Rejects policies with unsupported elements. Where policies apply, also rejects condition keys that AWS does
+/// not have.
 pub(crate) fn check_policy(text: &str, caller: &CalledBy) -> Result<(), Error> {
     match Policy::read_new(Kind::Resource, text) {
         Ok(_) => Ok(()),

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey};
+use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey, partition_of};
 use zonemq_queue::topics::command::{
     Subscriber, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicOutcome,
 };
@@ -18,6 +18,7 @@ use zonemq_sqs::shared::{CalledBy, arn_of_queue, arn_of_topic, queue_of_arn};
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
+use crate::delivery_policy::validation;
 use crate::error::{Error, filter_policy};
 use crate::parameters::Parameters;
 use crate::topics::{PAGE, after, asked, encode};
@@ -181,11 +182,10 @@ fn change(name: &str, value: &str) -> Result<SubscriptionChange, String> {
         "DeliveryPolicy" if value.is_empty() => Ok(SubscriptionChange::DeliveryPolicy(None)),
         "DeliveryPolicy" => {
             let policy: Option<Value> = serde_json::from_str(value).ok();
-            let is_policy =
-                value.len() <= DELIVERY_POLICY_BYTES && policy.is_some_and(|it| it.is_object());
-            let policy =
-                is_policy.then(|| SubscriptionChange::DeliveryPolicy(Some(value.to_owned())));
-            policy.ok_or_else(|| "DeliveryPolicy: failed to parse JSON.".to_owned())
+            let policy = policy.filter(|it| value.len() <= DELIVERY_POLICY_BYTES && it.is_object());
+            let policy = policy.ok_or("DeliveryPolicy: failed to parse JSON.")?;
+            validation::of_subscription(&policy).map_err(|why| format!("DeliveryPolicy: {why}"))?;
+            Ok(SubscriptionChange::DeliveryPolicy(Some(value.to_owned())))
         }
         "ReplayPolicy" => {
             Err("ReplayPolicy: not supported, because topics do not archive messages".to_owned())
@@ -329,7 +329,10 @@ fn attributes(subscriber: &Subscriber) -> Vec<(&'static str, String)> {
         ),
         (
             "SubscriptionPrincipal",
-            format!("arn:aws:iam::{account}:user/zonemq"),
+            format!(
+                "arn:{}:iam::{account}:user/zonemq",
+                partition_of(&topic.region)
+            ),
         ),
     ];
     if let Some(filter) = &subscription.filter {

@@ -14,7 +14,7 @@ use zonemq_sqs::shared::{CalledBy, arn_of_topic};
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
 use crate::contract;
-use crate::delivery_policy::effective_policy;
+use crate::delivery_policy::{effective_policy, validation};
 use crate::error::Error;
 use crate::parameters::Parameters;
 use crate::permissions::check_policy;
@@ -87,6 +87,7 @@ pub(crate) fn create(
     for (name, value) in &attributes {
         let unknown = "Attributes Reason: Unknown attribute";
         check_attribute(&topic, name, value, unknown, caller)?;
+        check_delivery_policy(name, value, "Attributes Reason: ")?;
     }
     if let Some(contract) = contract {
         let contract = contract::checked(&contract)?.first();
@@ -148,6 +149,16 @@ fn check_attribute(
         _ => return Ok(()),
     };
     Err(Error::invalid(format!("{name} Reason: {complaint}")))
+}
+
+/// Checks the members of a delivery policy, if the attribute is one. `place` begins the error message.
+fn check_delivery_policy(name: &str, value: &str, place: &str) -> Result<(), Error> {
+    let policy = (name == "DeliveryPolicy").then(|| serde_json::from_str(value));
+    let Some(Ok(policy)) = policy else {
+        return Ok(());
+    };
+    let checked = validation::of_topic(&policy);
+    checked.map_err(|why| Error::invalid(format!("{place}DeliveryPolicy: {why}")))
 }
 
 /// Whether the attribute configures delivery logs, such as `SQSSuccessFeedbackRoleArn`.
@@ -325,6 +336,7 @@ pub(crate) fn set(
         return Ok((asked(command), ResponseEncoder::done()));
     }
     check_attribute(&topic, name, value, "AttributeName", caller)?;
+    check_delivery_policy(name, value, "")?;
     let command = TopicCommand::SetAttribute {
         topic,
         name: name.to_owned(),
@@ -341,6 +353,9 @@ pub(crate) fn tag(
     input: &Parameters,
     caller: &CalledBy,
 ) -> Result<(Command, ResponseEncoder), Error> {
+    if !input.has_list("Tags") {
+        return Err(Error::missing("tags"));
+    }
     let command = TopicCommand::Tag {
         topic: the_resource(input, caller)?,
         tags: tags(input)?,
@@ -352,6 +367,9 @@ pub(crate) fn untag(
     input: &Parameters,
     caller: &CalledBy,
 ) -> Result<(Command, ResponseEncoder), Error> {
+    if !input.has_list("TagKeys") {
+        return Err(Error::missing("tagKeys"));
+    }
     let command = TopicCommand::Untag {
         topic: the_resource(input, caller)?,
         keys: input.texts("TagKeys"),

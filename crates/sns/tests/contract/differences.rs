@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use zonemq_sns::DeliveryPolicy;
 
 use crate::server::{Server, TOPIC, server_with_a_topic};
 
@@ -187,16 +186,29 @@ const DIFFERENCES: &[Difference] = &[
             server.subscribed("q", &[("RedrivePolicy", &policy.to_string())]);
         },
     ),
-    ("every backoff function is linear", |_| {
-        let policy = |function: &str| {
-            let retries = json!({
-                "numRetries": 5, "minDelayTarget": 1, "maxDelayTarget": 9, "backoffFunction": function,
-            });
-            let policy = json!({"healthyRetryPolicy": retries}).to_string();
-            DeliveryPolicy::of(None, Some(&policy))
-        };
-        assert_eq!(policy("exponential"), policy("linear"));
+    (
+        "a retry policy may omit members, and have delays of 0",
+        |server| {
+            for retries in [
+                json!({"numRetries": 5}),
+                json!({"minDelayTarget": 0, "maxDelayTarget": 0}),
+            ] {
+                let policy = json!({"http": {"defaultHealthyRetryPolicy": retries}});
+                set(server, "DeliveryPolicy", &policy.to_string());
+            }
+        },
+    ),
+    ("a delivery policy may have any content type", |server| {
+        let policy = json!({"http": {"defaultRequestPolicy": {"headerContentType": "text/csv"}}});
+        set(server, "DeliveryPolicy", &policy.to_string());
     }),
+    (
+        "patterns with wildcards only count towards the 150 combinations of a filter policy",
+        |server| {
+            let policy = json!({"file": vec![json!({"wildcard": "*a*b*"}); 150]});
+            server.subscribed("q", &[("FilterPolicy", &policy.to_string())]);
+        },
+    ),
 ];
 
 fn set(server: &mut Server, name: &str, value: &str) {

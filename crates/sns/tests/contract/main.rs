@@ -5,8 +5,10 @@ mod log;
 
 mod answers;
 mod arbitrary;
+mod delivery_policies;
 mod differences;
 mod fifo;
+mod partitions;
 mod server;
 mod subscribers;
 mod topics;

@@ -164,3 +164,22 @@ fn oversized_and_missing_values_are_rejected() {
     let text = "The operation CreatePlatformEndpoint is not supported. See docs/events.md for the supported features of SNS.";
     server.refuses("CreatePlatformEndpoint", &[], (400, "InvalidAction", text));
 }
+
+#[test]
+fn the_lists_of_tag_operations_are_required_but_may_be_empty() {
+    let mut server = server_with_a_topic();
+    for (operation, list, path) in [
+        ("TagResource", "Tags", "tags"),
+        ("UntagResource", "TagKeys", "tagKeys"),
+    ] {
+        let message = format!(
+            "1 validation error detected: Value null at '{path}' failed to satisfy constraint: Member must not be null"
+        );
+        server.refuses(
+            operation,
+            &[("ResourceArn", TOPIC)],
+            (400, "ValidationError", &message),
+        );
+        server.ok(operation, &[("ResourceArn", TOPIC), (list, "")]);
+    }
+}
