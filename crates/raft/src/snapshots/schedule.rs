@@ -1,5 +1,5 @@
-//! Decides when snapshots are taken: by the growth of the log, by the number of deleted messages, and when members have
-//! changed.
+//! Decides when snapshots are taken: by the growth of the log, by the number and size of deleted messages, and when
+//! members have changed.
 //!
 //! A segment of the log can be removed only when no group needs it. So the groups of a node are counted together, and
 //! take their snapshots together, in rounds. Otherwise an idle group would keep every segment that it has written to.
@@ -21,9 +21,9 @@ const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
 /// openraft keeps the latest entries of a group for followers that are slightly behind, however old they are. They are
 /// purged once this many full segments follow theirs.
 const KEPT_SEGMENTS: u64 = 4;
-/// When a group has left, the others may be alone in sparse segments. They need a round for their snapshots, one to purge
-/// their entries, and one to copy what is live.
-const ROUNDS_AFTER_A_MOVE: u8 = 3;
+/// When a group has left, or many bodies were deleted, the rest may be alone in sparse segments. The groups need a round
+/// for their snapshots, one to purge their entries, and one to copy what is live.
+const ROUNDS_TO_FREE_SPACE: u8 = 3;
 
 /// A group in the schedule.
 pub(crate) struct Scheduled {
@@ -34,6 +34,8 @@ pub(crate) struct Scheduled {
     compactor: Compactor,
     bytes_at_last: u64,
     messages_at_last: u64,
+    /// In the snapshot from which the group has started. The entries after it may delete them before the first check.
+    content_bytes_at_start: u64,
     members: MembersSeen,
 }
 
@@ -42,27 +44,34 @@ pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiv
     let mut groups: Vec<Scheduled> = Vec::new();
     let mut checks = interval(SNAPSHOT_CHECK);
     let (mut last, mut rounds_owed) = (Instant::now(), 0);
+    let mut deleted_bodies = DeletedBodies::default();
     loop {
         checks.tick().await;
-        groups.extend(std::iter::from_fn(|| new.try_recv().ok()));
+        while let Ok(group) = new.try_recv() {
+            deleted_bodies.peak_bytes += group.content_bytes_at_start;
+            groups.push(group);
+        }
         let before = groups.len();
         groups.retain(|group| group.raft.metrics().borrow_watched().running_state.is_ok());
         if groups.len() < before {
-            rounds_owed = ROUNDS_AFTER_A_MOVE;
+            rounds_owed = ROUNDS_TO_FREE_SPACE;
         }
         let mut since_last = SinceLast {
             time: last.elapsed(),
             ..SinceLast::default()
         };
-        let mut lacks_members = false;
+        let (mut lacks_members, mut content_bytes) = (false, 0);
         for group in &mut groups {
             since_last.applied_bytes += group.applied_bytes.now() - group.bytes_at_last;
             since_last.messages_before += group.messages_at_last;
             since_last.messages_now += applied::read(&group.applied, State::messages);
+            content_bytes += applied::read(&group.applied, State::content_bytes);
             lacks_members |= group.lacks_members();
         }
         let is_owed = rounds_owed > 0 && since_last.time >= PAUSE;
-        if is_due(since_last, log_bytes) || lacks_members || is_owed {
+        let frees_space = deleted_bodies.is_round_due(since_last, content_bytes, log_bytes);
+        if is_due(since_last, log_bytes) || lacks_members || is_owed || frees_space {
+            deleted_bodies.begin_round(content_bytes);
             rounds_owed -= u8::from(rounds_owed > 0);
             last = Instant::now();
             for group in &mut groups {
@@ -86,6 +95,7 @@ impl Scheduled {
         Scheduled {
             bytes_at_last: 0,
             messages_at_last: applied::read(&applied, State::messages),
+            content_bytes_at_start: applied::read(&applied, State::content_bytes),
             members: MembersSeen::begin(applied::read(&applied, revision)),
             group,
             raft,
@@ -218,6 +228,43 @@ fn is_due(since_last: SinceLast, log_bytes: u64) -> bool {
     has_grown || has_drained
 }
 
+/// The log is calm if it grows by less than this part of the configured size between two checks.
+const CALM: u64 = 128;
+
+/// Frees the space of deleted bodies if the log grows too slowly for that. The rounds wait until it is calm, so they
+/// cost no throughput.
+#[derive(Debug, Default)]
+struct DeletedBodies {
+    /// The largest size of all contents since the last round.
+    peak_bytes: u64,
+    /// The growth of the log since the last round, at the last check.
+    applied_bytes: u64,
+    rounds_owed: u8,
+}
+
+impl DeletedBodies {
+    /// Called at each check, with the current size of all contents. The space must be worth the snapshots, as in
+    /// [`is_due`].
+    fn is_round_due(&mut self, since_last: SinceLast, content_bytes: u64, log_bytes: u64) -> bool {
+        self.peak_bytes = self.peak_bytes.max(content_bytes);
+        let snapshots =
+            u64::from(ROUNDS_TO_FREE_SPACE) * since_last.messages_now * SNAPSHOT_MESSAGE_BYTES;
+        if self.peak_bytes - content_bytes >= log_bytes.max(2 * snapshots) {
+            self.rounds_owed = ROUNDS_TO_FREE_SPACE;
+        }
+        let before = std::mem::replace(&mut self.applied_bytes, since_last.applied_bytes);
+        let is_calm = since_last.applied_bytes.saturating_sub(before) <= log_bytes / CALM;
+        let is_due = self.rounds_owed > 0 && is_calm && since_last.time >= PAUSE;
+        self.rounds_owed -= u8::from(is_due);
+        is_due
+    }
+
+    fn begin_round(&mut self, content_bytes: u64) {
+        self.peak_bytes = content_bytes;
+        self.applied_bytes = 0;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -242,6 +289,36 @@ mod tests {
         assert!(after(PAUSE, 10 * LOG, 5_000_000, 5_000_000));
         assert!(after(PAUSE, 1, 10_000, 4_999));
         assert!(!after(PAUSE, 1, 9_999, 0));
+    }
+
+    /// The rounds after a backlog has shrunk to these messages and bytes, while the log grows this much at each check.
+    fn rounds_after(peak: u64, (messages_now, bytes): (u64, u64), growth: u64) -> usize {
+        let mut deleted = DeletedBodies::default();
+        deleted.begin_round(peak);
+        let mut since_last = SinceLast {
+            messages_now,
+            time: PAUSE,
+            ..SinceLast::default()
+        };
+        let is_due = |_: &u32| {
+            since_last.applied_bytes += growth;
+            let is_due = deleted.is_round_due(since_last, bytes, LOG);
+            if is_due {
+                deleted.begin_round(bytes);
+                since_last.applied_bytes = 0;
+            }
+            is_due
+        };
+        (0..20).filter(is_due).count()
+    }
+
+    #[test]
+    fn deleted_bodies_cause_rounds_if_the_log_is_calm_and_they_outweigh_the_snapshots() {
+        assert_eq!(rounds_after(LOG, (0, 0), 0), 3);
+        assert_eq!(rounds_after(LOG - 1, (0, 0), 0), 0);
+        assert_eq!(rounds_after(20 * LOG, (1_000, 19 * LOG), 1_000), 3);
+        assert_eq!(rounds_after(20 * LOG, (1_000_000, 19 * LOG), 0), 0);
+        assert_eq!(rounds_after(20 * LOG, (0, 0), LOG / 10), 0);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! part of a segment is live, that part is copied to the end of the log, so that the segment can be removed as well.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -32,7 +33,9 @@ struct SnapshotTaken {
 /// Starts a compaction after each snapshot.
 #[derive(Clone, Debug)]
 pub(crate) struct Compactor {
-    taken: mpsc::Sender<SnapshotTaken>,
+    /// The latest snapshot after which no compaction has begun.
+    next: Arc<Mutex<Option<SnapshotTaken>>>,
+    taken: mpsc::Sender<()>,
 }
 
 impl std::fmt::Debug for SnapshotTaken {
@@ -44,7 +47,12 @@ impl std::fmt::Debug for SnapshotTaken {
 impl Compactor {
     /// Starts the task that compacts the log of a group.
     pub(crate) fn start(background: &Background, repair: ContentRepair) -> Compactor {
-        let (taken, mut waiting) = mpsc::channel::<SnapshotTaken>(1);
+        let (taken, mut waiting) = mpsc::channel(1);
+        let compactor = Compactor {
+            next: Arc::default(),
+            taken,
+        };
+        let next = Arc::clone(&compactor.next);
         let work = Work {
             group: repair.group,
             wal: repair.wal.clone(),
@@ -53,17 +61,23 @@ impl Compactor {
             pace: background.compaction_pace.clone(),
         };
         background.compactor.spawn(async move {
-            while let Some(snapshot) = waiting.recv().await {
-                work.compact(&snapshot.state, snapshot.through).await;
+            while waiting.recv().await.is_some() {
+                let snapshot = next.lock().unwrap_or_else(PoisonError::into_inner).take();
+                if let Some(snapshot) = snapshot {
+                    work.compact(&snapshot.state, snapshot.through).await;
+                }
             }
         });
-        Compactor { taken }
+        compactor
     }
 
-    /// Compacts the log after this snapshot. Skipped while an earlier compaction is running: the next snapshot covers
-    /// it.
+    /// Compacts the log after this snapshot. If an earlier compaction is running, only the latest snapshot waits for
+    /// it, since there may be no further one.
     pub(crate) fn snapshot_taken(&self, state: State, through: u64) {
-        let _ = self.taken.try_send(SnapshotTaken { state, through });
+        let snapshot = SnapshotTaken { state, through };
+        *self.next.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot);
+        // If the channel is full, the task will wake up anyway.
+        let _ = self.taken.try_send(());
     }
 }
 

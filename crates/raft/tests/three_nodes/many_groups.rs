@@ -173,6 +173,52 @@ async fn idle_groups_keep_their_messages_but_not_the_segments_around_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_space_of_a_few_large_messages_is_freed_without_further_writes() {
+    let mut cluster = Cluster::new().await;
+    for number in 0..16 {
+        let large = vec![b'x'; usize::try_from(SEGMENT_BYTES * 3 / 4).unwrap()];
+        cluster.send(1, large.into()).await;
+        cluster.send(2, body(2, number)).await;
+    }
+    // Otherwise, the growth of the log would cause the next snapshot.
+    let sent = cluster
+        .replicas(1)
+        .map(|it| it.status().applied_index)
+        .max()
+        .unwrap();
+    for replica in cluster.replicas(1) {
+        replica.wait_for(|now| now.snapshot_index >= sent).await;
+    }
+    let (queue, cooldown) = (queue(), Cooldown::Off);
+    cluster
+        .execute(1, Command::PurgeQueue { queue, cooldown })
+        .await;
+    // The latest four segments are kept for followers.
+    let is_freed = |node: &TestNode| {
+        let segments = node
+            .groups()
+            .flat_map(|group| node.wal.sealed_segments(group.id()));
+        segments
+            .map(|segment| segment.id)
+            .collect::<BTreeSet<_>>()
+            .len()
+            <= 4
+    };
+    let mut checks = tokio::time::interval(Duration::from_millis(100));
+    let freed = async {
+        while !cluster.nodes.values().all(is_freed) {
+            checks.tick().await;
+        }
+    };
+    timeout(3 * TIMEOUT, freed)
+        .await
+        .expect("segments are removed");
+    let expected: Vec<_> = (0..10).map(|number| body(2, number)).collect();
+    assert_eq!(cluster.receive(2).await, expected);
+    cluster.stop(&[1, 2, 3]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_group_elects_another_leader_when_a_node_stops() {
     let mut cluster = Cluster::new().await;
     for (number, stopped) in [(0, 1), (1, 2), (2, 3)] {
