@@ -4,3 +4,4 @@ pub mod balancer;
 pub mod duplicates;
 pub mod format_1;
 pub mod rolling;
+pub mod topic_settings;

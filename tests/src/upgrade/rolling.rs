@@ -15,6 +15,7 @@ use crate::senders::Senders;
 use crate::store::report::Report;
 use crate::upgrade::balancer::Balancer;
 use crate::upgrade::duplicates::Duplicates;
+use crate::upgrade::topic_settings::TopicSettings;
 
 /// From which release.
 #[derive(Args, Clone, Debug)]
@@ -31,6 +32,8 @@ pub struct RollingArgs {
 }
 
 const NODES: [u64; 3] = [1, 2, 3];
+/// The rules version that added topics.
+const WITH_TOPICS: u64 = 4;
 const RAISED_WITHIN: Duration = Duration::from_mins(1);
 const COMPARED_EVERY: u64 = 8192;
 const COMPARED_WITHIN: Duration = Duration::from_mins(5);
@@ -47,6 +50,11 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     let mut senders = Senders::start(std::slice::from_ref(&client), &url, args.clients);
     senders.acknowledge(args.sends).await;
     let before = told(&cluster, 1).await;
+    let settings = if before["rules"].as_u64() >= Some(WITH_TOPICS) {
+        Some(TopicSettings::store(&cluster).await?)
+    } else {
+        None
+    };
     for node in NODES {
         cluster.end(node).await;
         senders.acknowledge(args.sends).await;
@@ -62,6 +70,11 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
             // Two releases side by side: their states are compared, too.
             let last = told(&cluster, node).await["last_log_index"].as_u64();
             passes_comparison(&cluster, last.unwrap_or_default()).await;
+            if let Some(settings) = &settings {
+                settings
+                    .check_beside_earlier_nodes(&cluster, report)
+                    .await?;
+            }
         }
         let rules = told(&cluster, node).await["rules"].clone();
         report.note(&format!("n{node} is upgraded; rules in force"), rules);
@@ -98,6 +111,9 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         are_equal,
     );
 
+    if let Some(settings) = &settings {
+        settings.check_after_upgrade(&cluster, report).await?;
+    }
     queue_groups::check_after_upgrade(&cluster, report).await;
 
     let outcome = senders.finish().await;
@@ -115,6 +131,15 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         received.len() == outcome.acknowledged.len(),
     );
 
+    check_downgrade(&cluster, args, report).await
+}
+
+/// Starts n3 with the earlier release, which does not know the new rules.
+async fn check_downgrade(
+    cluster: &TestCluster,
+    args: &RollingArgs,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     cluster.end(3).await;
     // It may say that the node has ended again.
     cluster.run(&args.from, &["fault", "restart", "n3", "--no-watch"]);
