@@ -9,7 +9,7 @@ use crate::client::view::View;
 use crate::failure::Failure;
 use crate::http;
 use crate::terminal::output::{self, print_line};
-use crate::terminal::style::{one_line, styled};
+use crate::terminal::style::one_line;
 use crate::terminal::table;
 
 const TEXT_CHARS: usize = 40;
@@ -45,7 +45,7 @@ pub(crate) async fn follow(view: &View, id: &str, as_json: bool) -> Result<(), F
         return Ok(());
     }
     let story: Story = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
-    output::text(&styled(&render(&story, id)));
+    output::styled_text(&render(&story, id));
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::http;
 use crate::options::{ClusterArgs, account, queue_name};
 use crate::terminal::output;
-use crate::terminal::style::{one_line, styled};
+use crate::terminal::style::one_line;
 use crate::terminal::table;
 
 #[derive(Args, Debug)]
@@ -128,7 +128,8 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
                 answer + "\n"
             } else {
                 let peeked = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
-                styled(&render(queue, &peeked))
+                output::styled_text(&render(queue, &peeked));
+                return Ok(());
             }
         }
     };

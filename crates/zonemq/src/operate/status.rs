@@ -10,8 +10,7 @@ use crate::client::view::View;
 use crate::failure::Failure;
 use crate::http;
 use crate::options::EndpointArgs;
-use crate::terminal::output::print_line;
-use crate::terminal::style::styled;
+use crate::terminal::output::{print_line, styled_text};
 use crate::terminal::table;
 
 #[derive(Args, Debug)]
@@ -29,7 +28,7 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         let text = serde_json::to_string_pretty(&status).map_err(anyhow::Error::from)?;
         print_line!("{text}");
     } else {
-        print_line!("{}", styled(&table(&status).to_string()));
+        styled_text(&format!("{}\n", table(&status)));
         if !status.queue_groups.is_empty() {
             print_line!("{}", table_of_groups(&status.queue_groups));
             if let Some(nodes) = nodes_for_a_backup(&status.queue_groups) {

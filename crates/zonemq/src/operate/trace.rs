@@ -16,7 +16,6 @@ use crate::http;
 use crate::operate::correlation;
 use crate::options::ClusterArgs;
 use crate::terminal::output::{self, print_line};
-use crate::terminal::style::styled;
 use crate::terminal::table;
 
 #[derive(Args, Debug)]
@@ -116,7 +115,7 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
         let text = serde_json::to_string_pretty(&nodes).map_err(anyhow::Error::from)?;
         print_line!("{text}");
     } else {
-        output::text(&styled(&render(&nodes)));
+        output::styled_text(&render(&nodes));
     }
     if nodes.iter().all(|node| node.trace.is_none()) {
         return Err(Failure::Runtime(anyhow::anyhow!(

@@ -2,9 +2,14 @@
 //!
 //! A reader may go before all is said, as `head` does. What a command was asked to do it does all the
 //! same, to its own exit code: a fault would otherwise be half done, and a verdict lost.
+//!
+//! Messages quote files, message bodies and responses of nodes. So everything is [`escaped`] here, and coloured only
+//! afterwards.
 
 use std::fmt::Arguments;
 use std::io::{self, ErrorKind, Write};
+
+use super::style::{escaped, styled};
 
 /// Like `println!`, but ignores a closed output.
 macro_rules! print_line {
@@ -17,32 +22,37 @@ pub(crate) use print_line;
 /// Like `eprintln!`, but ignores a closed output, and starts with the name of this program.
 macro_rules! print_error {
     ($($words:tt)*) => {
-        $crate::terminal::output::error_text(format!("zonemq: {}\n", format_args!($($words)*)).as_bytes())
+        $crate::terminal::output::error_text(&format!("zonemq: {}\n", format_args!($($words)*)))
     };
 }
 pub(crate) use print_error;
 
 /// Writes text and a newline.
 pub(crate) fn line(words: Arguments<'_>) {
-    check_written(writeln!(io::stdout().lock(), "{words}"));
+    text(&format!("{words}\n"));
 }
 
 /// Writes text without a newline.
 pub(crate) fn text(words: &str) {
-    check_written(io::stdout().lock().write_all(words.as_bytes()));
+    check_written(io::stdout().lock().write_all(escaped(words).as_bytes()));
+}
+
+/// Like [`text`], with colours if the output supports them.
+pub(crate) fn styled_text(words: &str) {
+    check_written(io::stdout().lock().write_all(styled(words).as_bytes()));
 }
 
 /// Writes a question that is answered on the same line. Fails if the output is closed, because there would be no
 /// answer.
 pub(crate) fn prompt(question: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    out.write_all(question.as_bytes())?;
+    out.write_all(escaped(question).as_bytes())?;
     out.flush()
 }
 
 /// Writes to standard error. If that fails, there is no other way to report it.
-pub(crate) fn error_text(complaint: &[u8]) {
-    let _ = io::stderr().lock().write_all(complaint);
+pub(crate) fn error_text(complaint: &str) {
+    let _ = io::stderr().lock().write_all(escaped(complaint).as_bytes());
 }
 
 fn check_written(written: io::Result<()>) {

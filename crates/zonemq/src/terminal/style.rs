@@ -1,5 +1,7 @@
 //! Colours for output in a terminal. Other output, and output with `NO_COLOR`, has none.
 
+use std::fmt::Write;
+
 use console::{Color, Style, colors_enabled};
 
 /// Role of a leader that has no connection to a majority.
@@ -18,13 +20,35 @@ const WORDS: [(&str, Color); 9] = [
     ("✗", Color::Red),
 ];
 
-/// Colours the words in a text if the output supports it.
+/// Escapes a text, and colours its words if the output supports it.
 pub(crate) fn styled(text: &str) -> String {
+    let text = escaped(text);
     if colors_enabled() {
-        coloured(text)
+        coloured(&text)
     } else {
-        text.to_owned()
+        text
     }
+}
+
+/// Writes characters that control the terminal as JSON does, so that a text in JSON keeps its meaning.
+pub(super) fn escaped(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for (at, character) in text.char_indices() {
+        let controls = match character {
+            '\n' | '\t' => false,
+            '\r' => !text[at..].starts_with("\r\n"),
+            // These change the direction of text.
+            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => true,
+            other => other.is_control(),
+        };
+        if controls {
+            // Writing to a string cannot fail.
+            let _ = write!(escaped, "\\u{:04x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
 }
 
 /// Tables are laid out before they are coloured, so that escape codes do not affect the layout.
@@ -72,6 +96,15 @@ mod tests {
             "│ \u{1b}[31mleader without majority\u{1b}[0m │"
         );
         assert_eq!(coloured("nothing"), "nothing");
+    }
+
+    #[test]
+    fn escaped_text_has_no_control_characters_and_json_keeps_its_meaning() {
+        assert_eq!(escaped("\u{1b}[2J\r\tä\r\n"), "\\u001b[2J\\u000d\tä\r\n");
+        let body = serde_json::Value::from("\\\u{9b}\u{7f}\u{202e}");
+        let json = escaped(&body.to_string());
+        assert!(json.is_ascii(), "{json}");
+        assert_eq!(json.parse::<serde_json::Value>().expect("JSON"), body);
     }
 
     #[test]

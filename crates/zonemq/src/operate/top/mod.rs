@@ -64,7 +64,7 @@ async fn once(view: &View) -> Result<(), Failure> {
         None => QueuePage::default(),
     };
     let drawn = drawing::drawn(&picture, &queues);
-    output::text(&styled(&drawn));
+    output::styled_text(&drawn);
     Ok(())
 }
 
