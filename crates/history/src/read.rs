@@ -44,10 +44,10 @@ pub fn write(events: &[Event]) -> serde_json::Result<String> {
 }
 
 /// Reads a history with one event per line. Empty lines are skipped.
-pub fn read<'l>(lines: impl IntoIterator<Item = &'l str>) -> Result<History, ReadError> {
+pub fn read(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Result<History, ReadError> {
     let mut history = History::default();
     for (number, text) in lines.into_iter().enumerate() {
-        let line = number + 1;
+        let (line, text) = (number + 1, text.as_ref());
         if text.len() > LINE_BYTES {
             return Err(ReadError::TooLong { line });
         }

@@ -8,6 +8,11 @@ use crate::links::Links;
 use crate::scenario::{Scenario, Size};
 use crate::target::Target;
 
+/// Limit for the length of a run and for each time of a fault, far below an overflow of any clock.
+const MAX_TIME: Duration = Duration::from_hours(24 * 365 * 100);
+/// The plan of a run holds all of its faults. This allows one in each second of a day.
+const MAX_FAULTS: u32 = 100_000;
+
 /// Why a fault cannot happen.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Impossible {
@@ -36,6 +41,14 @@ pub enum Impossible {
         /// When the run ends.
         end: Duration,
     },
+    /// A time is beyond the limit.
+    #[error("a run or a fault takes at most 100 years: times are in seconds")]
+    TooLong,
+    /// The plan would be too large.
+    #[error(
+        "a run has at most {MAX_FAULTS} faults, and this one has about {0:.0}: use a shorter run, or longer pauses"
+    )]
+    TooMany(f64),
 }
 
 /// The names of a cluster's nodes and zones.
@@ -119,9 +132,43 @@ impl Scenario {
         places
     }
 
-    /// Checks that the faults begin before the end.
+    /// The expected number of faults. Each second of a restart storm counts as one.
+    fn fault_count(&self) -> f64 {
+        let end = self.run.seconds;
+        let named = self.fault.iter().map(|fault| {
+            let left = end.saturating_sub(fault.at);
+            let repeats = fault.every.map(|every| left.div_duration_f64(every).ceil());
+            let storm = (fault.kind == Kind::RestartStorm).then_some(fault.lasts.as_secs_f64());
+            repeats.unwrap_or(1.0) * storm.unwrap_or(1.0).max(1.0)
+        });
+        let drawn = self.random.iter().map(|random| {
+            let has_storms =
+                |&(kind, weight): &(Kind, u32)| kind == Kind::RestartStorm && weight > 0;
+            let storm = random.weights().iter().any(has_storms);
+            let each = if storm {
+                typical_seconds(random.lasts_millis)
+            } else {
+                1.0
+            };
+            end.as_secs_f64() / typical_seconds(random.pause_millis) * each.max(1.0)
+        });
+        named.chain(drawn).sum()
+    }
+
+    /// Checks that the faults begin before the end, and that their times and their number are within the limits.
     pub fn check_times(&self) -> Result<(), Impossible> {
         let end = self.run.seconds;
+        let of_faults = self
+            .fault
+            .iter()
+            .flat_map(|it| it.every.into_iter().chain([it.lasts]));
+        if of_faults.chain([end]).any(|time| time > MAX_TIME) {
+            return Err(Impossible::TooLong);
+        }
+        let count = self.fault_count();
+        if count > f64::from(MAX_FAULTS) {
+            return Err(Impossible::TooMany(count));
+        }
         let late = self.fault.iter().find(|fault| fault.at >= end);
         late.map_or(Ok(()), |fault| {
             Err(Impossible::TooLate {
@@ -132,6 +179,12 @@ impl Scenario {
             })
         })
     }
+}
+
+/// The median of times that are drawn from this range on a logarithmic scale.
+fn typical_seconds(millis: [u64; 2]) -> f64 {
+    let [least, most] = millis.map(|it| Duration::from_millis(it.max(1)).as_secs_f64());
+    (least * most).sqrt()
 }
 
 #[cfg(test)]
@@ -177,6 +230,31 @@ mod tests {
             message.contains("begins after 8 s, but the run ends after 8 s"),
             "{message}"
         );
+    }
+
+    #[test]
+    fn the_number_and_the_times_of_faults_are_limited() {
+        let checked = |rest: &str| {
+            let scenario = parse("mine.toml", &format!("run.seconds = 86400\n{rest}"));
+            scenario.expect(rest).check_times()
+        };
+        let fault = |kind: &str, rest: &str| {
+            format!("fault = [{{ kind = '{kind}', target = 'n1', at = 0, {rest} }}]")
+        };
+        let random =
+            |pause: &str| format!("random = {{ pause_millis = {pause}, lasts_millis = [1, 2] }}");
+        assert_eq!(checked(&fault("kill", "every = 1")), Ok(()));
+        assert_eq!(checked(&random("[500, 3000]")), Ok(()));
+        for many in [
+            fault("kill", "every = 0.001"),
+            fault("restart-storm", "lasts = 1e9"),
+            random("[0, 0]"),
+        ] {
+            let message = checked(&many).unwrap_err().to_string();
+            assert!(message.contains("at most 100000 faults"), "{message}");
+        }
+        let endless = checked(&fault("kill", "lasts = 1e19"));
+        assert_eq!(endless, Err(Impossible::TooLong));
     }
 
     #[test]

@@ -25,6 +25,6 @@ pub use read::{ScenarioError, load, parse, source};
 pub use scenario::{RandomFaults, RunLength, Scenario, Size, Store, TimedFault};
 pub use single::{PREFIX, of_kind};
 pub use target::{InvalidTarget, Member, Members, Target, TargetError};
-pub use text::decode_text;
+pub use text::{check_toml_size, decode_text};
 pub use variation::{Variant, Variation, VariationError, variants};
 pub use workload::{Load, Role, Workload};

@@ -6,6 +6,7 @@ use crate::bundled::BUNDLED;
 use crate::kind::Kind;
 use crate::scenario::Scenario;
 use crate::single::{PREFIX, of_kind};
+use crate::text::check_toml_size;
 
 const FILE_END: &str = ".toml";
 
@@ -68,7 +69,8 @@ pub fn source(
     if !name.to_ascii_lowercase().ends_with(FILE_END) {
         return Err(ScenarioError::Unknown(name.to_owned()));
     }
-    read(name).map_err(|source| ScenarioError::Unreadable {
+    let text = read(name).and_then(|text| check_toml_size(&text).map(|()| text));
+    text.map_err(|source| ScenarioError::Unreadable {
         file: name.to_owned(),
         source,
     })
@@ -166,6 +168,10 @@ mod tests {
                 "[workload]\nreceivers = 2000000".to_owned(),
                 "at most 1000 senders",
             ),
+            (
+                format!("workload.lanes = [{}]", "'fifo',".repeat(201)),
+                "at most 200 lanes",
+            ),
         ] {
             let message = refused(&text);
             assert!(message.contains(problem), "{message}");
@@ -193,6 +199,13 @@ mod tests {
             let scenario = parse(name, text).unwrap_or_else(|error| panic!("{error}"));
             assert!(scenario.teaches.len() > 100, "{name} teaches nothing");
         }
+    }
+
+    #[test]
+    fn a_file_with_too_many_keys_is_refused_before_it_is_parsed() {
+        let many = |_: &str| Ok("a.b.c.d.e = 1\n".repeat(100_001));
+        let message = load("mine.toml", many).unwrap_err().to_string();
+        assert!(message.contains("more than 500000 keys"), "{message}");
     }
 
     #[test]

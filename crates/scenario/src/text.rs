@@ -14,14 +14,27 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
         }
     };
     match bytes {
-        [0xef, 0xbb, 0xbf, rest @ ..] => decode_text(rest),
         [0xff, 0xfe, rest @ ..] => units(u16::from_le_bytes, rest),
         [0xfe, 0xff, rest @ ..] => units(u16::from_be_bytes, rest),
         text => match std::str::from_utf8(text) {
-            Ok(text) => Ok(text.to_owned()),
+            Ok(text) => Ok(text.trim_start_matches('\u{feff}').to_owned()),
             Err(_) => Err(no_text("it is not UTF-8: save it as UTF-8")),
         },
     }
+}
+
+/// Fails for a text in TOML with so many keys and values that its parser could need gigabytes of memory.
+pub fn check_toml_size(text: &str) -> io::Result<()> {
+    const MAX_SIGNS: usize = 500_000;
+    let lines = text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'));
+    let signs = lines.flat_map(|line| line.matches(['.', ',', '=', '[', '{']));
+    if signs.count() > MAX_SIGNS {
+        let why = format!("it has more than {MAX_SIGNS} keys and values");
+        return Err(io::Error::new(ErrorKind::InvalidData, why));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -6,6 +6,9 @@ use toml::{Table, Value};
 
 use crate::scenario::Scenario;
 
+/// No key of a scenario has half as many, and each part nests a table.
+const MAX_KEY_PARTS: usize = 8;
+
 /// A key with the values that it takes in turn, written as `fault.0.amount=1,5,20`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Variation {
@@ -62,6 +65,9 @@ impl FromStr for Variation {
         let key = key.trim().to_owned();
         if key.is_empty() || values.is_empty() || values.contains(&Value::from("")) {
             return Err(VariationError::Syntax);
+        }
+        if key.split('.').count() > MAX_KEY_PARTS {
+            return Err(VariationError::NoPlace(key));
         }
         if let Some(value) = repeated(&values) {
             return Err(VariationError::Repeated(format!("{key}={}", shown(value))));
@@ -196,6 +202,7 @@ mod tests {
                 "run.seconds is given twice",
             ),
             (&["fault.1.amount=1"], "no place for fault.1.amount"),
+            (&["a.b.c.d.e.f.g.h.i=1"], "no place for a.b.c"),
             (&["fault.amount=1"], "no place for fault.amount"),
             (&["fault.0.amuont=1"], "unknown field `amuont`"),
             (

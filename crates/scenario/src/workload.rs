@@ -6,6 +6,8 @@ use zonemq_history::event::{DeadLetters, Settings};
 const VISIBILITY_MILLIS: u64 = 3_000;
 /// More clients would exceed the ports of a simulated machine, or the time of a real one.
 const MAX_CLIENTS: u64 = 1_000;
+/// Far more than there are workloads, because a file can repeat one.
+const MAX_LANES: usize = 200;
 
 /// A group of queues with its clients. Scenario files call it a lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -213,7 +215,7 @@ impl Workload {
 #[serde(default, deny_unknown_fields)]
 pub struct Load {
     /// The workloads, which files call lanes.
-    #[serde(rename = "lanes")]
+    #[serde(rename = "lanes", deserialize_with = "lanes")]
     pub workloads: Vec<Workload>,
     /// Senders in each workload. Without any there is nothing to judge.
     #[serde(deserialize_with = "senders")]
@@ -223,6 +225,15 @@ pub struct Load {
     pub receivers: u64,
     /// Pause between two sends of a sender.
     pub send_pause_millis: u64,
+}
+
+fn lanes<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Workload>, D::Error> {
+    let lanes = Vec::deserialize(from)?;
+    if lanes.len() > MAX_LANES {
+        let why = format!("a scenario has at most {MAX_LANES} lanes");
+        return Err(de::Error::custom(why));
+    }
+    Ok(lanes)
 }
 
 fn clients<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {

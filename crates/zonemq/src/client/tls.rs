@@ -12,6 +12,7 @@ use hyper_util::rt::TokioIo;
 use zonemq_bench::{Endpoint, Trust, dial};
 
 use crate::failure::Failure;
+use crate::files::text_file;
 
 /// The trusted CA certificates: those in the given file, or those of this machine.
 pub(crate) fn trust(endpoints: &[Endpoint], ca: Option<&Path>) -> Result<Trust, Failure> {
@@ -24,7 +25,7 @@ pub(crate) fn trust(endpoints: &[Endpoint], ca: Option<&Path>) -> Result<Trust, 
         });
     };
     let shown = file.display();
-    let text = std::fs::read(file).map_err(|error| error.to_string());
+    let text = text_file::read_pem(file, text_file::MAX_BYTES).map_err(|error| error.to_string());
     let trust = text.and_then(|text| Trust::in_pem(&text).map_err(|error| error.to_string()));
     trust.map_err(|why| Failure::Usage(format!("--ca {shown} cannot be used: {why}")))
 }

@@ -1,13 +1,13 @@
 //! Reads and writes the files with the results of experiments.
 
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::path::Path;
 
 use anyhow::Context;
 use zonemq_report::Timeline;
 
 use crate::failure::Failure;
+use crate::files::text_file;
 
 /// A report limits its requests and messages, and stays far below this size.
 const MAX_BYTES: u64 = 256 << 20;
@@ -15,11 +15,9 @@ const MAX_BYTES: u64 = 256 << 20;
 /// Reads the run from its report.
 pub(crate) fn read(path: &Path) -> Result<Timeline, Failure> {
     let name = path.display();
-    let mut page = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(MAX_BYTES).read_to_end(&mut page))
+    let page = text_file::read_lossy(path, MAX_BYTES)
         .map_err(|error| Failure::Usage(format!("{name} cannot be read: {error}")))?;
-    zonemq_report::read(&String::from_utf8_lossy(&page)).ok_or_else(|| {
+    zonemq_report::read(&page).ok_or_else(|| {
         Failure::Usage(format!(
             "{name} is not the report of a run: `zonemq run SCENARIO --report FILE` writes one"
         ))

@@ -1,18 +1,183 @@
-//! Reads text files of users, with a limit for their size and in any encoding that editors write.
+//! Reads files of users in any encoding that editors write, with a limit for their size that also holds for pipes.
 
-use std::io::{self, ErrorKind};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 use std::path::Path;
 
 /// More than anyone writes by hand.
-const MAX_BYTES: u64 = 16 << 20;
+pub(crate) const MAX_BYTES: u64 = 16 << 20;
+const MAX_LINE_BYTES: u64 = 32 << 20;
+const MAX_LINES: usize = 20_000_000;
+/// Lines in UTF-16 are converted all at once.
+const MAX_UTF_16_BYTES: u64 = 256 << 20;
+const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Reads a text file in any encoding.
+/// Reads a text file of at most [`MAX_BYTES`].
 pub(crate) fn read(path: &Path) -> io::Result<String> {
-    if std::fs::metadata(path)?.len() > MAX_BYTES {
-        return Err(io::Error::new(
-            ErrorKind::InvalidData,
-            "it is longer than 16 MiB",
-        ));
+    decode(&bytes(path, MAX_BYTES)?)
+}
+
+/// Reads a text file in which comments can have any encoding.
+pub(crate) fn read_lossy(path: &Path, most_bytes: u64) -> io::Result<String> {
+    Ok(decode_lossy(&bytes(path, most_bytes)?))
+}
+
+/// Reads certificates or keys. Their parser would skip a block that is indented, or follows a byte order mark.
+pub(crate) fn read_pem(path: &Path, most_bytes: u64) -> io::Result<Vec<u8>> {
+    let text = read_lossy(path, most_bytes)?.replace('\u{feff}', "");
+    let lines = text.lines().flat_map(|line| [line.trim(), "\n"]);
+    Ok(lines.collect::<String>().into_bytes())
+}
+
+pub(crate) fn bytes(path: &Path, most_bytes: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    Limited::open(path, most_bytes)?.read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
+    zonemq_scenario::decode_text(bytes).map(with_line_feeds)
+}
+
+/// Replaces bytes that are not text.
+pub(crate) fn decode_lossy(bytes: &[u8]) -> String {
+    decode(bytes).unwrap_or_else(|_| with_line_feeds(String::from_utf8_lossy(bytes).into_owned()))
+}
+
+/// If lines end with CR alone, a parser takes the whole file for the comment in its first line.
+fn with_line_feeds(text: String) -> String {
+    if text.trim_end().contains('\n') {
+        text
+    } else {
+        text.replace("\r\n", "\n").replace('\r', "\n")
     }
-    zonemq_scenario::decode_text(&std::fs::read(path)?)
+}
+
+/// Passes the lines of a long file to `consume`, without holding all of them.
+pub(crate) fn with_lines<T>(
+    path: &Path,
+    most_bytes: u64,
+    consume: impl FnOnce(&mut dyn Iterator<Item = String>) -> T,
+) -> io::Result<T> {
+    let mut file = BufReader::new(Limited::open(path, most_bytes)?);
+    // No text in UTF-8 has these bytes.
+    let is_utf_16 = matches!(file.fill_buf()?, [0xfe | 0xff, ..]);
+    let mut text: Box<dyn BufRead> = if is_utf_16 {
+        file.get_mut().most_bytes = most_bytes.min(MAX_UTF_16_BYTES);
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)?;
+        Box::new(Cursor::new(decode(&bytes)?))
+    } else {
+        Box::new(file)
+    };
+    let mut ended = Ok(());
+    let mut lines = (1..).map_while(|number| {
+        next_line(&mut text, number).unwrap_or_else(|error| {
+            ended = Err(error);
+            None
+        })
+    });
+    let consumed = consume(&mut lines);
+    ended.map(|()| consumed)
+}
+
+fn next_line(text: &mut dyn BufRead, number: usize) -> io::Result<Option<String>> {
+    let mut line = Vec::new();
+    let mut rest = text.take(MAX_LINE_BYTES + 1);
+    if rest.read_until(b'\n', &mut line)? == 0 {
+        return Ok(None);
+    }
+    if rest.limit() == 0 {
+        let most = MAX_LINE_BYTES >> 20;
+        return Err(invalid(format!("line {number} is longer than {most} MiB")));
+    }
+    if number > MAX_LINES {
+        return Err(invalid(format!("it has more than {MAX_LINES} lines")));
+    }
+    let line = line.strip_prefix(UTF_8_MARK).unwrap_or(&line);
+    match std::str::from_utf8(line.trim_ascii_end()) {
+        Ok(line) => Ok(Some(line.to_owned())),
+        Err(_) => Err(invalid(format!(
+            "line {number} is not UTF-8: save it as UTF-8"
+        ))),
+    }
+}
+
+fn invalid(why: String) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, why)
+}
+
+/// A file that fails as soon as it proves to be too long.
+struct Limited {
+    file: File,
+    read_bytes: u64,
+    most_bytes: u64,
+}
+
+impl Limited {
+    fn open(path: &Path, most_bytes: u64) -> io::Result<Limited> {
+        let limited = Limited {
+            file: File::open(path)?,
+            read_bytes: 0,
+            most_bytes,
+        };
+        limited.check(limited.file.metadata()?.len())?;
+        Ok(limited)
+    }
+
+    fn check(&self, bytes: u64) -> io::Result<()> {
+        if bytes > self.most_bytes {
+            let most = self.most_bytes >> 20;
+            return Err(invalid(format!("it is longer than {most} MiB")));
+        }
+        Ok(())
+    }
+}
+
+impl Read for Limited {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        self.read_bytes += count as u64;
+        self.check(self.read_bytes)?;
+        Ok(count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tempfile::NamedTempFile;
+
+    use super::*;
+
+    fn file_with(bytes: &[u8]) -> NamedTempFile {
+        let file = NamedTempFile::new().expect("a file");
+        std::fs::write(&file, bytes).expect("written");
+        file
+    }
+
+    #[test]
+    fn lines_are_the_same_in_each_encoding() {
+        let text = "\u{feff}ä\r\n\r\nb";
+        let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.as_bytes(), &little] {
+            let file = file_with(bytes);
+            let lines = with_lines(file.path(), MAX_BYTES, |lines| lines.collect::<Vec<_>>());
+            assert_eq!(lines.expect("a text"), ["ä", "", "b"]);
+        }
+    }
+
+    #[test]
+    fn a_line_that_cannot_be_read_is_not_taken_for_the_end() {
+        let file = file_with(b"a\n\xe4\nb");
+        let counted = with_lines(file.path(), MAX_BYTES, |lines| lines.map(drop).count());
+        let refused = counted.expect_err("Latin-1").to_string();
+        assert!(refused.starts_with("line 2 is not UTF-8"), "{refused}");
+    }
+
+    #[test]
+    fn each_block_of_a_pem_file_begins_its_line() {
+        let file = file_with("\u{feff}-----A\r\n  b\r\n\u{feff}-----C".as_bytes());
+        let pem = read_pem(file.path(), MAX_BYTES).expect("a text");
+        assert_eq!(pem, b"-----A\nb\n-----C\n");
+    }
 }

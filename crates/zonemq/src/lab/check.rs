@@ -7,6 +7,7 @@ use anyhow::Context;
 use clap::Args;
 use zonemq_history::{Verdict, judge, read};
 
+use crate::files::text_file;
 use crate::terminal::output::{print_error, print_line};
 
 /// Options of `zonemq check`.
@@ -18,6 +19,9 @@ pub(crate) struct CheckArgs {
     /// File with one JSON event per line, for example from `zonemq run --history`
     pub(crate) history: PathBuf,
 }
+
+/// Over a million requests. The judge holds all of them, in twice as much memory.
+const MAX_BYTES: u64 = 512 << 20;
 
 /// Exit code if guarantees were broken.
 const VIOLATED: u8 = 1;
@@ -53,8 +57,8 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
 
 fn judged(path: &Path) -> anyhow::Result<Verdict> {
     let shown = path.display();
-    let text = std::fs::read(path).and_then(|bytes| zonemq_scenario::decode_text(&bytes));
-    let text = text.with_context(|| format!("{shown} cannot be read"))?;
-    let history = read(text.lines()).with_context(|| format!("{shown} is not a history"))?;
+    let history = text_file::with_lines(path, MAX_BYTES, |lines| read(lines))
+        .with_context(|| format!("{shown} cannot be read"))?
+        .with_context(|| format!("{shown} is not a history"))?;
     Ok(judge(&history))
 }

@@ -18,6 +18,8 @@ use crate::terminal::table;
 
 /// On real processes, so many runs take a night.
 const MAX_RUNS: usize = 2_000;
+/// All variants are checked, and kept, before the first one runs.
+const MAX_VARIANTS_BYTES: usize = 64 << 20;
 
 /// Options of `zonemq sweep`.
 #[derive(Args, Clone, Debug)]
@@ -147,6 +149,12 @@ fn variants(args: &SweepArgs) -> Result<Vec<Variant>, Failure> {
         )));
     }
     let (text, _) = run::load(&args.scenario)?;
+    if text.len().saturating_mul(runs / usize::from(args.repeat)) > MAX_VARIANTS_BYTES {
+        return Err(Failure::Usage(format!(
+            "the scenarios of a sweep have at most {} MiB in all: use fewer values, or a shorter file",
+            MAX_VARIANTS_BYTES >> 20
+        )));
+    }
     let variants = zonemq_scenario::variants(&text, &args.set);
     let variants = variants.map_err(|error| Failure::Usage(error.to_string()))?;
     for Variant { scenario, .. } in &variants {

@@ -8,6 +8,7 @@ use tokio::process::Command;
 use zonemq_node::{Authorities, InvalidSubnet, Subnet};
 
 use crate::failure::Failure;
+use crate::files::text_file;
 use crate::options::Switch;
 use crate::options::heading::SNS;
 
@@ -51,7 +52,8 @@ impl TopicArgs {
         };
         let wrong =
             |why: String| Failure::Usage(format!("--webhooks-ca {}: {why}", file.display()));
-        let pem = std::fs::read(file).map_err(|why| wrong(why.to_string()))?;
+        let pem = text_file::read_pem(file, text_file::MAX_BYTES);
+        let pem = pem.map_err(|why| wrong(why.to_string()))?;
         Authorities::parse(&pem).map_err(|why| wrong(why.to_string()))
     }
 

@@ -1,6 +1,5 @@
 //! The certificate for TLS clients: from files, which are read again when they change, or from the cluster's own CA.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
@@ -12,6 +11,7 @@ use zonemq_keys::ClusterKey;
 use zonemq_node::{Certificate, ClientTls, ShownCertificate};
 
 use crate::failure::Failure;
+use crate::files::text_file;
 use crate::options::Tls;
 use crate::server::args::NodeArgs;
 use crate::server::certificate_expiry::{Expiry, ExpiryReminder};
@@ -168,10 +168,5 @@ fn parse(texts: &Texts) -> Result<Certificate, String> {
 }
 
 fn read(file: &Path) -> Result<Vec<u8>, String> {
-    let refused = |error: &dyn std::fmt::Display| format!("{}: {error}", file.display());
-    let about = fs::metadata(file).map_err(|error| refused(&error))?;
-    if about.len() > MAX_BYTES {
-        return Err(refused(&"it is longer than 1 MiB"));
-    }
-    fs::read(file).map_err(|error| refused(&error))
+    text_file::read_pem(file, MAX_BYTES).map_err(|error| format!("{}: {error}", file.display()))
 }

@@ -1,13 +1,13 @@
 //! Finds an existing access key where the AWS tools store it.
 
 use std::env;
-use std::fs;
 use std::path::PathBuf;
 
 use anyhow::Context;
 use zonemq_keys::{AccessKey, Secret};
 
 use crate::failure::Failure;
+use crate::files::text_file;
 
 const ID: &str = "AWS_ACCESS_KEY_ID";
 const SECRET: &str = "AWS_SECRET_ACCESS_KEY";
@@ -29,7 +29,7 @@ pub(super) fn find(profile: Option<&str>) -> Result<AccessKey, Failure> {
             )));
         }
     };
-    let text = fs::read_to_string(&file);
+    let text = text_file::read(&file);
     let text = text.with_context(|| format!("cannot read {}", file.display()))?;
     let place = format!("the profile {profile:?} of {}", file.display());
     key(|name| value(&text, profile, name), &place).map_err(Failure::Usage)
@@ -66,10 +66,19 @@ fn value(text: &str, profile: &str, name: &str) -> Option<String> {
             && is_meant
             && key.trim().eq_ignore_ascii_case(name)
         {
-            found = Some(value.trim().to_owned());
+            found = Some(bare(value).to_owned());
         }
     }
     found
+}
+
+/// Some SDKs allow quotes around a value, and a comment after it. Neither is part of a key.
+fn bare(value: &str) -> &str {
+    let comment = [" #", "\t#", " ;", "\t;"].map(|start| value.find(start));
+    let end = comment.into_iter().flatten().min().unwrap_or(value.len());
+    let value = value[..end].trim();
+    let unquoted = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
+    ['"', '\''].into_iter().find_map(unquoted).unwrap_or(value)
 }
 
 #[cfg(test)]
@@ -88,6 +97,14 @@ mod tests {
     #[test]
     fn a_profile_is_read_as_the_tools_of_aws_do() {
         assert_eq!(of("shop"), Ok(("b".to_owned(), "c/d=".to_owned())));
+    }
+
+    #[test]
+    fn quotes_and_comments_are_not_part_of_a_value() {
+        for written in ["\"a#b\"", "'a#b' ; old", "a#b\t# mine"] {
+            let found = value(&format!("[p]\n{ID} = {written}"), "p", ID);
+            assert_eq!(found.as_deref(), Some("a#b"), "{written}");
+        }
     }
 
     #[test]

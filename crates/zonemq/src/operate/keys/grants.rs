@@ -1,7 +1,6 @@
 //! Permissions of an access key: converts `--may` and its options to an IAM policy, and a policy to short text.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::PathBuf;
 
 use anyhow::Context;
@@ -9,6 +8,7 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
+use crate::files::text_file;
 
 /// Permissions of an access key. Without options, it has full access to its account.
 #[derive(Args, Debug)]
@@ -104,7 +104,7 @@ impl GrantArgs {
     /// The policy for a key of this account; `None` for full access.
     pub(super) fn policy(&self, account: &str) -> Result<Option<String>, Failure> {
         if let Some(file) = &self.policy {
-            let policy = fs::read_to_string(file);
+            let policy = text_file::read(file);
             let policy = policy.with_context(|| format!("cannot read {}", file.display()))?;
             return Ok(Some(policy));
         }
