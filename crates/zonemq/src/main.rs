@@ -31,11 +31,12 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::error::ErrorKind;
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use tokio::runtime::Runtime;
 
 use cli::{Cli, Command};
 use failure::Failure;
+use options::environment;
 use terminal::output::{print_error, print_line};
 
 /// A node allocates and frees millions of small objects per second on different threads, and keeps millions of others
@@ -44,9 +45,9 @@ use terminal::output::{print_error, print_line};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let command = match Cli::try_parse() {
-        Ok(cli) => cli.command,
-        Err(error) => return reject(&error),
+    let command = match parse() {
+        Ok(command) => command,
+        Err(code) => return code,
     };
     let runtime = match &command {
         Command::Node(args) => server::threads::runtime(args.threads),
@@ -56,6 +57,16 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime.block_on(run_command(command)),
         Err(error) => fail(&error.into()),
     }
+}
+
+/// The command in the arguments and the environment, or the exit code after help or an error was printed.
+fn parse() -> Result<Command, ExitCode> {
+    let mut all = environment::lenient(Cli::command());
+    let matches = all.try_get_matches_from_mut(std::env::args_os());
+    let matches = matches.map_err(|error| reject(&error))?;
+    environment::check_comments(&all, &matches).map_err(|failure| fail(&failure))?;
+    let cli = Cli::from_arg_matches(&matches).map_err(|error| reject(&error))?;
+    Ok(cli.command)
 }
 
 async fn run_command(command: Command) -> ExitCode {
@@ -140,7 +151,10 @@ fn reject(error: &clap::Error) -> ExitCode {
             }
         }
         _ => {
-            print_error!("{}", one_sentence(&error.to_string(), std::env::args_os()));
+            let told = error.to_string();
+            let cause = environment::cause_of(&told);
+            let sentence = cause.unwrap_or_else(|| one_sentence(&told, std::env::args_os()));
+            print_error!("{sentence}");
             Failure::USAGE.into()
         }
     }
@@ -178,6 +192,8 @@ fn command_of(words: impl IntoIterator<Item = OsString>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
 
     fn refused(words: &str) -> String {

@@ -1,5 +1,6 @@
 //! Options that several commands share, and the types of their values.
 
+pub(crate) mod environment;
 pub(crate) mod members;
 pub(crate) mod service;
 pub(crate) mod topics;
@@ -21,6 +22,10 @@ pub(crate) mod heading {
     pub(crate) const SQS: &str = "SQS";
     pub(crate) const SNS: &str = "SNS topics";
 }
+
+/// Other words for `on` and `off`.
+const YES: [&str; 3] = ["true", "yes", "1"];
+const NO: [&str; 3] = ["false", "no", "0"];
 
 /// The default data folder.
 const DEFAULT_DATA: &str = ".zonemq";
@@ -113,8 +118,10 @@ impl DataArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Auth {
+    #[value(aliases = NO)]
     Off,
     Advise,
+    #[value(aliases = YES)]
     On,
 }
 
@@ -140,7 +147,9 @@ pub(crate) enum Tls {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Switch {
+    #[value(aliases = YES)]
     On,
+    #[value(aliases = NO)]
     Off,
 }
 
