@@ -27,13 +27,12 @@ pub(crate) fn checked(text: &str) -> Result<Contract, Error> {
             "it must not be longer than {ATTRIBUTE_BYTES} bytes"
         ));
     }
-    let Some(contract) = Contract::parse(text) else {
-        return refuse(
-            r#"it must have the form {"mode": "observe", "schema": {"type": "object"}}"#.to_owned(),
-        );
+    let contract = match parsed(text) {
+        Ok(contract) => contract,
+        Err(why) => return refuse(why),
     };
     let schema = &contract.schema;
-    if let Err(why) = size_of(schema, schema, &mut Vec::new(), &mut BTreeMap::new()) {
+    if let Err(why) = size_of(schema, schema, 0, &mut Vec::new(), &mut BTreeMap::new()) {
         return refuse(format!("the schema cannot be used: {why}"));
     }
     match validator(schema) {
@@ -42,25 +41,43 @@ pub(crate) fn checked(text: &str) -> Result<Contract, Error> {
     }
 }
 
+/// The contract in a text, or the place and the cause of its mistake.
+fn parsed(text: &str) -> Result<Contract, String> {
+    // Editors on Windows put this mark before the text of a file.
+    let text = text.trim_start_matches('\u{feff}');
+    serde_json::from_str::<Value>(text).map_err(|why| format!("it is not valid JSON: {why}"))?;
+    serde_json::from_str(text).map_err(|why| {
+        let why: String = why.to_string().chars().take(REASON_CHARACTERS).collect();
+        format!(
+            r#"{why}: it must have the form {{"mode": "observe", "schema": {{"type": "object"}}}}"#
+        )
+    })
+}
+
 /// The number of schemas that apply to one value of a message, including references. The limit bounds the time to
 /// validate any message: a schema with two references to itself would take twice as long for each level of nesting.
 fn size_of<'s>(
     root: &'s Value,
     schema: &'s Value,
+    depth: u64,
     open: &mut Vec<&'s str>,
     known: &mut BTreeMap<&'s str, u64>,
 ) -> Result<u64, String> {
+    let too_large = || format!("it requires more than {MOST_CHECKS} checks for each message");
+    // Each level is a check, and a long chain of references would exhaust the stack before it is counted.
+    if depth > MOST_CHECKS {
+        return Err(too_large());
+    }
     let mut size: u64 = 1;
     let mut add = |more: u64| {
         size = size.saturating_add(more);
         let is_small = size <= MOST_CHECKS;
-        let too_large = || format!("it requires more than {MOST_CHECKS} checks for each message");
         is_small.then_some(()).ok_or_else(too_large)
     };
     match schema {
         Value::Array(schemas) => {
             for schema in schemas.iter().filter(|schema| !schema.is_string()) {
-                add(size_of(root, schema, open, known)?)?;
+                add(size_of(root, schema, depth + 1, open, known)?)?;
             }
         }
         Value::Object(keywords) => {
@@ -83,14 +100,14 @@ fn size_of<'s>(
                         }
                         if !known.contains_key(name) {
                             open.push(name);
-                            let size = size_of(root, place, open, known)?;
+                            let size = size_of(root, place, depth + 1, open, known)?;
                             open.pop();
                             known.insert(name, size);
                         }
                         add(known.get(name).copied().unwrap_or_default())?;
                     }
                     (_, Value::Object(_) | Value::Array(_)) => {
-                        add(size_of(root, value, open, known)?)?;
+                        add(size_of(root, value, depth + 1, open, known)?)?;
                     }
                     _ => {}
                 }
@@ -107,7 +124,11 @@ fn validator(schema: &Value) -> Result<Validator, String> {
     let options = options.should_validate_formats(true);
     options.build(schema).map_err(|error| {
         let pattern = error.instance().as_str().filter(|it| looks_around(it));
-        pattern.map_or_else(|| error.to_string(), |pattern| {
+        let with_place = || match error.instance_path().as_str() {
+            "" => error.to_string(),
+            place => format!("{place}: {error}"),
+        };
+        pattern.map_or_else(with_place, |pattern| {
             format!(
                 "the pattern {pattern} uses look-around or back-references: (?=…), (?!…), (?<=…), (?<!…) or \\1. They are \
                  not supported, because they can take exponential time. Combine simple patterns with allOf and not"
@@ -206,6 +227,39 @@ mod tests {
     fn refusal(schema: &Value) -> Option<String> {
         let refused = checked(&json!({"mode": "observe", "schema": schema}).to_string()).err();
         refused.map(|error| error.message)
+    }
+
+    #[test]
+    fn a_mistake_in_a_contract_is_refused_with_its_place_and_cause() {
+        for (text, expected) in [
+            (
+                "{\"mode\": \"observe\",\n}",
+                "trailing comma at line 2 column 1",
+            ),
+            (r#"{"mode": "strict"}"#, "unknown variant `strict`"),
+            (r#"{"mode": "observe"}"#, "missing field `schema`"),
+            (r#"{"type": "object"}"#, "unknown field `type`"),
+            (
+                r#"{"mode": "observe", "schema": {"properties": {"id": {"type": "text"}}}}"#,
+                "/properties/id/type: ",
+            ),
+        ] {
+            let message = checked(text).expect_err(text).message;
+            assert!(message.contains(expected), "{message}");
+        }
+        assert!(checked("\u{feff}{\"mode\": \"observe\", \"schema\": {}}").is_ok());
+    }
+
+    #[test]
+    fn a_long_chain_of_references_does_not_exhaust_the_stack() {
+        let (open, close) = ("[".repeat(100), "]".repeat(100));
+        let link = |at: u32| format!(r##""{at}":{open}{{"$ref":"#/$defs/{}"}}{close}"##, at + 1);
+        let links = (0..100).map(link).collect::<Vec<_>>().join(",");
+        let text = format!(
+            r##"{{"mode":"observe","schema":{{"$ref":"#/$defs/0","$defs":{{{links}}}}}}}"##
+        );
+        let message = checked(&text).expect_err("too deep").message;
+        assert!(message.contains("more than 1000 checks"), "{message}");
     }
 
     #[test]
