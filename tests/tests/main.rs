@@ -33,4 +33,5 @@ mod tidy;
 mod tls;
 mod topics;
 mod unsigned_operations;
+mod user_files;
 mod with;

@@ -49,8 +49,7 @@ pub(super) fn keys() -> BTreeSet<String> {
     for key in OF_ELASTICMQ {
         let letters = "deadLettersQueue { name = x, maxReceiveCount = 1 }";
         // The second queue is always refused, but only after all values of the first were read.
-        let text =
-            format!("queues {{ a {{ {letters}, {key} = -1 }}, {UNKNOWN} {{ copyTo = x }} }}");
+        let text = format!("queues {{ a {{ {letters}, {key} = [] }}, {UNKNOWN} = [] }}");
         let why = refusal_of_queues(folder.path(), "queues.conf", &text);
         if !why.contains(UNKNOWN) {
             lines.insert(format!("ElasticMQ: queues.*.{key}"));

@@ -14,6 +14,8 @@
 
 mod contents;
 mod elasticmq;
+mod format;
+mod hocon;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -28,9 +30,10 @@ use zonemq_world::real::RealWorld;
 use zonemq_world::{Network, World};
 
 use self::contents::Contents;
+pub(crate) use self::format::CheckedFile;
 use crate::failure::Failure;
-use crate::files::text_file;
 use crate::local::cluster::{Cluster, DataFolder};
+use crate::terminal::output::print_error;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -42,26 +45,15 @@ pub(crate) struct QueueFile {
 }
 
 impl QueueFile {
-    /// Reads the file, but creates nothing yet. A name that ends in `.conf` is that of a file for `ElasticMQ`.
+    /// Reads the file and prints its warnings, but creates nothing yet.
     pub(crate) fn read(path: &Path) -> Result<QueueFile, Failure> {
-        let shown = path.display();
-        let text = text_file::read(path)
-            .map_err(|error| Failure::Usage(format!("{shown} cannot be read: {error}")))?;
-        let is_elasticmq = path.extension().is_some_and(|end| end == "conf");
-        let contents = if is_elasticmq {
-            elasticmq::read(&text)
-        } else {
-            Contents::from_toml(&text)
-        };
-        let contents = contents.map_err(|mistake| {
-            let line = mistake
-                .line
-                .map_or(String::new(), |line| format!(", line {line}"));
-            Failure::Usage(format!("{shown}{line}: {}", mistake.what))
-        })?;
+        let contents = format::read(path)?;
+        for warning in &contents.warnings {
+            print_error!("warning: {warning}");
+        }
         Ok(QueueFile {
             path: path.to_owned(),
-            contents: contents.with_mentioned_queues(),
+            contents,
         })
     }
 

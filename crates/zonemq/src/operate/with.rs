@@ -16,7 +16,7 @@ use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::launch;
 use crate::local::temporary_cluster::TemporaryCluster;
-use crate::operate::queue_file::QueueFile;
+use crate::operate::queue_file::CheckedFile;
 use crate::options::{Tls, zone};
 use crate::terminal::stop_signal::{Stop, StopSignal};
 
@@ -51,10 +51,10 @@ const ENDED_BY_SIGNAL: i32 = 128;
 pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut up: Vec<OsString> = vec!["--zones".into(), args.zones.join(",").into()];
-    if let Some(queues) = &args.queues {
-        // Errors in the file should be reported here, not as a failed start of the cluster.
-        QueueFile::read(queues)?;
-        up.extend(["--queues".into(), queues.into()]);
+    // Errors in the file should be reported here, not as a failed start of the cluster.
+    let queues = args.queues.as_deref().map(CheckedFile::of).transpose()?;
+    if let Some(queues) = &queues {
+        up.extend(["--queues".into(), queues.path.clone().into()]);
     }
     if let Some(Tls::Auto) = args.tls {
         up.extend(["--tls".into(), "auto".into()]);

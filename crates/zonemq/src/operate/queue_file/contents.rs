@@ -42,6 +42,9 @@ pub(super) struct Queue {
     #[serde(default)]
     pub(super) tags: BTreeMap<String, String>,
     pub(super) dead_letters: Option<DeadLetters>,
+    /// Content-based deduplication that a standard queue ignores, as in `ElasticMQ`.
+    #[serde(skip)]
+    pub(super) deduplicates_if_fifo: bool,
 }
 
 /// The dead-letter queue of a queue.
@@ -102,10 +105,9 @@ impl Contents {
 
     /// Adds queues that are only mentioned.
     pub(super) fn with_mentioned_queues(mut self) -> Contents {
-        let letters = self
-            .queues
-            .values()
-            .filter_map(|it| it.dead_letters.as_ref());
+        let template = self.elasticmq.iter().flat_map(|it| &it.auto_create);
+        let queues = self.queues.values().chain(template);
+        let letters = queues.filter_map(|it| it.dead_letters.as_ref());
         let letters = letters.map(|letters| &letters.queue);
         let subscribers = self.topics.values().flat_map(|it| it.subscribers.keys());
         let mentioned: BTreeSet<String> = letters.chain(subscribers).cloned().collect();
@@ -121,6 +123,9 @@ impl Queue {
         let mut attributes = texts(&self.attributes);
         if is_fifo(name) {
             attributes.insert("FifoQueue".to_owned(), "true".to_owned());
+            if self.deduplicates_if_fifo {
+                attributes.insert("ContentBasedDeduplication".to_owned(), "true".to_owned());
+            }
         }
         attributes
     }
@@ -149,7 +154,7 @@ impl Subscriber {
     }
 }
 
-fn is_fifo(name: &str) -> bool {
+pub(super) fn is_fifo(name: &str) -> bool {
     name.strip_suffix(".fifo").is_some()
 }
 

@@ -1,162 +1,195 @@
-//! Reads the queues in the configuration file of `ElasticMQ`.
+//! Reads the configuration file of `ElasticMQ`. Whatever SQS cannot do is left out or adjusted, with a warning.
+
+mod queue;
+mod server;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
-use serde::Deserialize;
-use serde_json::Value;
+use self::queue::{Definition, take};
+use super::contents::{Contents, ElasticMq, Queue};
+use super::hocon::{Content, Document, Note, Object, Surroundings, Value};
+use crate::options;
 
-use super::contents::{Contents, DeadLetters, ElasticMq, Mistake, Queue};
+const QUEUES: &str = "queues";
+const AWS: &str = "aws";
+const AUTO_CREATE: &str = "auto-create-queues";
+const MAX_NAME_BYTES: usize = 80;
+/// Defaults of `ElasticMQ` that a queue can use in a substitution.
+const DEFAULTS: [(&str, &str); 3] = [
+    ("aws.region", "elasticmq"),
+    ("aws.accountId", "000000000000"),
+    ("aws.account-id", "000000000000"),
+];
 
-/// The part of the file that is about queues. Everything else configures that server.
-#[derive(Debug, Deserialize)]
-struct Config {
-    #[serde(default)]
-    queues: BTreeMap<String, ConfiguredQueue>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ConfiguredQueue {
-    default_visibility_timeout: Option<Value>,
-    delay: Option<Value>,
-    receive_message_wait: Option<Value>,
-    dead_letters_queue: Option<ConfiguredDeadLetters>,
-    #[serde(default)]
-    fifo: bool,
-    #[serde(default)]
-    content_based_deduplication: bool,
-    copy_to: Option<String>,
-    move_to: Option<String>,
-    #[serde(default)]
-    tags: BTreeMap<String, String>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ConfiguredDeadLetters {
-    name: String,
-    max_receive_count: u32,
-}
-
-/// Reads the queues of such a file.
-pub(super) fn read(text: &str) -> Result<Contents, Mistake> {
-    let mistake = |what: String| Mistake { line: None, what };
-    // By way of JSON, because that library does not read optional values.
-    let config: Value =
-        hocon_rs::Config::parse_str(text, None).map_err(|error| mistake(error.to_string()))?;
-    let config: Config =
-        serde_json::from_value(config).map_err(|error| mistake(error.to_string()))?;
-    let is_fifo = |name: &str| config.queues.get(name).is_some_and(|queue| queue.fifo);
-    let full_name = |name: &str| match name.strip_suffix(".fifo") {
-        None if is_fifo(name) => format!("{name}.fifo"),
-        _ => name.to_owned(),
+/// Reads the text of such a file.
+pub(super) fn read(
+    file: &Path,
+    text: &str,
+    surroundings: Surroundings<'_>,
+) -> Result<Contents, Note> {
+    let with_defaults = |name: &str| {
+        let default = DEFAULTS.iter().find(|(key, _)| *key == name);
+        let default = default.map(|(_, value)| (*value).to_owned());
+        default.or_else(|| (surroundings.variable)(name))
     };
-    let mut queues = BTreeMap::new();
-    for (name, queue) in &config.queues {
-        if queue.copy_to.is_some() || queue.move_to.is_some() {
-            return Err(mistake(format!(
-                "the queue {name} has copyTo or moveTo, which SQS does not know: use a topic with several subscribers"
-            )));
-        }
-        let mut attributes = BTreeMap::new();
-        for (attribute, duration) in [
-            ("VisibilityTimeout", &queue.default_visibility_timeout),
-            ("DelaySeconds", &queue.delay),
-            ("ReceiveMessageWaitTimeSeconds", &queue.receive_message_wait),
-        ] {
-            if let Some(duration) = duration {
-                let seconds = seconds(duration).ok_or_else(|| {
-                    mistake(format!(
-                        "the queue {name}: {duration} is not a duration such as \"10 seconds\""
-                    ))
-                })?;
-                attributes.insert(attribute.to_owned(), Value::from(seconds));
-            }
-        }
-        if queue.content_based_deduplication {
-            attributes.insert("ContentBasedDeduplication".to_owned(), Value::from(true));
-        }
-        let dead_letters = queue.dead_letters_queue.as_ref();
-        let described = Queue {
-            attributes,
-            tags: queue.tags.clone(),
-            dead_letters: dead_letters.map(|letters| DeadLetters {
-                queue: full_name(&letters.name),
-                after: letters.max_receive_count,
-            }),
-        };
-        queues.insert(full_name(name), described);
+    let surroundings = Surroundings {
+        read: surroundings.read,
+        variable: &with_defaults,
+    };
+    let (mut document, mut warnings) = Document::parse(file, text, surroundings)?;
+    let mut definitions = Vec::new();
+    for (name, value) in entries(document.get(QUEUES)?)? {
+        let subject = format!("the queue {name}");
+        definitions.push((name, Definition::read(&subject, &value, &mut warnings)?));
     }
+    let mut template = section(&mut document, AUTO_CREATE, template, &mut warnings);
+    let mut elasticmq = section(&mut document, AWS, region_and_account, &mut warnings);
+    server::warn_of_unused(&mut document, &[QUEUES, AWS, AUTO_CREATE], &mut warnings);
+
+    let full_names: BTreeMap<String, String> = definitions
+        .iter()
+        .map(|(name, definition)| (name.clone(), definition.full_name(name)))
+        .collect();
+    let mut queues = BTreeMap::new();
+    for (written, mut definition) in definitions {
+        let name = definition.full_name(&written);
+        if let Some(why) = obstacle(&name, &definition, &queues)? {
+            warnings.push(definition.note(&format!("it is not created, because {why}")));
+            continue;
+        }
+        definition.connect_dead_letters(Some(&name), &full_names, &mut warnings);
+        queues.insert(name.clone(), definition.into_queue(&name, &mut warnings));
+    }
+    if let Some(template) = &mut template {
+        template.connect_dead_letters(None, &full_names, &mut warnings);
+    }
+    elasticmq.auto_create = template.map(|template| template.into_template(&mut warnings));
+    warnings.sort();
     Ok(Contents {
         queues,
-        elasticmq: Some(ElasticMq::default()),
+        elasticmq: Some(elasticmq),
+        warnings: warnings.iter().map(Note::to_string).collect(),
         ..Contents::default()
     })
 }
 
-/// Converts a duration such as `10 seconds`. A number without a unit is in milliseconds.
-fn seconds(duration: &Value) -> Option<u64> {
-    let text = match duration {
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
+/// The names of the queues with their settings. A list can hold names, or sections with a `name`.
+fn entries(queues: Option<Value>) -> Result<Vec<(String, Value)>, Note> {
+    let Some(queues) = queues else {
+        return Ok(Vec::new());
     };
-    let text = text.trim();
-    let unit_at = text
-        .find(|letter: char| !letter.is_ascii_digit())
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(unit_at);
-    let number: u64 = number.parse().ok()?;
-    match unit.trim() {
-        "" | "ms" | "milli" | "millis" | "millisecond" | "milliseconds" => Some(number / 1000),
-        "s" | "second" | "seconds" => Some(number),
-        "m" | "minute" | "minutes" => number.checked_mul(60),
-        "h" | "hour" | "hours" => number.checked_mul(3600),
-        "d" | "day" | "days" => number.checked_mul(86_400),
-        _ => None,
-    }
+    let Content::List(items) = &queues.content else {
+        return Ok(queues.object(QUEUES)?.into_iter().collect());
+    };
+    let entry = |item: &Value| {
+        let place = item.place.clone();
+        let (name, settings) = if let Content::Text(name) = &item.content {
+            (name.clone(), Object::new())
+        } else {
+            let mut settings = item.object("a queue")?;
+            let name = settings.remove("name");
+            let name = name.ok_or_else(|| place.note("a queue in a list needs a name"))?;
+            (name.text("name")?.to_owned(), settings)
+        };
+        let content = Content::Object(settings);
+        Ok((name, Value { place, content }))
+    };
+    items.iter().map(entry).collect()
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Why a queue that some version of `ElasticMQ` creates cannot be created here. Fails for a name that none accepts.
+fn obstacle(
+    name: &str,
+    definition: &Definition,
+    queues: &BTreeMap<String, Queue>,
+) -> Result<Option<String>, Note> {
+    if name.is_empty() || !name.bytes().all(|it| it == b'.' || is_in_names(it)) {
+        let what = "a name can only have letters, digits, hyphens and underscores";
+        return Err(definition.note(what));
+    }
+    Ok(if !is_queue_name(name) {
+        Some(format!(
+            "SQS allows at most {MAX_NAME_BYTES} characters in a name, and a dot only in .fifo: rename it"
+        ))
+    } else if queues.contains_key(name) {
+        Some(format!("the file defines {name} twice"))
+    } else {
+        None
+    })
+}
 
-    #[test]
-    fn the_queues_of_a_file_are_read_and_the_rest_is_skipped() {
-        let text = r#"
-            include classpath("application.conf")
-            node-address { port = 9324 }
-            rest-sqs.sqs-limits = strict // not for us
-            queues {
-              orders {
-                defaultVisibilityTimeout = 10 seconds
-                delay = 5s
-                receiveMessageWait = 0 seconds
-                deadLettersQueue { name = "failed", maxReceiveCount = 3 }
-                tags { team = shop }
-              }
-              failed { }
-              invoices { fifo = true, contentBasedDeduplication = true }
+fn is_in_names(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_'
+}
+
+fn is_queue_name(name: &str) -> bool {
+    let stem = name.strip_suffix(".fifo").unwrap_or(name);
+    !stem.is_empty() && stem.bytes().all(is_in_names) && name.len() <= MAX_NAME_BYTES
+}
+
+/// Reads a section that older versions of `ElasticMQ` do not know. They start with any mistake in it.
+fn section<T: Default>(
+    document: &mut Document<'_>,
+    key: &str,
+    read: fn(&Value, &mut Vec<Note>) -> Result<T, Note>,
+    warnings: &mut Vec<Note>,
+) -> T {
+    let Some(value) = document.get(key).transpose() else {
+        return T::default();
+    };
+    let found = value.and_then(|value| read(&value, warnings));
+    found.unwrap_or_else(|mistake| {
+        warnings.push(mistake.ignoring(key));
+        T::default()
+    })
+}
+
+/// The template of `auto-create-queues`, if that is enabled.
+fn template(section: &Value, warnings: &mut Vec<Note>) -> Result<Option<Definition>, Note> {
+    let mut settings = section.object(AUTO_CREATE)?;
+    let (enabled, template) = (settings.remove("enabled"), settings.remove("template"));
+    server::warn_of_unknown(AUTO_CREATE, &settings, warnings);
+    let Some(enabled) = enabled else {
+        let what = "auto-create-queues has no effect without enabled = true";
+        warnings.push(section.place.note(what));
+        return Ok(None);
+    };
+    if !enabled.boolean("auto-create-queues.enabled")? {
+        return Ok(None);
+    }
+    let template = template.unwrap_or(Value {
+        place: section.place.clone(),
+        content: Content::Object(Object::new()),
+    });
+    let subject = format!("the template of {AUTO_CREATE}");
+    Definition::read(&subject, &template, warnings).map(Some)
+}
+
+fn region_and_account(section: &Value, warnings: &mut Vec<Note>) -> Result<ElasticMq, Note> {
+    let mut aws = section.object(AWS)?;
+    let mut found = ElasticMq::default();
+    if let Some(value) = aws.remove("region") {
+        let region = value.text("aws.region")?;
+        if !region.is_empty() && region.bytes().all(is_in_names) {
+            found.region = Some(region.to_owned());
+        } else {
+            let what = format!("aws.region is ignored, because \"{region}\" cannot be in an ARN");
+            warnings.push(value.place.note(what));
+        }
+    }
+    if let Some((key, value)) = take(&mut aws, ["accountId", "account-id"], warnings) {
+        let account = value.text(key)?;
+        match options::account(account) {
+            Ok(account) => found.account = Some(account),
+            Err(why) => {
+                let what = format!("aws.{key} = \"{account}\" is ignored, because {why}");
+                warnings.push(value.place.note(what));
             }
-        "#;
-        let contents = read(text).expect("well formed");
-        let names: Vec<&str> = contents.queues.keys().map(String::as_str).collect();
-        assert_eq!(names, ["failed", "invoices.fifo", "orders"]);
-        let orders = &contents.queues["orders"];
-        let attributes = orders.attributes("orders");
-        assert_eq!(attributes["VisibilityTimeout"], "10");
-        assert_eq!(attributes["DelaySeconds"], "5");
-        assert_eq!(orders.tags["team"], "shop");
-        let letters = orders.dead_letters.as_ref().expect("it has one");
-        assert_eq!((letters.queue.as_str(), letters.after), ("failed", 3));
-        let invoices = contents.queues["invoices.fifo"].attributes("invoices.fifo");
-        assert_eq!(invoices["ContentBasedDeduplication"], "true");
+        }
     }
-
-    #[test]
-    fn what_cannot_be_done_is_refused_with_advice() {
-        let copied = read("queues { a { copyTo = b } }").expect_err("SQS has no copies");
-        assert!(copied.what.contains("use a topic"), "{copied:?}");
-        let wrong = read("queues { a { delay = soon } }").expect_err("no duration");
-        assert!(wrong.what.contains("10 seconds"), "{wrong:?}");
-    }
+    server::warn_of_unknown(AWS, &aws, warnings);
+    Ok(found)
 }

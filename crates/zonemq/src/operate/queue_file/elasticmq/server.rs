@@ -1,0 +1,133 @@
+//! Warns of the settings of `ElasticMQ`'s server that ask for something that zonemq does not do.
+
+use crate::operate::queue_file::hocon::{Content, Document, Note, Object, Value};
+
+/// A setting of that server.
+struct Setting {
+    key: &'static str,
+    /// Values that describe what zonemq does anyway.
+    harmless: &'static [&'static str],
+    /// What happens instead.
+    instead: &'static str,
+}
+
+const fn setting(
+    key: &'static str,
+    harmless: &'static [&'static str],
+    instead: &'static str,
+) -> Setting {
+    Setting {
+        key,
+        harmless,
+        instead,
+    }
+}
+
+const ON: &[&str] = &["true", "yes", "on"];
+const OFF: &[&str] = &["false", "no", "off"];
+const EITHER: &[&str] = &["true", "yes", "on", "false", "no", "off"];
+const THIS_MACHINE: &[&str] = &["*", "localhost", "127.0.0.1", "0.0.0.0"];
+const OF_REQUEST: &str = "queue URLs begin with the address in each request, or with --public-url";
+const NO_QUEUE_FILE: &str = "no queues are read from its file or written to it";
+const NO_DATABASE: &str =
+    "no database is read or written. `zonemq up` keeps messages in its data folder";
+
+const SETTINGS: [Setting; 16] = [
+    setting("generate-node-address", EITHER, OF_REQUEST),
+    setting("node-address.protocol", &["http"], OF_REQUEST),
+    setting("node-address.host", THIS_MACHINE, OF_REQUEST),
+    setting("node-address.port", &["9324"], OF_REQUEST),
+    setting("node-address.context-path", &["", "/"], OF_REQUEST),
+    setting("rest-sqs.enabled", ON, "SQS is always served"),
+    setting("rest-sqs.bind-port", &["9324"], "--port sets the port"),
+    setting(
+        "rest-sqs.bind-hostname",
+        THIS_MACHINE,
+        "--local or --listen decides who can connect",
+    ),
+    setting(
+        "rest-sqs.sqs-limits",
+        &["strict"],
+        "the limits of SQS always apply",
+    ),
+    setting(
+        "rest-stats.enabled",
+        OFF,
+        "the console is at /console on the port for SQS",
+    ),
+    setting("queues-storage.enabled", OFF, NO_QUEUE_FILE),
+    setting("persisted-queues-storage.enabled", OFF, NO_QUEUE_FILE),
+    setting("messages-storage.enabled", OFF, NO_DATABASE),
+    setting("message-persistence.enabled", OFF, NO_DATABASE),
+    setting("storage.type", &["in-memory"], NO_DATABASE),
+    setting("elasticmq.debug", OFF, "ZONEMQ_LOG sets the log level"),
+];
+
+/// Adds a warning for each setting outside of the sections that are `used`.
+pub(super) fn warn_of_unused(document: &mut Document<'_>, used: &[&str], warnings: &mut Vec<Note>) {
+    let mut unknown = Vec::new();
+    for (key, place) in document.keys() {
+        if used.contains(&key.as_str()) {
+            continue;
+        }
+        let is_known = |it: &Setting| it.key.split('.').next() == Some(key.as_str());
+        if !SETTINGS.iter().any(is_known) {
+            unknown.push((key, place));
+            continue;
+        }
+        match document.get(&key) {
+            Ok(Some(value)) => check(&key, &value, warnings),
+            Ok(None) => {}
+            // It may refer to a default of ElasticMQ, or to a property of Java.
+            Err(_) => warnings.push(place.note(format!("{key} is ignored"))),
+        }
+    }
+    for (key, place) in unknown {
+        if !document.is_substituted(&key) {
+            warnings.push(place.note(match key.as_str() {
+                "akka" | "pekko" => format!("{key} is ignored: it configures ElasticMQ's runtime"),
+                _ => format!("{key} is ignored: queues belong in the section queues"),
+            }));
+        }
+    }
+}
+
+fn check(key: &str, value: &Value, warnings: &mut Vec<Note>) {
+    let known = |key: &str| SETTINGS.iter().find(|it| it.key == key);
+    match (&value.content, known(key)) {
+        (Content::Object(settings), _) if !key.contains('.') => {
+            // The other settings of a feature only say how it works.
+            let is_feature = key != "rest-sqs" && known(&format!("{key}.enabled")).is_some();
+            if is_feature && !settings.contains_key("enabled") && !settings.is_empty() {
+                warnings.push(value.place.note(format!("{key} is ignored")));
+            }
+            for (inner, value) in settings {
+                let is_detail = is_feature && matches!(value.content, Content::Text(_));
+                if !is_detail || inner == "enabled" {
+                    check(&format!("{key}.{inner}"), value, warnings);
+                }
+            }
+        }
+        (Content::Text(text), Some(setting)) => {
+            if !setting
+                .harmless
+                .iter()
+                .any(|it| it.eq_ignore_ascii_case(text))
+            {
+                let what = format!("{key} = \"{text}\" is ignored: {}", setting.instead);
+                warnings.push(value.place.note(what));
+            }
+        }
+        _ => warnings.push(unknown(key, value)),
+    }
+}
+
+/// Adds a warning for each of these settings of a section.
+pub(super) fn warn_of_unknown(section: &str, settings: &Object, warnings: &mut Vec<Note>) {
+    let note = |(key, value): (&String, &Value)| unknown(&format!("{section}.{key}"), value);
+    warnings.extend(settings.iter().map(note));
+}
+
+fn unknown(key: &str, value: &Value) -> Note {
+    value.place.note(format!("{key} is ignored"))
+}

@@ -1,0 +1,184 @@
+//! Reads a file of queues, and decides by its name and its text in which format it is.
+
+use std::ffi::OsString;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use tempfile::TempDir;
+
+use super::contents::Contents;
+use super::elasticmq;
+use super::hocon::Surroundings;
+use crate::failure::Failure;
+use crate::files::text_file;
+
+/// Names that mean another file in each process.
+const OF_THIS_PROCESS: [&str; 3] = ["/dev/stdin", "/dev/fd", "/proc/self"];
+
+/// Reads a file, and the files that it includes.
+pub(super) fn read(path: &Path) -> Result<Contents, Failure> {
+    parse(path, &bytes(path)?).map_err(Failure::Usage)
+}
+
+/// A file without mistakes, for another process to read.
+#[derive(Debug)]
+pub(crate) struct CheckedFile {
+    pub(crate) path: PathBuf,
+    /// Holds the copy of a pipe, which can be read only once.
+    _copy: Option<TempDir>,
+}
+
+impl CheckedFile {
+    /// Fails as [`read`] does. The other process prints the warnings.
+    pub(crate) fn of(path: &Path) -> Result<CheckedFile, Failure> {
+        let bytes = bytes(path)?;
+        parse(path, &bytes).map_err(Failure::Usage)?;
+        if path.is_file() && !OF_THIS_PROCESS.iter().any(|own| path.starts_with(own)) {
+            return Ok(CheckedFile {
+                path: path.to_owned(),
+                _copy: None,
+            });
+        }
+        let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
+        let copy = folder.path().join(path.file_name().unwrap_or_default());
+        fs::write(&copy, bytes).with_context(|| format!("{} cannot be written", copy.display()))?;
+        Ok(CheckedFile {
+            path: copy,
+            _copy: Some(folder),
+        })
+    }
+}
+
+fn bytes(path: &Path) -> Result<Vec<u8>, Failure> {
+    let bytes = text_file::bytes(path, text_file::MAX_BYTES);
+    bytes.map_err(|error| Failure::Usage(unreadable(path, &error)))
+}
+
+fn unreadable(path: &Path, error: &io::Error) -> String {
+    format!("{} cannot be read: {error}", path.display())
+}
+
+/// If the bytes are valid in neither format, the error is that of the format which they resemble.
+fn parse(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    // ElasticMQ starts whatever the encoding of a comment is.
+    let text = text_file::decode_lossy(bytes);
+    let contents = if extension == "conf" || extension == "hocon" {
+        hocon(path, &text).or_else(|mistake| toml(path, bytes).map_err(|_| mistake))
+    } else {
+        toml(path, bytes).or_else(|mistake| {
+            if looks_like_hocon(&text) {
+                hocon(path, &text)
+            } else {
+                Err(mistake)
+            }
+        })
+    };
+    match contents {
+        Ok(contents) if text.trim().is_empty() => Ok(Contents {
+            warnings: vec![format!("{} is empty", path.display())],
+            ..contents
+        }),
+        Ok(contents) => Ok(contents.with_mentioned_queues()),
+        Err(_) if extension == "yaml" || extension == "yml" || looks_like_goaws(&text) => {
+            Err(format!(
+                "{} is YAML, such as GoAWS uses, which zonemq does not read: write its queues and topics as TOML, \
+                 as in [queues.orders] and [topics.events] with subscribers.orders = {{}}",
+                path.display()
+            ))
+        }
+        Err(mistake) => Err(mistake),
+    }
+}
+
+fn toml(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
+    let text = text_file::decode(bytes).map_err(|error| unreadable(path, &error))?;
+    zonemq_scenario::check_toml_size(&text).map_err(|error| unreadable(path, &error))?;
+    Contents::from_toml(&text).map_err(|mistake| {
+        let line = mistake.line.map(|line| format!(", line {line}"));
+        let line = line.unwrap_or_default();
+        format!("{}{line}: {}", path.display(), mistake.what)
+    })
+}
+
+fn hocon(path: &Path, text: &str) -> Result<Contents, String> {
+    let lossy = |value: OsString| value.to_string_lossy().into_owned();
+    let surroundings = Surroundings {
+        read: &|file| text_file::read_lossy(file, text_file::MAX_BYTES),
+        variable: &|name| std::env::var_os(name).map(lossy),
+    };
+    elasticmq::read(path, text, surroundings).map_err(|mistake| mistake.to_string())
+}
+
+/// Whether a line includes a file or opens a section of `ElasticMQ` as no line of TOML does.
+fn looks_like_hocon(text: &str) -> bool {
+    text.lines().map(str::trim).any(|line| {
+        let after = |word: &str| line.strip_prefix(word).map(str::trim_start);
+        let opens = |section| after(section).is_some_and(|rest| rest.starts_with('{'));
+        after("include ").is_some_and(|rest| !rest.starts_with('='))
+            || [
+                "queues",
+                "queues:",
+                "\"queues\":",
+                "node-address",
+                "rest-sqs",
+            ]
+            .into_iter()
+            .any(opens)
+    })
+}
+
+fn looks_like_goaws(text: &str) -> bool {
+    let is_entry = |line: &str| line.trim_start().starts_with("- Name:");
+    text.lines().any(is_entry)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(name: &str, bytes: &[u8]) -> Result<Contents, String> {
+        parse(Path::new(name), bytes)
+    }
+
+    #[test]
+    fn a_file_of_elasticmq_is_recognized_under_any_name() {
+        for name in ["a.conf", "X.CONF", "x.hocon", "x.conf.template", "stdin"] {
+            let contents = parsed(name, b"# Configura\xe7\xe3o\nqueues {\n orders {}\n}");
+            let contents = contents.expect(name);
+            assert!(contents.queues.contains_key("orders"), "{name}");
+            assert!(contents.elasticmq.is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn toml_is_read_under_any_name_and_with_any_line_ends() {
+        for name in ["a.toml", "A.TOML", "X.CONF", "a.yaml", "stdin"] {
+            let contents = parsed(name, b"# mine\r[queues.orders]\r").expect(name);
+            assert!(contents.queues.contains_key("orders"), "{name}");
+            assert!(contents.elasticmq.is_none(), "{name}");
+        }
+    }
+
+    #[test]
+    fn an_empty_file_gets_a_warning() {
+        let contents = parsed("stdin", b"\n").expect("no queues");
+        assert_eq!(contents.warnings, ["stdin is empty"]);
+    }
+
+    #[test]
+    fn a_mistake_is_described_in_the_terms_of_its_format() {
+        let goaws = "Local:\n  Host: localhost\n  Queues:\n    - Name: orders\n";
+        for (name, text, expected) in [
+            ("a.yaml", goaws, "a.yaml is YAML, such as GoAWS uses"),
+            ("stdin", goaws, "as TOML"),
+            ("stdin", "\nqueues {\n", "stdin, line 2: this { is never"),
+            ("a.toml", "\n[queue.a]\n", "a.toml, line 2: unknown field"),
+        ] {
+            let refused = parsed(name, text.as_bytes()).expect_err(text);
+            assert!(refused.contains(expected), "{refused}");
+        }
+    }
+}

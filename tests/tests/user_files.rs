@@ -1,0 +1,182 @@
+//! Files and variables of users: limits, messages, and what reaches the terminal.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::{Value, json};
+use zonemq_tests::binary;
+
+/// `zonemq` with these words, in a folder that also takes its temporary files.
+fn zonemq(folder: &Path, words: &str) -> Command {
+    let mut command = Command::new(binary::path());
+    command.args(words.split(' ')).current_dir(folder);
+    command.env("TMPDIR", folder).stdin(Stdio::null());
+    command
+}
+
+fn errors(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// `zonemq with`, whose command lists the queues of this file.
+fn with_queues(folder: &Path, file: &str) -> Command {
+    let mut command = zonemq(folder, &format!("with --queues {file} --"));
+    command.arg(binary::path()).args(["peek", "--json"]);
+    command
+}
+
+fn queue_names(output: &Output) -> Vec<Value> {
+    assert!(output.status.success(), "{}", errors(output));
+    let listed: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let queues = listed["queues"].as_array().into_iter().flatten();
+    queues.map(|queue| queue["name"].clone()).collect()
+}
+
+#[test]
+fn an_elasticmq_file_starts_with_its_includes_and_warns_once_of_each_adjustment() {
+    let home = tempfile::tempdir().expect("a folder");
+    let config = home.path().join("config");
+    fs::create_dir(&config).expect("a folder");
+    let main = "# queues\rinclude \"more.conf\"\rqueues.orders {\r\
+        receiveMessageWait = 30s, delay = 1d, defaultVisibilityTimeout = 1d, contentBasedDeduplication = true\r\
+        message-retention-period = 1s, maximum-message-size = 1G, copyTo = audit, tags { a = \"!\", b = 1 }\r\
+        deadLettersQueue { name = failed, maxReceiveCount = ${TRIES} }\r}";
+    let more =
+        "queues.bills { fifo = on, deadLettersQueue { name = failed, maxReceiveCount = \"3\" } }";
+    fs::write(config.join("X.CONF"), main).expect("a file");
+    fs::write(config.join("more.conf"), more).expect("a file");
+    let mut with = with_queues(home.path(), "config/X.CONF");
+    let output = with.env("TRIES", "5000").output().expect("it runs");
+    assert_eq!(queue_names(&output), ["bills.fifo", "failed", "orders"]);
+    let warnings = errors(&output);
+    assert_eq!(warnings.lines().count(), 10, "{warnings}");
+    let of_copies = "warning: config/X.CONF, line 5: the queue orders: copyTo";
+    assert_eq!(warnings.matches(of_copies).count(), 1, "{warnings}");
+}
+
+#[test]
+fn with_creates_the_queues_of_a_pipe() {
+    let home = tempfile::tempdir().expect("a folder");
+    let (reader, mut writer) = std::io::pipe().expect("a pipe");
+    writer.write_all(b"[queues.orders]").expect("written");
+    drop(writer);
+    let output = with_queues(home.path(), "/dev/stdin")
+        .stdin(reader)
+        .output();
+    assert_eq!(queue_names(&output.expect("it runs")), ["orders"]);
+    let left = fs::read_dir(home.path()).expect("a folder").count();
+    assert_eq!(left, 0, "the copy is removed");
+}
+
+#[test]
+fn endless_input_is_refused_with_its_limit() {
+    let home = tempfile::tempdir().expect("a folder");
+    std::os::unix::fs::symlink("/dev/zero", home.path().join("zero.toml")).expect("a link");
+    fs::write(home.path().join("a.conf"), "include \"/dev/zero\"").expect("a file");
+    let long = File::create(home.path().join("long")).expect("a file");
+    long.set_len(2 << 30).expect("a sparse file");
+    let node = "node --cluster c --id 1 --data data --member 1=a@127.0.0.1:1/127.0.0.1:2";
+    for (words, limit) in [
+        ("up --port 0 --queues /dev/zero", 16),
+        ("with --queues a.conf -- true", 16),
+        ("run zero.toml", 16),
+        ("sweep zero.toml", 16),
+        ("check /dev/zero", 32),
+        ("check long", 512),
+        ("compare long long", 256),
+        ("keys create a --policy /dev/zero", 16),
+        ("keys import a --profile default", 16),
+        ("bench --endpoint https://127.0.0.1:1 --ca /dev/zero", 16),
+        (&format!("{node} --cluster-key /dev/zero"), 16),
+        (&format!("{node} --kms-keys /dev/zero"), 16),
+        (&format!("{node} --webhooks-ca /dev/zero"), 16),
+        (
+            &format!("{node} --tls-cert /dev/zero --tls-key /dev/zero"),
+            1,
+        ),
+    ] {
+        let mut command = zonemq(home.path(), words);
+        command.env("AWS_SHARED_CREDENTIALS_FILE", "/dev/zero");
+        let output = command.output().expect("it runs");
+        let refusal = errors(&output);
+        assert!(!output.status.success(), "{words}");
+        let expected = format!("longer than {limit} MiB");
+        assert!(refusal.contains(&expected), "{words}: {refusal}");
+    }
+}
+
+#[test]
+fn escape_codes_in_a_file_do_not_reach_the_terminal() {
+    let home = tempfile::tempdir().expect("a folder");
+    let red = "\u{1b}[31m\u{9b}2J";
+    let history = json!({"at": 1, "event": red}).to_string();
+    fs::write(home.path().join("h"), history).expect("a file");
+    fs::write(home.path().join("a.toml"), "\"\\u001b[31m\" = 1").expect("a file");
+    for words in [
+        "check h",
+        "run a.toml",
+        "up --port 0 --queues a.toml",
+        &format!("check {red}"),
+    ] {
+        let shown = errors(&zonemq(home.path(), words).output().expect("it runs"));
+        assert!(shown.contains("\\u001b[31m"), "{words:?}: {shown:?}");
+        assert!(!shown.contains(['\u{1b}', '\u{9b}']), "{shown:?}");
+    }
+}
+
+/// What a node says about this variable. Its id is not among the members, so it never starts.
+fn node_with(folder: &Path, name: &str, value: &str) -> String {
+    let mut node = zonemq(folder, "node --data .");
+    node.env("ZONEMQ_CLUSTER", "orders").env("ZONEMQ_ID", "7");
+    node.env("ZONEMQ_MEMBERS", "1=a@127.0.0.1:1/127.0.0.1:2");
+    let output = node.env(name, value).output().expect("it runs");
+    assert_eq!(output.status.code(), Some(2), "{}", errors(&output));
+    errors(&output)
+}
+
+#[test]
+fn a_comment_after_the_value_of_a_variable_is_named_as_the_cause() {
+    let home = tempfile::tempdir().expect("a folder");
+    for (name, value) in [
+        ("ZONEMQ_CLUSTER", "orders # of the shop"),
+        ("ZONEMQ_ID", "1\t#first"),
+        ("ZONEMQ_BOOTSTRAP", "true # only here"),
+        (
+            "ZONEMQ_MEMBERS",
+            "1=a@127.0.0.1:1/127.0.0.1:2 # one, for now",
+        ),
+    ] {
+        let refusal = node_with(home.path(), name, value);
+        assert!(
+            refusal.starts_with(&format!("zonemq: {name} is")),
+            "{refusal}"
+        );
+        assert!(refusal.ends_with("on a line of its own\n"), "{refusal}");
+    }
+    let identity = json!({"cluster": "orders # old", "id": 7, "zone": "a"});
+    fs::write(home.path().join("identity.json"), identity.to_string()).expect("a file");
+    let of_old_node = node_with(home.path(), "ZONEMQ_CLUSTER", "orders # old");
+    assert!(
+        of_old_node.starts_with("zonemq: warning: "),
+        "{of_old_node}"
+    );
+    assert_eq!(of_old_node.lines().count(), 2, "it goes on: {of_old_node}");
+}
+
+#[test]
+fn switches_in_variables_accept_the_usual_words_in_any_case() {
+    let home = tempfile::tempdir().expect("a folder");
+    let accepted = node_with(home.path(), "ZONEMQ_BOOTSTRAP", "true");
+    for (name, value) in [
+        ("ZONEMQ_BOOTSTRAP", "TRUE"),
+        ("ZONEMQ_BOOTSTRAP", "1"),
+        ("ZONEMQ_REQUIRE_TLS", "No"),
+        ("ZONEMQ_AUTH", "ON"),
+        ("ZONEMQ_AWS_COOLDOWNS", "False"),
+        ("ZONEMQ_LOG_FORMAT", "Text"),
+    ] {
+        assert_eq!(node_with(home.path(), name, value), accepted, "{name}");
+    }
+}
