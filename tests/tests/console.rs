@@ -65,7 +65,8 @@ async fn a_look_at_messages_receives_nothing_and_writes_nothing(cluster: &TestCl
         let _ = send.send().await;
     }
     let leader = cluster.leader().await;
-    let before = json_of(cluster, leader, "/admin/overview").await["last_log_index"].clone();
+    let before = json_of(cluster, leader, "/admin/overview").await["last_log_index"].as_u64();
+    let before = before.expect("an index");
     let mut peeked = Value::Null;
     for _ in 0..5 {
         peeked = json_of(cluster, leader, "/admin/queues/orders/messages?limit=10").await;
@@ -87,8 +88,13 @@ async fn a_look_at_messages_receives_nothing_and_writes_nothing(cluster: &TestCl
         assert_eq!(message["receive_count"], 0, "nobody received it");
         assert_eq!(message["state"], "visible");
     }
-    let after = json_of(cluster, leader, "/admin/overview").await["last_log_index"].clone();
-    assert_eq!(before, after, "no entry was written");
+    // The cluster writes entries of its own at any time: after an election, and while it is set up.
+    let tail = json_of(cluster, leader, "/admin/log").await;
+    let entries = tail["entries"].as_array().expect("a list").iter();
+    let new = entries.filter(|entry| entry["index"].as_u64() > Some(before));
+    let commands = new.filter_map(|entry| entry["commands"].as_array());
+    let of_queue = commands.flatten().find(|it| !it["queue"].is_null());
+    assert_eq!(of_queue, None, "no entry was written for a queue");
     let gone = reqwest::get(url(cluster, leader, "/admin/queues/other/messages")).await;
     assert_eq!(gone.expect("an answer").status(), 404);
     remove(&client, queue).await;
@@ -114,15 +120,16 @@ async fn a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queu
     let deadline = Instant::now() + PATIENCE;
     let traces = loop {
         let traces = json_of(cluster, 1, &path).await;
-        // A follower applies what is committed a little later.
-        if places(&traces).iter().all(|(index, _)| index.is_u64()) {
+        // A follower that was not needed for the majority applies and syncs the entry later.
+        let is_durable = |node: &Value| node["trace"]["entry"]["durable"] == true;
+        let mut nodes = traces["nodes"].as_array().expect("a list").iter();
+        if nodes.all(is_durable) && places(&traces).iter().all(|(index, _)| index.is_u64()) {
             break traces;
         }
         assert!(Instant::now() < deadline, "{traces:#}");
     };
     let places = places(&traces);
     assert!(places.iter().all(|place| *place == places[0]), "{traces:#}");
-    assert_eq!(traces["nodes"][0]["trace"]["entry"]["durable"], true);
 
     let told = cluster.zonemq(&["trace", id]);
     let told = String::from_utf8(told.stdout).expect("text");

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde_json::json;
+use serde_json::{Value, json};
 use zonemq_tests::client;
 use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::single_node::SingleNode;
@@ -53,6 +53,16 @@ async fn other_requests_wait_until_the_log_is_open() {
     wait_for(&node, "/health/live", 200).await;
     let status = reqwest::get(format!("http://{}/admin/status", node.api)).await;
     assert_eq!(status.expect("a response").status(), 200);
+}
+
+#[tokio::test]
+async fn a_new_cluster_on_a_slow_disk_has_the_newest_rules_before_its_first_queue() {
+    let node = with_slow_disk(200);
+    wait_for(&node, "/health", 200).await;
+    Queue::create(&client::connect(node.api), "orders", &[]).await;
+    let status = wait_for(&node, "/admin/status", 200).await;
+    let status: Value = serde_json::from_str(&status).expect("JSON");
+    assert_eq!(status["rules"], status["knows_rules"]);
 }
 
 #[tokio::test]
