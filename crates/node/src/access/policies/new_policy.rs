@@ -80,3 +80,28 @@ impl<'c> NewPolicy<'c> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_policies_that_earlier_releases_cannot_apply_wait_for_the_next_rules() {
+        for (resource, waits) in [
+            ("arn:aws:sqs:us-iso-east-1:*:${aws:username}", false),
+            ("arn:aws:sqs:*:*:${aws:PrincipalTag/team}", true),
+            ("arn:aws:sqs:*:*:${aws:username, 'nobody'}", true),
+            ("arn:aws-iso-b:sqs:*:*:*", true),
+            ("arn:aws-eusc:sqs:*:*:*", true),
+        ] {
+            let statement =
+                format!(r#"{{"Effect": "Deny", "Action": "*", "Resource": "{resource}"}}"#);
+            let policy = format!(r#"{{"Version": "2012-10-17", "Statement": {statement}}}"#);
+            assert_eq!(
+                needs_next_rules(Kind::Identity, &policy),
+                waits,
+                "{resource}"
+            );
+        }
+    }
+}

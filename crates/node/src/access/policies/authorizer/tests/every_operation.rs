@@ -239,3 +239,24 @@ fn keys_with_an_earlier_policy_can_unsubscribe_if_they_can_subscribe() {
         assert!(!may(&state, user(), "TagQueue", &tag, false));
     }
 }
+
+#[test]
+fn a_confirmation_needs_permission_for_the_topic_of_its_token() {
+    let other = TOPIC.replace("events", "other");
+    for (allowed, is_allowed) in [(TOPIC, true), (other.as_str(), false)] {
+        let policy = format!(
+            r#"{{"Statement": {{"Effect": "Allow", "Action": "sns:*", "Resource": "{allowed}"}}}}"#
+        );
+        let mut state = state_with(None, Some(&policy));
+        subscribe(&mut state, Endpoint::Http(WEB_SERVER.to_owned()));
+        let server = state.topics().webhooks().find_map(|it| it.web_server);
+        let input = format!(
+            "TopicArn={other}&Token={}",
+            server.expect("subscribed").token
+        );
+        assert_eq!(
+            may(&state, user(), "ConfirmSubscription", &input, true),
+            is_allowed
+        );
+    }
+}
