@@ -141,7 +141,11 @@ impl Messages {
     }
 
     /// The latest delivery of a message.
-    fn delivery(&self, queue: QueueId, key: MessageKey) -> ReceivedMessage<ContentPlace> {
+    pub(crate) fn delivery(
+        &self,
+        queue: QueueId,
+        key: MessageKey,
+    ) -> ReceivedMessage<ContentPlace> {
         let Some(message) = self.by_key.get(key) else {
             unreachable!("the message is in the queue");
         };

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::command::Notified;
 use crate::ids::{MessageId, MessageKey, QueueKey};
 use crate::message::{ContentPlace, SequenceNumber};
 use crate::messages::partition::Partition;
@@ -43,6 +44,21 @@ pub enum MessageState {
     DelayedUntil(Millis),
     /// Received and not deleted, until the visibility timeout ends.
     InFlightUntil(Millis),
+}
+
+impl MessageState {
+    /// The state at a point in time, by which a delay or a timeout may have ended.
+    #[must_use]
+    pub fn at(self, now: Millis) -> MessageState {
+        match self {
+            MessageState::DelayedUntil(until) | MessageState::InFlightUntil(until)
+                if until > now =>
+            {
+                self
+            }
+            _ => MessageState::Visible,
+        }
+    }
 }
 
 /// The dead-letter queue of a queue, and the queues that use it as theirs.
@@ -150,6 +166,46 @@ impl State {
         let delay = partition.attributes.delay;
         let messages = partition.messages.inspect(after, delay);
         Some(messages.take(limit).collect())
+    }
+
+    /// The first messages of a queue in the form in which receivers get them, with their states. Nothing changes.
+    /// `None` if the queue does not exist.
+    pub fn preview(
+        &self,
+        queue: &QueueKey,
+        is_wanted: impl Fn(MessageState) -> bool,
+        limit: usize,
+    ) -> Option<Vec<(Notified<ContentPlace>, MessageState)>> {
+        let partition = self.partitions.find(queue).ok()?;
+        let messages = &partition.messages;
+        let all = messages.inspect(None, partition.attributes.delay);
+        let wanted = all.filter(|message| is_wanted(message.state)).take(limit);
+        let (deliveries, states): (Vec<_>, Vec<_>) = wanted
+            .map(|it| (messages.delivery(partition.queue, it.key), it.state))
+            .unzip();
+        Some(
+            messages
+                .notified(deliveries)
+                .into_iter()
+                .zip(states)
+                .collect(),
+        )
+    }
+
+    /// The queues of this name in all accounts and regions. The cost grows with the number of these, not of queues.
+    pub fn queues_named(&self, name: &str) -> Vec<QueueKey> {
+        let next = |after: Option<&QueueKey>| Some(self.partitions.after(after).next()?.0.clone());
+        let (mut found, mut first) = (Vec::new(), next(None));
+        while let Some(mut queue) = first {
+            name.clone_into(&mut queue.name);
+            if !queue.is_outbox() && self.partitions.find(&queue).is_ok() {
+                found.push(queue.clone());
+            }
+            // Skips the other queues of this account and region.
+            queue.name = char::MAX.to_string();
+            first = next(Some(&queue));
+        }
+        found
     }
 
     /// The keys of the messages with these ids in a queue. Scans the queue.
