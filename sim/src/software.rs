@@ -231,6 +231,7 @@ pub(crate) fn node_config(
         cooldown: Cooldown::Off,
         host_names: Vec::new(),
         public_url: None,
+        setup: zonemq_node::Setup::default(),
         sns_certificate_host: None,
         // They would take longer than the rest of the simulation.
         topic_signatures: TopicSignatures::Off,

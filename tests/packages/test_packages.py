@@ -129,22 +129,21 @@ def test_the_package_for_debian_needs_no_more_than_it_says(package, tmp_path):
 CONTAINER = """
 ip link set lo up
 ip address add 172.17.0.2/16 dev lo
-"$@" &
+"$@" 2>&1 &
 node=$!
-trap 'kill $node; wait $node' EXIT
-until "${@:1:4}" health; do kill -0 $node; done
-endpoint=http://172.17.0.2:9324
-"${@:1:4}" bench send --clients 1 --duration 200ms --endpoint $endpoint
-reset="$(curl -s -o /dev/null -w '%{http_code}' -X POST $endpoint/admin/reset)"
-echo "reset: $reset"
+trap 'kill $node 2>/dev/null && wait $node' EXIT
+until "${@:1:4}" health; do kill -0 $node || { trap - EXIT; exit 0; }; done
+ask() { curl -s -w ' status: %{http_code}\\n' "${@:2}" "http://172.17.0.2:9324$1"; }
 """
+CREATE = "ask '/?Action=CreateQueue&QueueName=orders'\n"
+SEND = "ask '/000000000000/orders?Action=SendMessage&MessageBody=shoes'\n"
+RECEIVE = "ask '/000000000000/orders?Action=ReceiveMessage&VisibilityTimeout=0'\n"
+RESET = "ask /admin/reset -X POST\n"
 
 
-@needs_root
-@pytest.mark.parametrize(("settings", "reset"), [({}, 200), ({"ZONEMQ_REGION": "eu-west-1"}, 403)])
-def test_the_image_is_a_server_for_tests_until_somebody_configures_it(
-    package, tmp_path, settings, reset
-):
+@pytest.fixture
+def container(package, tmp_path):
+    """Starts the image, always with the same files, and returns what it and some requests print."""
     with tarfile.open(package("*.image.tar.gz")) as archive:
         archive.extractall(tmp_path, filter="data")
     (image,) = json.loads((tmp_path / "manifest.json").read_text())
@@ -155,7 +154,7 @@ def test_the_image_is_a_server_for_tests_until_somebody_configures_it(
     (layer,) = image["Layers"]
     run("tar", "-x", "--same-owner", "-C", root, "-f", tmp_path / layer)
     assert (root / "etc/ssl/certs/ca-certificates.crt").stat().st_size > 100_000
-    env = dict(setting.split("=", 1) for setting in config["Env"]) | settings
+    env = dict(setting.split("=", 1) for setting in config["Env"])
     env["PATH"] = "/usr/sbin:/usr/bin:/sbin:/bin"
     as_in_it = ["/usr/sbin/chroot", f"--userspec={config['User']}", root, *config["Entrypoint"]]
     # An engine provides them.
@@ -163,15 +162,41 @@ def test_the_image_is_a_server_for_tests_until_somebody_configures_it(
         (root / name).mkdir()
     mounts = f"mount -t proc proc '{root}/proc'\nmount --bind /dev '{root}/dev'\n"
     namespaces = ["--net", "--pid", "--fork", "--kill-child", "--mount"]
-    command = [
-        "unshare",
-        *namespaces,
-        "bash",
-        "-ec",
-        mounts + CONTAINER,
-        "bash",
-        *as_in_it,
-        *config["Cmd"],
-    ]
-    told = run(*command, env=env)
-    assert f"reset: {reset}" in told, told
+
+    def start(requests, command=config["Cmd"], files=None, **settings):
+        for name, text in (files or {}).items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            (root / name).write_text(text)
+        shell = ["bash", "-ec", mounts + CONTAINER + requests, "bash"]
+        return run("unshare", *namespaces, *shell, *as_in_it, *command, env=env | settings)
+
+    return start
+
+
+@needs_root
+def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_has_used_it(container):
+    first = container(CREATE + SEND)
+    assert "POST /admin/reset" in first and "the command `node`" in first, first
+    again = container(RECEIVE + RESET + CREATE + SEND)
+    assert "<Body>shoes" in again and again.count("status: 200") == 4, again
+    for command in (["node"], ["container"]):
+        told = container(RECEIVE + RESET, command)
+        assert "<Body>shoes" in told and "status: 403" in told, told
+
+
+@needs_root
+def test_the_image_uses_a_file_of_elasticmq_unless_a_setting_asks_for_a_node(container):
+    files = {"opt/elasticmq.conf": "queues { orders {} }"}
+    harmless = {"ZONEMQ_REGION": "eu-west-1", "ZONEMQ_PORT": "tcp://10.0.0.1:9324"}
+    told = container(SEND + RESET, files=files, **harmless)
+    assert told.count("status: 200") == 2, told
+    assert "status: 200" in container(SEND, ["test"])
+    told = container(RESET, ZONEMQ_AUTH="off")
+    assert "elasticmq.conf is not used" in told and "status: 403" in told, told
+
+
+@needs_root
+@pytest.mark.parametrize("command", ["container", "test"])
+def test_the_image_refuses_init_scripts_and_names_the_remedy(container, command):
+    told = container(CREATE, [command], {"etc/localstack/init/ready.d/init.sh": "true"})
+    assert "need a shell" in told and "--queues" in told and "status" not in told, told

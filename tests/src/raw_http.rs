@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use reqwest::Method;
-use reqwest::header::{CONTENT_TYPE, HeaderMap};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -26,10 +26,40 @@ pub struct Api {
 impl Api {
     /// That of this node, counted from 1.
     pub fn of(cluster: &TestCluster, id: u64) -> Api {
+        Api::at(cluster.api(id))
+    }
+
+    /// That at this address.
+    pub fn at(address: SocketAddr) -> Api {
         Api {
             http: reqwest::Client::new(),
-            address: cluster.api(id),
+            address,
         }
+    }
+
+    /// The same for a caller with this access key and region. Its signatures are not valid.
+    #[must_use]
+    pub fn claiming(&self, access_key: &str, region: &str, service: &str) -> Api {
+        let scope = format!("{access_key}/20261226/{region}/{service}/aws4_request");
+        let claim = format!("AWS4-HMAC-SHA256 Credential={scope}, SignedHeaders=host, Signature=0");
+        let headers = HeaderMap::from_iter([(AUTHORIZATION, claim.parse().expect("a header"))]);
+        let http = reqwest::Client::builder().default_headers(headers);
+        Api {
+            http: http.build().expect("a client"),
+            address: self.address,
+        }
+    }
+
+    /// A call in AWS JSON.
+    pub async fn call(&self, operation: &str, input: &Value) -> Answer {
+        self.json(operation, input.to_string()).await
+    }
+
+    /// The status and the body of a path of the node itself.
+    pub async fn page(&self, method: Method, path: &str) -> (u16, String) {
+        let response = self.request(method, path).send().await.expect("an answer");
+        let status = response.status().as_u16();
+        (status, response.text().await.expect("a body"))
     }
 
     /// The beginning of a request.

@@ -61,6 +61,7 @@ fn example(path: &str) -> String {
     let id = "123e4567-e89b-42d3-a456-426614174000";
     path.replace("{certificate}", "SimpleNotificationService.pem")
         .replace("{part}", "main.js")
+        .replace("{region}/{account}", "us-east-1/000000000000")
         .replace("{name}", "orders")
         .replace("{number}", "1")
         .replace("/messages/{id}", &format!("/messages/{id}"))

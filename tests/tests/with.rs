@@ -56,6 +56,18 @@ fn a_command_finds_the_cluster_by_the_variables_of_the_sdks_and_its_exit_code_is
 }
 
 #[test]
+fn endpoints_of_other_services_stay_and_those_of_sqs_and_sns_are_replaced() {
+    let temporary = folder();
+    let names = ["", "_STS", "_SQS", "_SNS"].map(|ending| format!("AWS_ENDPOINT_URL{ending}"));
+    let mut command = with(temporary.path(), &["--", "printenv"]);
+    command.args(&names);
+    command.envs(names.iter().map(|name| (name, "http://other")));
+    let told = said(&command.output().expect("it runs"));
+    let stays: Vec<bool> = told.lines().map(|value| value == "http://other").collect();
+    assert_eq!(stays, [true, true, false, false], "{told}");
+}
+
+#[test]
 fn a_command_that_is_killed_or_is_not_there_leaves_nothing() {
     for (command, code) in [
         (&["sh", "-c", "kill -KILL $$"][..], 137),

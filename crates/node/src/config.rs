@@ -15,6 +15,7 @@ use zonemq_world::Address;
 
 use crate::data_folder::snapshots_folder;
 use crate::fault_injection::active_faults::FaultBoard;
+use crate::setup::definitions::Setup;
 use crate::tls::certificate::ShownCertificate;
 use crate::webhooks::tls::Authorities;
 
@@ -229,6 +230,8 @@ pub struct NodeConfig {
     pub admin_from: Vec<Subnet>,
     /// Access to the command that advances the clock of the queues.
     pub clock_command: ClockCommand,
+    /// What a server for tests or development has before it is ready.
+    pub setup: Setup,
     /// Injected faults; `None` if fault injection is disabled.
     pub faults: Option<FaultBoard>,
 }

@@ -35,6 +35,9 @@ mod event_catalog;
 mod sns_signatures;
 mod webhooks;
 
+// For tests of applications.
+mod setup;
+
 // For operators.
 mod admin;
 mod console;
@@ -54,6 +57,12 @@ pub use fault_injection::fault::{Effect, Fault, FaultError};
 pub use membership::unresponsive::advice_if_lost;
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::Node;
+pub use setup::definitions::{
+    Attributes, Definitions, QueueDefinition, ScriptState, Setup, SetupProgress, SetupStage,
+    TopicDefinition,
+};
+pub use setup::endpoints::SETUP_PATH;
+pub use setup::readiness::FILE_IS_PENDING;
 pub use tls::certificate::{Certificate, CertificateError, ShownCertificate, Validity};
 pub use webhooks::tls::{Authorities, InvalidAuthorities};
 pub use zonemq_keys::KmsKeys;

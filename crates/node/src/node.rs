@@ -202,6 +202,7 @@ impl Node {
             authenticator: Authenticator::new(&config, keyring.clone()),
             keyring,
             defaults: defaults(&config),
+            setup_progress: watch::Sender::new(config.setup.progress.clone()),
             world,
             member_list: MemberList::new(&config.members),
             config,
@@ -389,5 +390,6 @@ fn defaults(config: &NodeConfig) -> Defaults {
         certificate_host: config.sns_certificate_host.clone(),
         address: Some(config.api),
         cooldown: config.cooldown,
+        reads_emulator_urls: config.setup.is_for_tests,
     }
 }

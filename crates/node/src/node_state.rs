@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use zonemq_queue::cluster::members::Members;
+use zonemq_queue::ids::QueueKey;
 use zonemq_raft::Group;
 use zonemq_recording::Recorder;
 use zonemq_world::World;
@@ -25,6 +26,7 @@ use crate::metrics::registry::Metrics;
 use crate::placement::reports::Reports;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
+use crate::setup::definitions::SetupProgress;
 use crate::sns_signatures::signer::Signer;
 
 /// Shared by all request handlers.
@@ -40,6 +42,7 @@ pub(crate) struct NodeState<W: World> {
     pub(crate) is_stopping: Arc<AtomicBool>,
     /// When an operator last accepted the loss of data, and the node whose data counts.
     pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
+    pub(crate) setup_progress: watch::Sender<SetupProgress>,
     pub(crate) router: Router,
     pub(crate) disk_monitor: DiskMonitor,
     pub(crate) encryption: Encryption,
@@ -59,6 +62,15 @@ impl<W: World> NodeState<W> {
     /// The group with the data of the cluster itself.
     pub(crate) fn cluster(&self) -> &Group {
         self.groups.cluster()
+    }
+
+    /// The queue of this name in the default account and region.
+    pub(crate) fn default_queue(&self, name: &str) -> QueueKey {
+        QueueKey {
+            account: self.defaults.account.clone(),
+            region: self.defaults.region.clone(),
+            name: name.to_owned(),
+        }
     }
 
     /// The current time for checking signatures.

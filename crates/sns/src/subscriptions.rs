@@ -14,7 +14,9 @@ use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, Token};
 use zonemq_queue::topics::subscription::{
     DeliveryFormat, Filter, FilterScope, SubscriptionOptions,
 };
-use zonemq_sqs::shared::{CalledBy, arn_of_queue, arn_of_topic, queue_of_arn};
+use zonemq_sqs::shared::{
+    CalledBy, arn_of_queue, arn_of_topic, name_in_emulator_url, queue_of_arn,
+};
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
@@ -33,7 +35,7 @@ pub(crate) fn subscribe(
     caller: &CalledBy,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)?;
-    let endpoint = endpoint(input, &topic)?;
+    let endpoint = endpoint(input, &topic, caller)?;
     let subscriber = subscriber(endpoint, &input.map("Attributes"));
     let subscriber =
         subscriber.map_err(|wrong| Error::invalid(format!("Attributes Reason: {wrong}")))?;
@@ -67,12 +69,22 @@ pub(crate) fn subscribe(
 }
 
 /// Reads the endpoint of a subscription.
-fn endpoint(input: &Parameters, topic: &TopicKey) -> Result<Endpoint, Error> {
+fn endpoint(input: &Parameters, topic: &TopicKey, caller: &CalledBy) -> Result<Endpoint, Error> {
     let wanted = input.text("Endpoint").unwrap_or_default();
     let refuse = |why: String| Err(Error::invalid(why));
     match input.text("Protocol").unwrap_or_default() {
         "sqs" => {
-            let queue = queue_of_arn(wanted).ok_or_else(|| Error::invalid("SQS endpoint ARN"))?;
+            let by_url = || {
+                let name = name_in_emulator_url(wanted)?;
+                let is_url = caller.reads_emulator_urls && wanted.starts_with("http");
+                is_url.then(|| QueueKey {
+                    account: topic.account.clone(),
+                    region: topic.region.clone(),
+                    name: name.to_owned(),
+                })
+            };
+            let queue = queue_of_arn(wanted).or_else(by_url);
+            let queue = queue.ok_or_else(|| Error::invalid("SQS endpoint ARN"))?;
             if queue.is_fifo() && !topic.is_fifo() {
                 return refuse(
                     "Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS \

@@ -4,14 +4,16 @@ use bytes::Bytes;
 use http::{Request, Response};
 use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::command::{Command, Reply};
+use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::ReceivedMessage;
 
 use crate::caller::{Caller, Identity};
 use crate::defaults::Defaults;
 use crate::error::{Error, ErrorCode};
 use crate::operation_name::OperationName;
-use crate::operations::{Completion, Plan, plan, plan_refusal};
+use crate::operations::{Completion, Plan, QueueInput, plan, plan_refusal};
 use crate::protocol::{Protocol, Refusal};
+use crate::queue_address::is_region_open;
 use crate::sums::shared::SharedSums;
 use crate::topic_signatures::Signatures;
 
@@ -20,6 +22,27 @@ pub fn decode(
     request: &Request<Bytes>,
     defaults: &Defaults,
     identity: &Identity,
+) -> Result<Call, Failure> {
+    decode_for(request, defaults, identity, None)
+}
+
+/// Whether a request addresses a queue by its URL, and neither that URL nor a signature names the region.
+pub fn leaves_region_open(request: &Request<Bytes>, defaults: &Defaults) -> bool {
+    let protocol = Protocol::of(request);
+    let input = protocol.input(request);
+    let operation = protocol.operation(request, &input);
+    let caller = Caller::of(request, false, defaults, &Identity::Unverified);
+    let addressed: Result<QueueInput<'_>, Error> = protocol.read(&input);
+    operation.is_ok_and(OperationName::is_about_a_queue_url)
+        && addressed.is_ok_and(|input| is_region_open(input.queue_url.as_ref(), &caller))
+}
+
+/// Like [`decode`], but `meant` takes the place of the queue that the request names.
+pub fn decode_for(
+    request: &Request<Bytes>,
+    defaults: &Defaults,
+    identity: &Identity,
+    meant: Option<&QueueKey>,
 ) -> Result<Call, Failure> {
     let protocol = Protocol::of(request);
     let input = protocol.input(request);
@@ -30,7 +53,8 @@ pub fn decode(
             refusal,
         })?;
     let sends_empty_ids = protocol != Protocol::Json;
-    let caller = Caller::of(request, sends_empty_ids, defaults, identity);
+    let mut caller = Caller::of(request, sends_empty_ids, defaults, identity);
+    caller.meant = meant;
     let planned = plan(operation, protocol, &input, &caller)
         .or_else(|error| plan_refusal(operation, protocol, &input, &caller, error));
     let Plan {
@@ -45,6 +69,7 @@ pub fn decode(
     Ok(Call {
         protocol,
         operation,
+        names_region: caller.names_region,
         unsigned_url: is_unsigned.then(|| format!("{}{}", caller.endpoint(), caller.path)),
         asked_by: asks_for_a_change.then(|| caller.asked_by()),
         command,
@@ -58,6 +83,7 @@ pub fn decode(
 pub struct Call {
     protocol: Protocol,
     operation: OperationName,
+    names_region: bool,
     /// The URL of an unsigned request, which AWS repeats when it denies access.
     unsigned_url: Option<String>,
     command: Option<Command>,
@@ -69,6 +95,11 @@ impl Call {
     /// The operation that was called.
     pub fn operation(&self) -> OperationName {
         self.operation
+    }
+
+    /// Whether the request has a signature that names a region.
+    pub fn names_region(&self) -> bool {
+        self.names_region
     }
 
     /// The command for the replicated state. Absent if the request alone determines the response (no entry of a batch
@@ -125,6 +156,12 @@ impl Call {
         }
     }
 
+    /// The response if the queue does not exist, but these of the same name do.
+    pub fn queue_is_elsewhere(self, others: &[QueueKey], request_id: &str) -> Response<Bytes> {
+        let error = Error::queue_is_elsewhere(others);
+        self.protocol.refusal(error).into_response(request_id)
+    }
+
     /// The response if the command was not executed, or if its outcome is unknown.
     pub fn unavailable(self, reason: &str, request_id: &str) -> Response<Bytes> {
         self.protocol
@@ -172,6 +209,13 @@ pub enum Unreadable {
 }
 
 impl Failure {
+    pub(crate) fn of(protocol: Protocol, error: Error) -> Failure {
+        Failure {
+            operation: None,
+            refusal: protocol.refusal(error),
+        }
+    }
+
     /// The error for a request that is denied, whatever it asks for.
     pub fn denied(request: &Request<Bytes>, denial: Denial, why: &str) -> Failure {
         let code = match denial {
@@ -181,10 +225,7 @@ impl Failure {
             Denial::IncompleteSignature => ErrorCode::IncompleteSignature,
             Denial::Undecided => ErrorCode::ServiceUnavailable,
         };
-        Failure {
-            operation: None,
-            refusal: Protocol::of(request).refusal(Error::new(code, why)),
-        }
+        Failure::of(Protocol::of(request), Error::new(code, why))
     }
 
     /// The error for a request whose body could not be read. The body in `request` is ignored.
@@ -203,10 +244,7 @@ impl Failure {
                 "The body of the request did not arrive in time.",
             ),
         };
-        Failure {
-            operation: None,
-            refusal: Protocol::of(request).refusal(error),
-        }
+        Failure::of(Protocol::of(request), error)
     }
 
     /// The code that SDKs report.

@@ -7,6 +7,7 @@ use http::{HeaderMap, HeaderName, Request};
 use memchr::{memchr2, memmem};
 use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
 use zonemq_queue::command::Cooldown;
+use zonemq_queue::ids::QueueKey;
 
 use crate::arn::is_account;
 use crate::defaults::Defaults;
@@ -37,13 +38,16 @@ pub enum Identity {
 }
 
 /// The caller, and how the request reached the service.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Caller<'r> {
     pub(crate) account: &'r str,
     access_key: Option<&'r str>,
     pub(crate) region: &'r str,
     /// Whether the request names its region. If not, the queue URL may.
     pub(crate) names_region: bool,
-    pub(crate) default_region: &'r str,
+    /// The queue that the request means, if the server has found that out.
+    pub(crate) meant: Option<&'r QueueKey>,
+    pub(crate) reads_emulator_urls: bool,
     pub(crate) path: &'r str,
     /// Whether access policies apply. They do if the server requires signatures.
     pub(crate) policies_apply: bool,
@@ -84,7 +88,8 @@ impl<'r> Caller<'r> {
             account,
             region: region.unwrap_or(&defaults.region),
             names_region: region.is_some(),
-            default_region: &defaults.region,
+            meant: None,
+            reads_emulator_urls: defaults.reads_emulator_urls,
             path: request.uri().path(),
             policies_apply: *identity != Identity::Unverified,
             body: request.body(),
@@ -94,6 +99,15 @@ impl<'r> Caller<'r> {
             request,
             defaults,
         }
+    }
+
+    /// The queue to which the request refers in this way.
+    pub(crate) fn queue(&self, account: &str, region: &str, name: &str) -> QueueKey {
+        self.meant.cloned().unwrap_or_else(|| QueueKey {
+            account: account.to_owned(),
+            region: region.to_owned(),
+            name: name.to_owned(),
+        })
     }
 
     /// Where the caller reaches the service. Queue URLs in responses start with it.
@@ -123,8 +137,7 @@ pub(crate) fn unverified<'r>(
     request: &'r Request<Bytes>,
     defaults: &'r Defaults,
 ) -> (&'r str, Option<&'r str>, Option<&'r str>) {
-    let presigned = || presigned_scope(request.uri().query()?);
-    let scope = credential_scope(request.headers()).or_else(presigned);
+    let scope = scope_of(request);
     let access_key = scope.map(|scope| scope.access_key);
     let account = access_key.filter(|access_key| is_account(access_key));
     (
@@ -134,10 +147,21 @@ pub(crate) fn unverified<'r>(
     )
 }
 
+/// The service for which a request claims to be signed.
+pub(crate) fn signed_service(request: &Request<Bytes>) -> Option<&str> {
+    scope_of(request).map(|scope| scope.service)
+}
+
 #[derive(Clone, Copy)]
 struct CredentialScope<'r> {
     access_key: &'r str,
     region: &'r str,
+    service: &'r str,
+}
+
+fn scope_of(request: &Request<Bytes>) -> Option<CredentialScope<'_>> {
+    let presigned = || presigned_scope(request.uri().query()?);
+    credential_scope(request.headers()).or_else(presigned)
 }
 
 /// Reads `Credential=<access key>/<date>/<region>/sqs/aws4_request`.
@@ -172,7 +196,7 @@ fn presigned_scope(query: &str) -> Option<CredentialScope<'_>> {
 
 /// Reads the parts of a credential, from the last to the first.
 fn scope_in<'r>(mut parts: impl Iterator<Item = &'r str>) -> Option<CredentialScope<'r>> {
-    let ("aws4_request", _service, region, _date, access_key) = (
+    let ("aws4_request", service, region, _date, access_key) = (
         parts.next()?,
         parts.next()?,
         parts.next()?,
@@ -185,7 +209,11 @@ fn scope_in<'r>(mut parts: impl Iterator<Item = &'r str>) -> Option<CredentialSc
         && region
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-    is_region.then_some(CredentialScope { access_key, region })
+    is_region.then_some(CredentialScope {
+        access_key,
+        region,
+        service,
+    })
 }
 
 fn trace_header(headers: &HeaderMap) -> Option<&str> {

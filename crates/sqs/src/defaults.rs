@@ -20,6 +20,8 @@ pub struct Defaults {
     pub address: Option<SocketAddr>,
     /// Whether AWS's waiting times of 60 seconds apply, after DeleteQueue and between purges.
     pub cooldown: Cooldown,
+    /// Whether a queue URL may have a form that only emulators accept, such as `/queue/orders`.
+    pub reads_emulator_urls: bool,
 }
 
 impl Default for Defaults {
@@ -31,6 +33,7 @@ impl Default for Defaults {
             certificate_host: None,
             address: None,
             cooldown: Cooldown::Off,
+            reads_emulator_urls: false,
         }
     }
 }

@@ -17,35 +17,27 @@ pub(crate) fn queue_of(
         region,
         account,
         name,
-    } = match given(queue_url) {
-        Some(name) if is_queue_name(name) => Address {
-            region: None,
-            account: caller.account,
-            name,
-        },
-        // A URL that cannot belong to a queue counts as that of a missing queue.
-        Some(url) => Address::in_url(url).ok_or_else(Error::queue_does_not_exist)?,
-        None => Address::in_path(caller.path).ok_or_else(|| Error::missing("QueueUrl"))?,
-    };
-    let region = region.filter(|_| !caller.names_region);
+    } = Address::of(given(queue_url), caller)?;
     // CreateQueue rejects such names, so the queue cannot exist.
     if !is_queue_name(name) {
         return Err(Error::queue_does_not_exist());
     }
-    Ok(QueueKey {
-        account: account.to_owned(),
-        region: region.unwrap_or(caller.region).to_owned(),
-        name: name.to_owned(),
-    })
+    let region = region.filter(|_| !caller.names_region);
+    Ok(caller.queue(account, region.unwrap_or(caller.region), name))
 }
 
-/// Builds queue URLs: `http://<host>/<account>/<name>`. For queues outside of the default region, the path begins
-/// with `/queue/<region>`, so that URLs are unique.
+/// Whether neither the signature nor the address of the queue names a region.
+pub(crate) fn is_region_open(queue_url: Option<&Text<'_>>, caller: &Caller<'_>) -> bool {
+    let address = Address::of(given(queue_url), caller);
+    !caller.names_region && address.is_ok_and(|address| address.region.is_none())
+}
+
+/// Builds queue URLs: `http://<host>/<account>/<name>` in every region. Tools such as Terraform take them apart, and
+/// reject any other path.
 #[derive(Debug)]
 pub(crate) struct QueueUrls {
     /// Without a trailing slash.
-    pub(crate) endpoint: String,
-    pub(crate) default_region: String,
+    endpoint: String,
 }
 
 impl QueueUrls {
@@ -53,32 +45,24 @@ impl QueueUrls {
     pub(crate) fn for_caller(caller: &Caller<'_>) -> QueueUrls {
         QueueUrls {
             endpoint: caller.endpoint().to_string(),
-            default_region: caller.default_region.to_owned(),
         }
     }
 
     pub(crate) fn of(&self, queue: &QueueKey) -> String {
-        let QueueKey {
-            account,
-            region,
-            name,
-        } = queue;
-        let endpoint = &self.endpoint;
-        if *region == self.default_region {
-            format!("{endpoint}/{account}/{name}")
-        } else {
-            format!("{endpoint}/queue/{region}/{account}/{name}")
-        }
+        format!("{}/{}/{}", self.endpoint, queue.account, queue.name)
     }
 }
 
 /// The queue with this name in the caller's account and region.
 pub(crate) fn own_queue(name: &str, caller: &Caller<'_>) -> QueueKey {
-    QueueKey {
-        account: caller.account.to_owned(),
-        region: caller.region.to_owned(),
-        name: name.to_owned(),
-    }
+    caller.queue(caller.account, caller.region, name)
+}
+
+/// The name of the queue in a URL of any form that ElasticMQ, LocalStack or moto accept: the last part of its path.
+pub fn name_in_emulator_url(url: &str) -> Option<&str> {
+    let path = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let (_, name) = split_last_segment(path.strip_suffix('/').unwrap_or(path))?;
+    is_queue_name(name).then_some(name)
 }
 
 /// Whether this is a valid name for a standard or FIFO queue.
@@ -103,6 +87,28 @@ struct Address<'u> {
 }
 
 impl<'u> Address<'u> {
+    fn of(queue_url: Option<&'u str>, caller: &Caller<'u>) -> Result<Address<'u>, Error> {
+        let own = |name| Address {
+            region: None,
+            account: caller.account,
+            name,
+        };
+        let of_emulator = |url| {
+            let name = name_in_emulator_url(url).filter(|_| caller.reads_emulator_urls);
+            name.map(own)
+        };
+        match queue_url {
+            Some(name) if is_queue_name(name) => Ok(own(name)),
+            // A URL that cannot belong to a queue counts as that of a missing queue.
+            Some(url) => Address::in_url(url)
+                .or_else(|| of_emulator(url))
+                .ok_or_else(Error::queue_does_not_exist),
+            None => Address::in_path(caller.path)
+                .or_else(|| of_emulator(caller.path))
+                .ok_or_else(|| Error::missing("QueueUrl")),
+        }
+    }
+
     /// Accepts any host: the URL may come from another node or from outside of a proxy.
     fn in_url(url: &'u str) -> Option<Address<'u>> {
         let rest = url
@@ -111,7 +117,7 @@ impl<'u> Address<'u> {
         Address::in_path(&rest[rest.bytes().position(|byte| byte == b'/')?..])
     }
 
-    /// Reads the end of a path, which may have a trailing slash.
+    /// Reads the end of a path, which may have a trailing slash, and `/queue/<region>` before the account.
     fn in_path(path: &'u str) -> Option<Address<'u>> {
         let path = path.strip_suffix('/').unwrap_or(path);
         let (path, name) = split_last_segment(path)?;

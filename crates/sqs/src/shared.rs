@@ -14,6 +14,7 @@ pub use crate::arn::{arn_of as arn_of_queue, arn_of_topic, is_partition_of, queu
 pub use crate::envelope::envelope;
 pub use crate::message_attributes::is_number;
 pub use crate::protocol::query::write_text;
+pub use crate::queue_address::name_in_emulator_url;
 pub use crate::topic_signatures::{
     CERTIFICATE, Links, Proof, Signature, SignatureVersion, Signatures, Signed,
     notification_to_sign, timestamp,
@@ -32,6 +33,8 @@ pub struct CalledBy {
     pub asked_by: AskedBy,
     /// Whether access policies apply. They do if the server requires signatures.
     pub policies_apply: bool,
+    /// Whether a subscription may name its queue by a URL, as emulators allow.
+    pub reads_emulator_urls: bool,
     /// The X-Ray trace header, to be stored with messages.
     pub trace_header: Option<String>,
 }
@@ -45,6 +48,7 @@ pub fn called_by(request: &Request<Bytes>, defaults: &Defaults, identity: &Ident
         endpoint: caller.endpoint().to_string(),
         asked_by: caller.asked_by(),
         policies_apply: caller.policies_apply,
+        reads_emulator_urls: caller.reads_emulator_urls,
         trace_header: caller.trace_header.map(str::to_owned),
     }
 }

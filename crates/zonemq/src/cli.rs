@@ -15,6 +15,7 @@ use crate::lab::run::RunArgs;
 use crate::lab::sweep::SweepArgs;
 use crate::operate::backup::{BackupArgs, RestoreArgs};
 use crate::operate::check_store::CheckStoreArgs;
+use crate::operate::container::ContainerArgs;
 use crate::operate::events::EventsArgs;
 use crate::operate::health::HealthArgs;
 use crate::operate::keys::KeysArgs;
@@ -107,7 +108,7 @@ pub(crate) enum Command {
     },
     /// Run a node, or a server for tests if nothing is configured: the default of the container image
     #[command(hide = true)]
-    Container,
+    Container(ContainerArgs),
     /// Write a man page for each command
     #[command(hide = true)]
     ManualPages {

@@ -51,6 +51,7 @@ fn main() -> ExitCode {
     };
     let runtime = match &command {
         Command::Node(args) => server::threads::runtime(args.threads),
+        Command::Container(args) => server::threads::runtime(args.threads),
         _ => Runtime::new(),
     };
     match runtime.context("cannot start threads") {
@@ -114,7 +115,7 @@ async fn run_command(command: Command) -> ExitCode {
             manual::complete(shell);
             Ok(())
         }
-        Command::Container => operate::container::run(),
+        Command::Container(_) => operate::container::run().await,
         Command::ManualPages { folder } => manual::write_pages(&folder),
         Command::Compare(args) => lab::compare::run(&args),
         Command::Sweep(args) => return lab::sweep::run(args).await,

@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 import pytest
+from conftest import program
 
 AWS = pathlib.Path(sys.executable).with_name("aws")
 
@@ -73,3 +74,26 @@ def test_a_script_sends_receives_and_deletes_and_hears_what_is_wrong(aws, name):
         'The input receipt handle "garbage" is not a valid receipt handle.'
     )
     assert aws("delete-queue", *queue) == {}
+
+
+def test_an_init_script_for_localstack_runs_unchanged_and_leaves_the_users_keys_alone(tmp_path):
+    script = tmp_path / "init.sh"
+    script.write_text(
+        "#!/bin/bash\nset -e\n"
+        "aws configure set aws_access_key_id test\n"
+        "aws configure set region eu-west-2\n"
+        "awslocal sns create-topic --name events\n"
+        "awslocal sqs create-queue --queue-name first\n"
+        "aws --endpoint-url=http://localstack:4566 sqs create-queue --queue-name second\n"
+    )
+    zonemq = program()
+    done = subprocess.run(
+        [zonemq, "with", "--init-scripts", script, "--", zonemq, "peek", "--json"],
+        env={"HOME": str(tmp_path), "PATH": f"{AWS.parent}:/usr/bin:/bin"},
+        capture_output=True,
+        text=True,
+    )
+    queues = [queue["name"] for queue in json.loads(done.stdout)["queues"]]
+    assert queues == ["first", "second"], done.stderr
+    assert "arn:aws:sns:eu-west-2:000000000000:events" in done.stderr
+    assert not (tmp_path / ".aws" / "credentials").exists()

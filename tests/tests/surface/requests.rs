@@ -22,6 +22,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/health", ""),
     ("GET", "/health/live", ""),
     ("GET", "/_localstack/health", ""),
+    ("GET", "/_localstack/init", ""),
+    ("GET", "/_localstack/init/ready", ""),
     ("GET", "/metrics", ""),
     ("GET", "/admin/status", ""),
     ("GET", "/admin/ca", ""),
@@ -97,9 +99,13 @@ const FAULT: &str = r#"{"words": "our-fault", "left_millis": 600000, "effects": 
         {"latency_millis": 1, "jitter_millis": 1, "loss": 0.001, "bytes_per_second": 1000000000}},
     {"on": "disk", "node": 1, "rule": {"fsync_millis": 1}},
     {"on": "clients", "node": 1, "rule": {}}]}"#;
-/// Paths that other tests ask: they need a link that `zonemq console` prints, the certificate of a real topic, or a
-/// message that a queue holds.
-const ASKED_ELSEWHERE: [&str; 3] = [
+/// Paths that other tests ask: they need a link that `zonemq console` prints, the certificate of a real topic, a
+/// message that a queue holds, or a node that waits for its setup.
+const ASKED_ELSEWHERE: [&str; 7] = [
+    "/_aws/sqs/messages",
+    "/_aws/sqs/messages/",
+    "/_aws/sqs/messages/{region}/{account}/{name}",
+    "/admin/setup",
     "/console/enter",
     "/{certificate}",
     "/admin/messages/{id}/body",

@@ -38,10 +38,12 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 40] = [
+pub(crate) const PATHS: [(&str, Access); 46] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
+    ("/_localstack/init", Access::Public),
+    ("/_localstack/init/ready", Access::Public),
     ("/metrics", Access::Public),
     ("/admin/status", Access::Public),
     ("/admin/ca", Access::Public),
@@ -69,6 +71,13 @@ pub(crate) const PATHS: [(&str, Access); 40] = [
     ("/admin/faults/{number}", Access::OperatorOrLocal),
     (ADVANCE, Access::OperatorOrLocal),
     (RESET, Access::OperatorOrLocal),
+    ("/admin/setup", Access::OperatorOrLocal),
+    ("/_aws/sqs/messages", Access::OperatorOrLocal),
+    ("/_aws/sqs/messages/", Access::OperatorOrLocal),
+    (
+        "/_aws/sqs/messages/{region}/{account}/{name}",
+        Access::OperatorOrLocal,
+    ),
     ("/console", Access::OperatorOrLocal),
     ("/console/{part}", Access::OperatorOrLocal),
     ("/console/events", Access::OperatorOrLocal),

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -12,6 +11,7 @@ use zonemq_world::World;
 
 use crate::node_state::NodeState;
 use crate::placement::status as queue_groups;
+use crate::setup::readiness::{FILE_IS_PENDING, is_file_pending};
 
 /// `GET /health/live`: 200 as long as the process runs. A restart would not fix any other problem.
 pub(crate) async fn live() -> &'static str {
@@ -25,6 +25,7 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
     let group = node.cluster().status();
     let reason = health_problem(&group, disk_monitor.leader_hears_majority());
     let reason = reason.or_else(|| queue_groups::health_problem(&node));
+    let reason = reason.or_else(|| is_file_pending(&node).then_some(FILE_IS_PENDING));
     let is_stopping = node.is_stopping.load(Ordering::Relaxed);
     let reason = is_stopping.then_some("this node is stopping").or(reason);
     let status = if reason.is_some() {
@@ -40,20 +41,6 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
     }
     lines.extend(queue_groups::warnings(&node));
     (status, lines.join("\n") + "\n").into_response()
-}
-
-/// `GET /_localstack/health`, where tests that were written for LocalStack look whether they can begin.
-pub(crate) async fn for_localstack<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
-    let status = health(node).await.status();
-    let state = if status.is_success() {
-        "running"
-    } else {
-        "starting"
-    };
-    let services = serde_json::json!({ "sqs": state, "sns": state, "sts": state });
-    let version = env!("CARGO_PKG_VERSION");
-    let body = serde_json::json!({ "services": services, "edition": "zonemq", "version": version });
-    (status, Json(body)).into_response()
 }
 
 /// Why a node with this status cannot serve requests.

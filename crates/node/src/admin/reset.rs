@@ -1,10 +1,11 @@
-//! `/admin/reset`: deletes all queues and topics, so that each test finds an empty cluster.
+//! `/admin/reset`: deletes all queues and topics, so that each test finds an empty cluster. With `?recreate`, those
+//! of the node's file are then created again.
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::header::ORIGIN;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, post};
 use axum::{Json, Router};
@@ -15,8 +16,10 @@ use zonemq_world::World;
 
 use crate::config::ClockCommand;
 use crate::console::group_queries::{GroupQuery, Replicas};
+use crate::console::url_query::text_in;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::node_state::NodeState;
+use crate::setup::{apply, readiness};
 
 pub(crate) const RESET: &str = "/admin/reset";
 
@@ -30,13 +33,25 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
 }
 
 /// `POST`. Responds with the numbers of deleted queues and topics.
-async fn reset<W: World>(State(node): State<Arc<NodeState<W>>>, headers: HeaderMap) -> Response {
+async fn reset<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Response {
     // Browsers add this header to requests of a page, and any page could send such a request.
     if headers.contains_key(ORIGIN) {
         let sentence = "only programs can delete all queues and topics, not web pages\n";
         return (StatusCode::FORBIDDEN, sentence).into_response();
     }
-    match delete_all(&node).await {
+    let resetting = async {
+        readiness::until_file_applied(&node).await?;
+        let deleted = delete_all(&node).await?;
+        if text_in(&uri, "recreate").is_some_and(|value| value != "false") {
+            apply::file(&node).await.map_err(|why| why.to_string())?;
+        }
+        Ok::<_, String>(deleted)
+    };
+    match resetting.await {
         Ok((queues, topics)) => {
             Json(serde_json::json!({ "queues": queues, "topics": topics })).into_response()
         }

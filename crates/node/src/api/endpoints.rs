@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
-use axum::http::header::ACCEPT;
-use axum::http::{Method, Request, Response, StatusCode};
+use axum::http::header::{ACCEPT, AUTHORIZATION};
+use axum::http::{Method, Request, Response, StatusCode, Uri};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Redirect};
 use axum::routing::get;
@@ -28,15 +28,17 @@ use crate::sns_signatures::certificate_endpoint;
 use crate::sns_signatures::certificate_path::PATH_BEGINS;
 use crate::tls::certificate_authority;
 use crate::tls::plain_http::PLAIN_HTTP_PATHS;
-use crate::{console, event_catalog, fault_injection, membership};
+use crate::{console, event_catalog, fault_injection, membership, setup};
 
 /// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.
-const OWN_PREFIXES: [&str; 6] = [
+const OWN_PREFIXES: [&str; 8] = [
     "/health",
     "/metrics",
     "/admin/",
     "/console",
     "/_localstack/health",
+    "/_localstack/init",
+    "/_aws/sqs/messages",
     PATH_BEGINS,
 ];
 
@@ -63,6 +65,9 @@ impl<W: World> Endpoints<W> {
     ) -> ApiResponse {
         if is_browser_at_root(&request) {
             return Redirect::to("/console").into_response().map(Either::Right);
+        }
+        if self.node.config.setup.is_for_tests && is_probe_of_root(&request) {
+            *request.uri_mut() = Uri::from_static("/health");
         }
         let path = request.uri().path();
         if !OWN_PREFIXES.iter().any(|own| path.starts_with(own)) {
@@ -101,12 +106,18 @@ fn is_browser_at_root<B>(request: &Request<B>) -> bool {
     wants_page && request.method() == Method::GET && request.uri() == "/"
 }
 
+/// Whether a request only asks if the server is up, as `curl --fail` of its address does in loops that wait for it.
+fn is_probe_of_root<B>(request: &Request<B>) -> bool {
+    [Method::GET, Method::HEAD].contains(request.method())
+        && request.uri() == "/"
+        && !request.headers().contains_key(AUTHORIZATION)
+}
+
 /// Each of these paths is also in the table of `path_permissions`.
 fn own_endpoints<W: World>(node: &Arc<NodeState<W>>) -> Router {
     Router::new()
         .route("/health", get(health::health::<W>))
         .route("/health/live", get(health::live))
-        .route("/_localstack/health", get(health::for_localstack::<W>))
         .route("/metrics", get(endpoint::metrics::<W>))
         .route("/admin/status", get(status::status::<W>))
         .with_state(node.clone())
@@ -116,6 +127,8 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>) -> Router {
         .merge(clock::routes(node))
         .merge(reset::routes(node))
         .merge(recovery::routes(node))
+        .merge(setup::endpoints::routes(node))
+        .merge(setup::localstack::routes(node))
         .merge(certificate_endpoint::routes(node))
         .merge(console::endpoints::routes(node))
         .merge(event_catalog::endpoints::routes(node))

@@ -1,5 +1,7 @@
 //! Endpoints of the API port, and the handler of SQS and SNS requests.
 
 pub(crate) mod endpoints;
-mod handler;
+pub(crate) mod execution;
+pub(crate) mod handler;
+pub(crate) mod queue_lookup;
 pub(crate) mod service_call;

@@ -27,6 +27,8 @@ pub(crate) enum Call {
 pub(crate) enum Failure {
     Queues(zonemq_sqs::Failure),
     Topics(zonemq_sns::Failure),
+    /// The request is for a service that is not here.
+    OtherService(zonemq_sqs::OtherService),
 }
 
 /// Decodes a request for the service that it addresses.
@@ -152,10 +154,10 @@ impl Call {
         }
     }
 
-    /// The queue that the call is about.
-    pub(crate) fn queue_name(&self) -> Option<&str> {
+    /// The command of a call to SQS.
+    pub(crate) fn command(&self) -> Option<&Command> {
         match self {
-            Call::Queues(call) => Some(call.command()?.queue()?.name.as_str()),
+            Call::Queues(call) => call.command(),
             Call::Topics(_) | Call::Identity(_) => None,
         }
     }
@@ -212,11 +214,20 @@ impl Failure {
         }
     }
 
+    /// Replaces the failure of a request for another service, whose SDK could not read it.
+    pub(crate) fn or_other_service(self, request: &Request<Bytes>) -> Failure {
+        if self.operation().is_some() || CallerIdentity::is_asked(request) {
+            return self;
+        }
+        zonemq_sqs::OtherService::of(request).map_or(self, Failure::OtherService)
+    }
+
     /// Label for logs and metrics, if the operation is known.
     pub(crate) fn operation(&self) -> Option<&'static str> {
         match self {
             Failure::Queues(failure) => failure.operation.map(zonemq_sqs::OperationName::as_str),
             Failure::Topics(failure) => failure.operation.map(zonemq_sns::Operation::as_str),
+            Failure::OtherService(_) => None,
         }
     }
 
@@ -224,6 +235,7 @@ impl Failure {
         match self {
             Failure::Queues(failure) => failure.into_response(request_id),
             Failure::Topics(failure) => failure.into_response(request_id),
+            Failure::OtherService(refusal) => refusal.into_response(request_id),
         }
     }
 }

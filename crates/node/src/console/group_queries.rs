@@ -14,7 +14,7 @@ use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_raft::GroupId;
 use zonemq_world::World;
 
-use super::queue_query::{PeekQuery, QueueQuery};
+use super::queue_query::{PeekQuery, PreviewQuery, QueueQuery};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
@@ -45,6 +45,7 @@ pub(crate) enum GroupQuery {
     /// The keys of all queues and topics that exist now.
     Names,
     DeadLetterSources,
+    Preview(QueueKey, PreviewQuery),
 }
 
 impl GroupQuery {

@@ -11,7 +11,7 @@ use zonemq_world::World;
 use super::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
 use super::{
     channel_messages, dead_letter_sources, dead_letters, fan_out, message_trace, overview, peek,
-    queue_key, queue_list,
+    preview, queue_key, queue_list,
 };
 use crate::admin::{access_keys, reset};
 use crate::event_catalog::{correlation, endpoints, topics};
@@ -81,6 +81,9 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
             &one,
             serde_json::from_value(question).ok()?,
         )),
+        GroupQuery::Preview(queue, query) => {
+            json(&preview::preview_in(node, one, &queue, query).await)
+        }
         GroupQuery::Names => json(&reset::names_in(node, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
     }

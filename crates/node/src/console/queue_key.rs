@@ -65,13 +65,7 @@ pub(super) async fn queue_named<W: World>(
 }
 
 /// The queues of this name in some groups.
-pub(super) fn named_in(replicas: &[Arc<LeaderService>], name: &str) -> Vec<QueueKey> {
-    let is_meant = |key: &&QueueKey| key.name == name && !key.is_outbox();
-    let mut found = Vec::new();
-    for replica in replicas {
-        replica
-            .group
-            .read(|state| found.extend(state.queue_keys().filter(is_meant).cloned()));
-    }
-    found
+pub(crate) fn named_in(replicas: &[Arc<LeaderService>], name: &str) -> Vec<QueueKey> {
+    let of_replica = |it: &Arc<LeaderService>| it.group.read(|state| state.queues_named(name));
+    replicas.iter().flat_map(of_replica).collect()
 }

@@ -33,6 +33,13 @@ pub(crate) struct PeekQuery {
     pub(super) search: Option<String>,
 }
 
+/// Which messages a preview has besides the visible ones.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct PreviewQuery {
+    pub(crate) in_flight: bool,
+    pub(crate) delayed: bool,
+}
+
 /// Which queues to list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

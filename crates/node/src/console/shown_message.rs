@@ -70,12 +70,10 @@ struct ShownBody {
 impl ShownMessage {
     /// The message at a point in time: a state that has ended may still be recorded in the queue.
     pub(super) fn at(now: Millis, message: &InspectedMessage) -> ShownMessage {
-        let (state, until) = match message.state {
-            MessageState::DelayedUntil(until) if until > now => ("delayed", Some(until.0)),
-            MessageState::InFlightUntil(until) if until > now => ("in_flight", Some(until.0)),
-            MessageState::Visible
-            | MessageState::DelayedUntil(_)
-            | MessageState::InFlightUntil(_) => ("visible", None),
+        let (state, until) = match message.state.at(now) {
+            MessageState::DelayedUntil(until) => ("delayed", Some(until.0)),
+            MessageState::InFlightUntil(until) => ("in_flight", Some(until.0)),
+            MessageState::Visible => ("visible", None),
         };
         let sequence_number = message.sequence_number.as_ref();
         let source = message.dead_letter_source.as_ref();

@@ -20,7 +20,7 @@ pub(super) fn number_in<N: FromStr + std::fmt::Display>(
 }
 
 /// A value in the query string.
-pub(super) fn text_in(uri: &Uri, name: &str) -> Option<String> {
+pub(crate) fn text_in(uri: &Uri, name: &str) -> Option<String> {
     let mut pairs = form_urlencoded::parse(uri.query()?.as_bytes());
     pairs.find_map(|(key, value)| (key == name).then(|| value.into_owned()))
 }

@@ -136,10 +136,18 @@ impl Router {
         command: Command,
         asked_by: Option<Box<AskedBy>>,
     ) -> Result<Reply, Unavailable> {
+        self.execute_borrowed(&command, asked_by.as_deref()).await
+    }
+
+    /// The same for a caller that needs the command afterwards.
+    pub(crate) async fn execute_borrowed(
+        &self,
+        command: &Command,
+        asked_by: Option<&AskedBy>,
+    ) -> Result<Reply, Unavailable> {
         let asked_by = asked_by.filter(|by| {
             (by.proven.is_some() || command.changes_queues()) && self.records_callers()
         });
-        let asked_by = asked_by.as_deref();
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
             && self.awaits_queue_groups()
         {
@@ -150,11 +158,11 @@ impl Router {
             let home = command.group(directory);
             let home = self.groups.route(home.unwrap_or(GroupNumber::CLUSTER));
             let reply = if directory.is_in_force() && command.spans_groups() {
-                Box::pin(self.execute_across(home, &command, asked_by)).await?
+                Box::pin(self.execute_across(home, command, asked_by)).await?
             } else if directory.is_in_force() && command.confirmation_token().is_some() {
-                Box::pin(self.confirm_anywhere(home, &command, asked_by)).await?
+                Box::pin(self.confirm_anywhere(home, command, asked_by)).await?
             } else {
-                self.execute_in(home, &command, asked_by).await?
+                self.execute_in(home, command, asked_by).await?
             };
             if directory.is_in_force() || !matches!(reply, Err(CommandError::NeedsDirectory)) {
                 return Ok(reply);

@@ -232,6 +232,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         webhooks_ca: Authorities::default(),
         kms_keys: None,
         public_url: None,
+        setup: zonemq_node::Setup::default(),
         sns_certificate_host: None,
         faults: None,
         host_names: Vec::new(),

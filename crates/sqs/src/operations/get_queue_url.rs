@@ -2,7 +2,6 @@
 
 use serde::Deserialize;
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::QueueKey;
 
 use super::{Completion, Plan};
 use crate::arn::is_account;
@@ -26,11 +25,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     if !is_queue_name(name) || !is_account(account) {
         return Err(Error::queue_does_not_exist());
     }
-    let queue = QueueKey {
-        account: account.to_owned(),
-        region: caller.region.to_owned(),
-        name: name.to_owned(),
-    };
+    let queue = caller.queue(account, caller.region, name);
     let url = QueueUrls::for_caller(caller).of(&queue);
     Ok(Plan {
         command: Some(Command::GetQueueUrl { queue }),

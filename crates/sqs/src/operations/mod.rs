@@ -16,7 +16,7 @@ mod list_message_move_tasks;
 mod list_queue_tags;
 mod list_queues;
 mod purge_queue;
-mod receive_message;
+pub(crate) mod receive_message;
 mod remove_permission;
 mod send_message;
 mod send_message_batch;
@@ -292,7 +292,7 @@ impl Output {
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct QueueInput<'a> {
     #[serde(borrow)]
-    queue_url: Option<Text<'a>>,
+    pub(crate) queue_url: Option<Text<'a>>,
 }
 
 fn carried_out(reply: Option<Reply>) -> Result<Outcome, Error> {

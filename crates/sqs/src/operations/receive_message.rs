@@ -165,6 +165,15 @@ enum NamePattern {
 }
 
 impl Selection {
+    /// All attributes.
+    pub(crate) fn all(caller: &Caller<'_>) -> Selection {
+        Selection {
+            system_attributes: SystemAttribute::ALL.into(),
+            message_attributes: vec![NamePattern::of("All")],
+            ..Selection::of(&Input::default(), caller)
+        }
+    }
+
     /// Unknown names are ignored.
     fn of(input: &Input<'_>, caller: &Caller<'_>) -> Selection {
         let mut system_attributes = BTreeSet::new();
@@ -193,7 +202,7 @@ impl Selection {
     }
 
     /// The same for messages that may come from topics.
-    pub(super) fn complete_notified(self, messages: Vec<Notified>) -> Output {
+    pub(crate) fn complete_notified(self, messages: Vec<Notified>) -> Output {
         let links = Links {
             endpoint: self.endpoint.to_string(),
             certificate_host: self.certificate_host.clone(),

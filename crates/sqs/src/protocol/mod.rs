@@ -32,7 +32,7 @@ impl OutcomeCode {
     }
 }
 
-const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
+pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
 const QUERY_ERROR: HeaderName = HeaderName::from_static("x-amzn-query-error");
 
 impl Protocol {
@@ -102,7 +102,12 @@ impl Protocol {
         }
     }
 
-    fn respond(self, status: StatusCode, body: Bytes, request_id: &str) -> Response<Bytes> {
+    pub(crate) fn respond(
+        self,
+        status: StatusCode,
+        body: Bytes,
+        request_id: &str,
+    ) -> Response<Bytes> {
         let mut response = Response::new(body);
         *response.status_mut() = status;
         let headers = response.headers_mut();
@@ -186,6 +191,6 @@ fn query_error(code: ErrorCode) -> HeaderValue {
     HeaderValue::from_str(&text).unwrap_or(HeaderValue::from_static("InternalFailure;Receiver"))
 }
 
-fn content_type(request: &Request<Bytes>) -> Option<&str> {
+pub(crate) fn content_type(request: &Request<Bytes>) -> Option<&str> {
     request.headers().get(CONTENT_TYPE)?.to_str().ok()
 }

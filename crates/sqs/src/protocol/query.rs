@@ -155,7 +155,8 @@ impl Refusal {
         };
         let message = match error.code {
             ErrorCode::QueueDoesNotExist => {
-                "The specified queue does not exist for this wsdl version.".to_owned()
+                let ending = "exist for this wsdl version.";
+                error.message.replacen("exist.", ending, 1)
             }
             _ => error.message,
         };

@@ -117,7 +117,7 @@ fn scope_of(region: &str) -> String {
 }
 
 #[test]
-fn queue_urls_differ_between_regions() {
+fn queue_urls_have_the_path_of_aws_in_every_region_and_may_name_the_region() {
     over_both(|server| {
         let mut ask = |operation: &str, input: &Value, region: Option<&str>| {
             let mut asked = request(server.protocol, operation, input);
@@ -140,15 +140,12 @@ fn queue_urls_differ_between_regions() {
             told
         });
         let [here, elsewhere] = &urls;
-        assert!(
-            here.as_str()
-                .expect("text")
-                .ends_with("/000000000000/orders")
-        );
-        let path = "/queue/eu-west-1/000000000000/orders";
-        assert!(elsewhere.as_str().expect("text").ends_with(path));
-        // Without a signature, the queue URL determines the region.
-        let message = json!({"QueueUrl": elsewhere, "MessageBody": "m"});
+        assert_eq!(here, elsewhere);
+        let url = here.as_str().expect("text");
+        let endpoint = url.strip_suffix("/000000000000/orders").expect("as in AWS");
+        assert_eq!(endpoint.matches('/').count(), 2, "{url}");
+        let with_region = format!("{endpoint}/queue/eu-west-1/000000000000/orders");
+        let message = json!({"QueueUrl": with_region, "MessageBody": "m"});
         ask("SendMessage", &message, None);
         for (url, region, count) in [(here, "us-east-1", 0), (elsewhere, "eu-west-1", 1)] {
             let received = ask("ReceiveMessage", &json!({"QueueUrl": url}), Some(region));
@@ -190,6 +187,29 @@ fn invalid_queue_urls_are_reported_as_missing_queues() {
             assert_eq!((refused.status, &*refused.code), (400, code), "{url}");
         }
     });
+}
+
+#[test]
+fn queue_urls_of_emulators_are_read_only_by_servers_for_tests() {
+    let for_tests = Defaults {
+        reads_emulator_urls: true,
+        ..Defaults::default()
+    };
+    let in_body = |url| request(Protocol::Json, "PurgeQueue", &json!({"QueueUrl": url}));
+    for asked in [
+        in_body("http://h:9324/queue/orders"),
+        in_body("http://h:9324/orders/"),
+        in_body("http://h:9324/context/account1/orders"),
+        in_body("h:9324/queue/orders"),
+        in_body("/queue/orders"),
+        get("/queue/orders?Action=PurgeQueue"),
+    ] {
+        let call = decode(&asked, &for_tests, &Identity::Unverified).expect("a call");
+        let queue = call.command().and_then(Command::queue);
+        assert_eq!(queue, Some(&key("000000000000", "us-east-1", "orders")));
+        let strict = decode(&asked, &Defaults::default(), &Identity::Unverified);
+        assert!(strict.is_err(), "{asked:?}");
+    }
 }
 
 #[test]

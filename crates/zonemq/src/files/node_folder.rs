@@ -33,6 +33,11 @@ pub(crate) fn joined_file(folder: &Path) -> PathBuf {
     folder.join("joined.json")
 }
 
+/// The file that marks the data as that of the image's server for tests.
+pub(crate) fn test_server_file(folder: &Path) -> PathBuf {
+    folder.join("test-server.json")
+}
+
 /// Locks the folder of a node, so that no other node or command uses it.
 pub(crate) fn lock_folder(folder: &Path, disk: &FileSystem) -> Result<Held, Failure> {
     // Not a usage error, so that a service manager restarts this node: the other process may be about to end.

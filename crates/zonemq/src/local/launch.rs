@@ -24,7 +24,7 @@ use crate::options::{Switch, Tls};
 /// A node that takes longer to hand over leadership and sync its log is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// Containers see their clients at an address of such a network.
-const PRIVATE_NETWORKS: &str = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7";
+pub(crate) const PRIVATE_NETWORKS: &str = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7";
 /// Polling interval for the end of a process.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -93,6 +93,10 @@ pub(crate) fn start(
     let key = folder.key_file();
     if key.exists() {
         command.arg("--cluster-key").arg(key);
+    }
+    // Nor has it a setup.
+    if folder.setup_file().exists() {
+        command.arg("--setup").arg(folder.setup_file());
     }
     if let Some(url) = &cluster.service.public_url {
         command.args(["--public-url", url]);

@@ -7,5 +7,6 @@ pub(crate) mod launch;
 pub(crate) mod parent_process;
 pub(crate) mod ports;
 pub(crate) mod processes;
+pub(crate) mod sdk_environment;
 pub(crate) mod stopped_nodes;
 pub(crate) mod temporary_cluster;

@@ -1,69 +1,198 @@
-//! What the container image runs without a command: a node, or a server for tests if nobody has configured it.
+//! What the container image runs without a command: a server for tests, unless settings or data ask for a node.
+//!
+//! The server for tests is the image's single node with some doors open. So it stores in the volume, and `zonemq node`
+//! can open its data.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::os::unix::process::CommandExt;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::num::NonZero;
 use std::path::Path;
-use std::process::Command;
 
-use anyhow::anyhow;
+use anyhow::Context;
+use clap::{Args, Command, FromArgMatches};
+use serde::{Deserialize, Serialize};
+use zonemq_world::World;
+use zonemq_world::real::RealWorld;
 
+use crate::client::operator::Operator;
 use crate::failure::Failure;
-use crate::terminal::output::print_line;
+use crate::files::durable_file;
+use crate::files::identity::identity_file;
+use crate::files::node_folder::{joined_file, store_folder, test_server_file};
+use crate::http;
+use crate::local::launch::PRIVATE_NETWORKS;
+use crate::operate::image;
+use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
+use crate::operate::up::READY_LINE;
+use crate::options::service::GivenNames;
+use crate::options::{Switch, environment};
+use crate::server::{self, args::NodeArgs};
+use crate::terminal::output::{print_error, print_line};
 
-/// The settings of the image itself, which `packaging/package.py` and `packaging/Dockerfile` write.
-const IMAGE_SETTINGS: [(&str, &str); 6] = [
-    ("ZONEMQ_BOOTSTRAP", "true"),
-    ("ZONEMQ_CLUSTER", "zonemq"),
-    ("ZONEMQ_DATA", "/data"),
-    ("ZONEMQ_ID", "1"),
-    ("ZONEMQ_LISTEN", "0.0.0.0:9324"),
-    ("ZONEMQ_MEMBERS", "1=a@localhost:9324/localhost:9424"),
+/// The settings of a node that say nothing about data, keys, authentication, TLS or membership. Any other one makes a
+/// node, because a server for tests admits private networks as operators.
+const SETTINGS_FOR_TESTS: [&str; 17] = [
+    "ZONEMQ_ACCOUNT",
+    "ZONEMQ_AWS_COOLDOWNS",
+    "ZONEMQ_ENABLE_FAULTS",
+    "ZONEMQ_HOST_NAMES",
+    "ZONEMQ_LISTEN",
+    "ZONEMQ_LOG_FORMAT",
+    "ZONEMQ_METRICS_ALL_QUEUES",
+    "ZONEMQ_PUBLIC_URL",
+    "ZONEMQ_REGION",
+    "ZONEMQ_REQUEST_TIMEOUT",
+    "ZONEMQ_SCRUB_PAUSE",
+    "ZONEMQ_SHUTDOWN_DELAY",
+    "ZONEMQ_SNS_CERTIFICATE_HOST",
+    "ZONEMQ_SNS_SIGNATURES",
+    "ZONEMQ_THREADS",
+    "ZONEMQ_WEBHOOKS_CA",
+    "ZONEMQ_WEBHOOKS_TO",
 ];
-const DATA: &str = "/data";
-/// Where the image of `ElasticMQ` expects its configuration.
-const ELASTICMQ_FILE: &str = "/opt/elasticmq.conf";
 
-/// Replaces this process.
-pub(crate) fn run() -> Result<(), Failure> {
-    let program = std::env::current_exe().map_err(|error| anyhow!(error))?;
-    let mut next = Command::new(program);
-    let settings = std::env::vars_os().map(|(name, value)| {
+/// The one setting that is needed before the others are read.
+#[derive(Args, Debug)]
+pub(crate) struct ContainerArgs {
+    #[arg(long, hide = true, env = "ZONEMQ_THREADS")]
+    pub(crate) threads: Option<NonZero<usize>>,
+}
+
+/// The contents of the file that marks the data of a server for tests.
+#[derive(Debug, Serialize, Deserialize)]
+struct TestData {
+    region: String,
+    account: String,
+}
+
+pub(crate) async fn run() -> Result<(), Failure> {
+    let (args, _) = node_args(&[])?;
+    let variables = std::env::vars_os().map(|(name, value)| {
         let text = |it: std::ffi::OsString| it.to_string_lossy().into_owned();
         (text(name), text(value))
     });
-    if is_configured(settings) || has_data(Path::new(DATA)) {
-        next.arg("node");
-    } else {
-        print_line!(
-            "Nothing is configured, and {DATA} is empty: this is a server for tests, and keeps nothing when it stops. \
-             For a node that keeps its messages, add the command `node`."
+    let of_setting = node_setting(&variables.collect()).map(|name| format!("{name} is set"));
+    let of_data = || {
+        has_node_data(&args.data).then(|| format!("{} has the data of one", args.data.display()))
+    };
+    let mounted = image::mounted_files();
+    let Some(reason) = of_setting.or_else(of_data) else {
+        return Box::pin(serve_tests(&mounted)).await;
+    };
+    for unused in [mounted.queues, mounted.init_scripts].into_iter().flatten() {
+        print_error!(
+            "{} is not used, because this is a node: {reason}. For a server for tests, add the command `test`",
+            unused.display()
         );
-        next.arg("test");
-        if Path::new(ELASTICMQ_FILE).exists() {
-            next.args(["--queues", ELASTICMQ_FILE]);
-        }
-        for (name, _) in IMAGE_SETTINGS {
-            next.env_remove(name);
-        }
     }
-    let error: io::Error = next.exec();
-    Err(Failure::Runtime(anyhow!(
-        "zonemq cannot be started: {error}"
-    )))
+    Box::pin(server::run(args)).await
 }
 
-/// Whether there are other settings than those of the image.
-fn is_configured(variables: impl Iterator<Item = (String, String)>) -> bool {
-    let settings = variables.filter(|(name, _)| name.starts_with("ZONEMQ_"));
-    let settings: BTreeMap<String, String> = settings.collect();
-    let own = IMAGE_SETTINGS.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    settings != BTreeMap::from(own)
+async fn serve_tests(mounted: &SetupArgs) -> Result<(), Failure> {
+    if let Some(scripts) = &mounted.init_scripts {
+        return Err(image::cannot_run(scripts));
+    }
+    let plan = SetupPlan::read(mounted)?;
+    let (mut args, given) = node_args(&[
+        "--enable-faults",
+        "--auth=off",
+        "--raise-rules=now",
+        "--admin-from",
+        PRIVATE_NETWORKS,
+    ])?;
+    args.service.aws_cooldowns.get_or_insert(Switch::Off);
+    let file = test_server_file(&args.data);
+    let stored = std::fs::read(&file).ok();
+    let stored: Option<TestData> = stored.and_then(|text| serde_json::from_slice(&text).ok());
+    let stored = stored.as_ref().map(|it| [&it.region, &it.account]);
+    plan.choose_names(&mut args.service, given, stored);
+    mark_as_test_data(&file, &args)?;
+    args.setup = Some(plan.for_nodes(true));
+    print_line!(
+        "This is a server for tests, which keeps its messages in {}. Anybody who reaches it can use all queues, and \
+         callers from this machine and from private networks can delete them with POST /admin/reset. For a node that \
+         cannot be reset, add the command `node`, which opens the same data.",
+        args.data.display()
+    );
+    let mut address = args.listen.context("ZONEMQ_LISTEN is not set")?;
+    if address.ip().is_unspecified() {
+        address = SocketAddr::from((Ipv4Addr::LOCALHOST, address.port()));
+    }
+    let client = http::client()?;
+    let setting_up = async {
+        until_available(client.clone(), address).await;
+        let nodes = WaitingNodes {
+            client: &client,
+            operator: Operator::of_node(None, None),
+            addresses: vec![address],
+        };
+        plan.apply_file(&nodes).await?;
+        print_line!("{READY_LINE}");
+        std::future::pending().await
+    };
+    tokio::select! {
+        ended = server::run(args) => ended,
+        failed = setting_up => failed,
+    }
+}
+
+/// The mark comes before the first data, so that a crash never turns a server for tests into a node.
+fn mark_as_test_data(file: &Path, args: &NodeArgs) -> anyhow::Result<()> {
+    let text = serde_json::to_string(&TestData {
+        region: args.service.region.clone(),
+        account: args.service.account.clone(),
+    })?;
+    let (world, shown) = (RealWorld::new(), args.data.display());
+    let written = world.disk().create_folder(&args.data);
+    let written = written.and_then(|()| durable_file::replace(world.disk(), file, &text));
+    written.with_context(|| {
+        format!("{shown} cannot be written: give it to the user of the container, or add the command `test`, which keeps nothing")
+    })
+}
+
+fn node_command() -> Command {
+    NodeArgs::augment_args(Command::new("zonemq node").no_binary_name(true))
+}
+
+/// The settings of `zonemq node` with these options.
+fn node_args(options: &[&str]) -> Result<(NodeArgs, GivenNames), Failure> {
+    let invalid = |error: clap::Error| {
+        let text = error.to_string();
+        let first = text.split("\n\n").next().unwrap_or_default();
+        let first = || first.trim_start_matches("error: ").to_owned();
+        Failure::Usage(environment::cause_of(&text).unwrap_or_else(first))
+    };
+    let mut command = environment::lenient(node_command());
+    let matches = command.try_get_matches_from_mut(options).map_err(invalid)?;
+    environment::check_comments(&command, &matches)?;
+    let given = GivenNames::from_arg_matches(&matches).map_err(invalid)?;
+    Ok((
+        NodeArgs::from_arg_matches(&matches).map_err(invalid)?,
+        given,
+    ))
+}
+
+/// A variable that asks for a node. Those that no node reads, such as the addresses that Kubernetes adds, never do.
+fn node_setting(variables: &BTreeMap<String, String>) -> Option<String> {
+    let command = node_command();
+    let names = command
+        .get_arguments()
+        .filter_map(|it| it.get_env()?.to_str());
+    let mut names = names.filter(|name| !SETTINGS_FOR_TESTS.contains(name));
+    let of_image = BTreeMap::from(image::SETTINGS);
+    let is_changed =
+        |name: &&str| variables.get(*name).map(String::as_str) != of_image.get(name).copied();
+    names.find(is_changed).map(str::to_owned)
 }
 
 /// Whether a node has stored something here. If the folder cannot be read, the node says why.
-fn has_data(folder: &Path) -> bool {
-    std::fs::read_dir(folder).map_or(true, |mut entries| entries.next().is_some())
+fn has_node_data(folder: &Path) -> bool {
+    let signs = [
+        identity_file(folder),
+        store_folder(folder),
+        joined_file(folder),
+    ];
+    !test_server_file(folder).exists() && signs.iter().any(|it| it.try_exists().unwrap_or(true))
 }
 
 #[cfg(test)]
@@ -71,14 +200,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_setting_of_the_user_makes_a_node() {
-        let image = || {
-            let own = IMAGE_SETTINGS.into_iter().chain([("PATH", "/bin")]);
-            own.map(|(name, value)| (name.to_owned(), value.to_owned()))
+    fn only_settings_for_data_keys_authentication_tls_or_membership_make_a_node() {
+        let with = |name: &str| {
+            let all = image::SETTINGS.into_iter().chain([(name, "x")]);
+            node_setting(
+                &all.map(|(name, it)| (name.to_owned(), it.to_owned()))
+                    .collect(),
+            )
         };
-        let setting = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-        assert!(!is_configured(image()));
-        assert!(is_configured(image().chain([setting("ZONEMQ_AUTH", "on")])));
-        assert!(is_configured(image().chain([setting("ZONEMQ_ID", "2")])));
+        for name in [
+            "PATH",
+            "ZONEMQ_REGION",
+            "ZONEMQ_LOG",
+            "ZONEMQ_PORT",
+            "ZONEMQ_ENDPOINT",
+        ] {
+            assert_eq!(with(name), None);
+        }
+        for name in [
+            "DATA",
+            "CLUSTER_KEY",
+            "AUTH",
+            "ADMIN_FROM",
+            "TLS",
+            "ID",
+            "JOIN",
+        ] {
+            let name = format!("ZONEMQ_{name}");
+            assert_eq!(with(&name).as_ref(), Some(&name));
+        }
     }
 }

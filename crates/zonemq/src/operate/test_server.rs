@@ -7,8 +7,10 @@ use clap::Args;
 use crate::failure::Failure;
 use crate::local::audience::Audience;
 use crate::local::cluster::ShapeArgs;
+use crate::operate::image;
+use crate::operate::setup::SetupArgs;
 use crate::operate::up::{self, UpArgs};
-use crate::options::service::ServiceArgs;
+use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
 
 const ABOUT_THE_SERVER: &str = "\
@@ -24,15 +26,17 @@ pub(crate) struct TestArgs {
     /// Accept requests from this machine only
     #[arg(long)]
     local: bool,
-    /// File with queues and topics to create: TOML, or the .conf of ElasticMQ
-    #[arg(long, value_name = "FILE")]
-    queues: Option<PathBuf>,
+    #[command(flatten)]
+    setup: SetupArgs,
     /// Print the address as one line of JSON when the server is ready
     #[arg(long)]
     json: bool,
     /// Stop when the standard input ends, as the end of a test does
     #[arg(long)]
     stop_with_input: bool,
+    // Before `service`, which takes its values out of the parsed arguments.
+    #[command(flatten)]
+    given: GivenNames,
     #[command(flatten)]
     service: ServiceArgs,
 }
@@ -55,7 +59,8 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         },
         fresh: false,
         detach: false,
-        queues: args.queues,
+        setup: image::with_mounted_files(args.setup)?,
+        given: args.given,
         json: args.json,
         temporary: true,
         stop_with_input: args.stop_with_input,

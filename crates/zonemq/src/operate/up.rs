@@ -12,7 +12,9 @@ use reqwest::Client;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
+use zonemq_node::Setup;
 
+use crate::client::operator::Operator;
 use crate::client::status::{self, ClusterStatus};
 use crate::failure::Failure;
 use crate::http;
@@ -24,8 +26,9 @@ use crate::local::parent_process;
 use crate::local::ports;
 use crate::local::stopped_nodes;
 use crate::operate::ca;
-use crate::operate::queue_file::QueueFile;
-use crate::options::service::ServiceArgs;
+use crate::operate::init_scripts::ScriptRunner;
+use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
+use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
@@ -44,9 +47,8 @@ pub(crate) struct UpArgs {
     /// Return when the cluster is ready; `zonemq down` stops it
     #[arg(long)]
     pub(crate) detach: bool,
-    /// File with queues and topics to create: TOML, or the .conf of ElasticMQ
-    #[arg(long, value_name = "FILE")]
-    pub(crate) queues: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) setup: SetupArgs,
     /// Print the addresses of the cluster as one line of JSON in a stable format when it is ready
     #[arg(long)]
     pub(crate) json: bool,
@@ -62,6 +64,9 @@ pub(crate) struct UpArgs {
     /// Who can connect, if it is not told by --listen
     #[arg(skip)]
     pub(crate) audience: Audience,
+    // Before `service`, which takes its values out of the parsed arguments.
+    #[command(flatten)]
+    pub(crate) given: GivenNames,
     #[command(flatten)]
     pub(crate) service: ServiceArgs,
 }
@@ -87,13 +92,14 @@ impl UpArgs {
 
 /// An empty cluster needs a fraction of a second, and one with a long log longer.
 const READY_TIMEOUT: Duration = Duration::from_mins(1);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// Tools that were written for LocalStack wait for this line in the output of a server for tests.
+pub(crate) const READY_LINE: &str = "Ready.";
 /// Number of log lines to show if a node does not start.
 const LOG_LINES_SHOWN: usize = 8;
 
 pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
     let started = Instant::now();
-    let queues = args.queues.as_deref().map(QueueFile::read).transpose()?;
+    let plan = SetupPlan::read(&args.setup)?;
     // Removed when this function returns, whatever it returns.
     let temporary = args.temporary.then(temporary_folder).transpose()?;
     let path = temporary.as_ref().map_or(&*args.data.data, TempDir::path);
@@ -102,11 +108,13 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
     let _held = folder
         .lock_for_up()?
         .ok_or_else(|| already_running(&folder))?;
-    let mut cluster = prepare_cluster(&args, &folder)?;
+    let mut cluster = prepare_cluster(&args, &plan, &folder)?;
     ports::are_free(&cluster).await?;
     stopped_nodes::forget(&folder)?;
     folder.save(&cluster)?;
     folder.make_key()?;
+    let setup = plan.for_nodes(args.temporary);
+    folder.save_setup(&setup)?;
 
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut orphaned = pin!(async {
@@ -124,14 +132,19 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
     let mut children = Children::start(&folder, &cluster, lifetime)?;
 
     let client = http::client()?;
+    let starting = async {
+        wait_until_ready(&client, &folder, &cluster, &mut children).await?;
+        cluster.formed = true;
+        folder.save(&cluster)?;
+        if cluster.service.tls.is_some() {
+            ca::save(&folder, &cluster).await?;
+        }
+        set_up(&client, &folder, &cluster, &plan, setup).await
+    };
     let ready = tokio::select! {
-        ready = wait_until_ready(&client, &folder, &cluster, &mut children) => ready,
+        ready = starting => ready,
         () = stop.received() => return Ok(children.give_up(&folder, &cluster).await?),
         () = &mut orphaned => return Ok(children.give_up(&folder, &cluster).await?),
-    };
-    let ready = match (ready, &queues) {
-        (Ok(()), Some(queues)) => queues.create(&folder, &cluster).await,
-        (ready, _) => ready,
     };
     if let Err(failure) = ready {
         children.give_up(&folder, &cluster).await?;
@@ -142,12 +155,7 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
         }
         return Err(failure);
     }
-    if cluster.service.tls.is_some() {
-        ca::save(&folder, &cluster).await?;
-    }
     let took = started.elapsed();
-    cluster.formed = true;
-    folder.save(&cluster)?;
     let status = status::collect(&client, &folder, &cluster).await?;
     if args.json {
         print_json(&folder, &cluster)?;
@@ -156,7 +164,9 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
         for sentence in status.disk_advice() {
             print_line!("{sentence}");
         }
-        if !cluster.audience.is_of_tests() {
+        if cluster.audience.is_of_tests() {
+            print_line!("{READY_LINE}");
+        } else {
             print_next(&cluster, &args.data.as_option(), lifetime);
         }
     }
@@ -177,6 +187,26 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
             () = &mut orphaned => stop_all(&folder, &cluster).await,
         },
     }
+}
+
+/// Applies the file and runs the scripts.
+async fn set_up(
+    client: &Client,
+    folder: &DataFolder,
+    cluster: &Cluster,
+    plan: &SetupPlan,
+    setup: Setup,
+) -> Result<(), Failure> {
+    let nodes = WaitingNodes {
+        client,
+        operator: Operator::of_folder(folder),
+        addresses: cluster.nodes.iter().map(|node| node.api).collect(),
+    };
+    plan.apply_file(&nodes).await?;
+    let runner = || ScriptRunner::new(folder, cluster);
+    let progress = plan.run_scripts(&nodes, runner).await?;
+    // A node that is restarted has nothing to wait for.
+    Ok(folder.save_setup(&Setup { progress, ..setup })?)
 }
 
 fn temporary_folder() -> anyhow::Result<TempDir> {
@@ -212,14 +242,21 @@ fn keep_logs(folder: &DataFolder, cluster: &Cluster) -> std::io::Result<()> {
 }
 
 /// The existing cluster in the folder, or a new one. No node is running yet.
-fn prepare_cluster(args: &UpArgs, folder: &DataFolder) -> Result<Cluster, Failure> {
+fn prepare_cluster(
+    args: &UpArgs,
+    plan: &SetupPlan,
+    folder: &DataFolder,
+) -> Result<Cluster, Failure> {
     let existing = folder.load()?;
     if let Some(cluster) = &existing
         && !folder.living(&cluster.nodes)?.is_empty()
     {
         return Err(already_running(folder));
     }
-    let (audience, service) = (args.audience(), args.service());
+    let (audience, mut service) = (args.audience(), args.service());
+    let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
+    let stored = stored.map(|it| [&it.service.region, &it.service.account]);
+    plan.choose_names(&mut service, args.given, stored);
     let cluster = match existing {
         Some(cluster) if !args.fresh => {
             cluster.agrees_with(&args.shape, folder)?;
@@ -246,7 +283,7 @@ fn already_running(folder: &DataFolder) -> Failure {
     ))
 }
 
-/// Waits until all nodes are healthy, and fails as soon as one of them ends. There is no time limit for nodes that
+/// Waits until all nodes are available, and fails as soon as one of them ends. There is no time limit for nodes that
 /// catch up, receive missing data, or wait for nodes that have it.
 async fn wait_until_ready(
     client: &Client,
@@ -256,16 +293,7 @@ async fn wait_until_ready(
 ) -> Result<(), Failure> {
     let mut asking = JoinSet::new();
     for node in &cluster.nodes {
-        let (client, url) = (client.clone(), http::url(node.api, "/health"));
-        asking.spawn(async move {
-            loop {
-                let asked = client.get(&url).send().await;
-                if asked.is_ok_and(|answer| answer.status().is_success()) {
-                    return;
-                }
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
-        });
+        asking.spawn(until_available(client.clone(), node.api));
     }
     let mut all_healthy = pin!(asking.join_all());
     loop {

@@ -3,7 +3,6 @@
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::os::unix::process::ExitStatusExt;
-use std::path::PathBuf;
 use std::process::{ExitCode, ExitStatus};
 
 use anyhow::Context;
@@ -15,8 +14,10 @@ use tokio::process::Command;
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::launch;
+use crate::local::sdk_environment::SdkEnvironment;
 use crate::local::temporary_cluster::TemporaryCluster;
 use crate::operate::queue_file::CheckedFile;
+use crate::operate::setup::SetupArgs;
 use crate::options::{Tls, zone};
 use crate::terminal::stop_signal::{Stop, StopSignal};
 
@@ -30,9 +31,8 @@ pub(crate) struct WithArgs {
     /// Availability zones, with one node in each. A single node is the fastest
     #[arg(long, value_delimiter = ',', value_parser = zone, default_value = "a")]
     pub(crate) zones: Vec<String>,
-    /// File with queues and topics to create: TOML, or the .conf of ElasticMQ
-    #[arg(long, value_name = "FILE")]
-    pub(crate) queues: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) setup: SetupArgs,
     /// Use TLS, with certificates that the cluster creates
     #[arg(long, value_name = "AUTO", env = "ZONEMQ_TLS")]
     pub(crate) tls: Option<Tls>,
@@ -52,9 +52,17 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut up: Vec<OsString> = vec!["--zones".into(), args.zones.join(",").into()];
     // Errors in the file should be reported here, not as a failed start of the cluster.
-    let queues = args.queues.as_deref().map(CheckedFile::of).transpose()?;
+    let queues = args
+        .setup
+        .queues
+        .as_deref()
+        .map(CheckedFile::of)
+        .transpose()?;
     if let Some(queues) = &queues {
         up.extend(["--queues".into(), queues.path.clone().into()]);
+    }
+    if let Some(scripts) = &args.setup.init_scripts {
+        up.extend(["--init-scripts".into(), scripts.into()]);
     }
     if let Some(Tls::Auto) = args.tls {
         up.extend(["--tls".into(), "auto".into()]);
@@ -76,24 +84,7 @@ async fn run_with_cluster(
     };
     let mut command = Command::new(program);
     command.args(arguments);
-    // These would make SDKs use another endpoint or other keys, or make zonemq use another cluster.
-    for variable in [
-        "ZONEMQ_ENDPOINT",
-        "AWS_PROFILE",
-        "AWS_DEFAULT_PROFILE",
-        "AWS_SESSION_TOKEN",
-        "AWS_ENDPOINT_URL",
-        "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
-    ] {
-        command.env_remove(variable);
-    }
-    for (variable, value) in cluster.sdk_variables(&DataFolder::at(own.data())?)? {
-        command.env(variable, value);
-    }
-    command.env("ZONEMQ_DATA", own.data());
-    for (variable, hosts) in without_proxy(|name| std::env::var(name).ok()) {
-        command.env(variable, hosts);
-    }
+    SdkEnvironment::of(&DataFolder::at(own.data())?, cluster)?.apply(&mut command);
     let mut child = match command.spawn() {
         Ok(child) => child,
         Err(error) => {
@@ -130,33 +121,9 @@ async fn run_with_cluster(
     }
 }
 
-/// The proxy of a company network cannot reach this machine.
-fn without_proxy(variable: impl Fn(&str) -> Option<String>) -> [(&'static str, String); 2] {
-    const HERE: &str = "127.0.0.1,localhost";
-    ["NO_PROXY", "no_proxy"].map(|name| match variable(name) {
-        Some(others) if !others.is_empty() => (name, format!("{others},{HERE}")),
-        _ => (name, HERE.to_owned()),
-    })
-}
-
 /// The exit code that a shell would return.
 fn exit_code(ended: ExitStatus) -> ExitCode {
     let by_signal = || ENDED_BY_SIGNAL + ended.signal().unwrap_or_default();
     let code = ended.code().unwrap_or_else(by_signal);
     u8::try_from(code).unwrap_or(u8::MAX).into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_proxy_stands_between_a_command_and_its_cluster() {
-        let variables = without_proxy(|name| (name == "NO_PROXY").then(|| ".corp".to_owned()));
-        assert_eq!(
-            variables[0],
-            ("NO_PROXY", ".corp,127.0.0.1,localhost".to_owned())
-        );
-        assert_eq!(variables[1], ("no_proxy", "127.0.0.1,localhost".to_owned()));
-    }
 }

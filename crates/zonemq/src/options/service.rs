@@ -1,6 +1,7 @@
 //! Options for the service that nodes offer to clients, shared by `zonemq up` and `zonemq node`.
 
-use clap::Args;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
 use serde::{Deserialize, Serialize};
 use zonemq_node::NodeConfig;
 
@@ -81,6 +82,37 @@ impl ServiceArgs {
     /// For `cluster.json` files of releases without this option.
     fn default_scrub_pause() -> DurationArg {
         DurationArg(NodeConfig::SCRUB_PAUSE)
+    }
+}
+
+/// Whether the user has set `--region` and `--account`, or their variables. It adds no option to a command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GivenNames {
+    pub(crate) region: bool,
+    pub(crate) account: bool,
+}
+
+impl FromArgMatches for GivenNames {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let is_given = |id| matches.value_source(id) != Some(ValueSource::DefaultValue);
+        Ok(GivenNames {
+            region: is_given("region"),
+            account: is_given("account"),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        GivenNames::from_arg_matches(matches).map(|given| *self = given)
+    }
+}
+
+impl Args for GivenNames {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
     }
 }
 

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use zonemq_node::Subnet;
+use zonemq_node::{Setup, Subnet};
 use zonemq_world::{Address, Host};
 
 use crate::options::heading::{CLUSTER, NETWORK, SECURITY};
@@ -176,6 +176,9 @@ pub(crate) struct NodeArgs {
     /// Stop when no process holds the lock of this file, so that nodes end with their `up`
     #[arg(long, hide = true, value_name = "FILE")]
     pub(crate) stop_with: Option<PathBuf>,
+    /// File with the setup of a local cluster
+    #[arg(long, hide = true, value_name = "FILE", value_parser = read_setup)]
+    pub(crate) setup: Option<Setup>,
     /// Allow `zonemq fault` and the console to inject faults
     #[arg(long, env = "ZONEMQ_ENABLE_FAULTS")]
     pub(crate) enable_faults: bool,
@@ -248,6 +251,11 @@ pub(crate) fn listens_at(address: &Address) -> SocketAddr {
         // The name may belong to a proxy, or not resolve yet.
         Host::Name(_) => (Ipv4Addr::UNSPECIFIED, address.port).into(),
     }
+}
+
+fn read_setup(file: &str) -> anyhow::Result<Setup> {
+    let file = std::io::BufReader::new(std::fs::File::open(file)?);
+    Ok(serde_json::from_reader(file)?)
 }
 
 fn threads(count: &str) -> Result<NonZero<usize>, String> {

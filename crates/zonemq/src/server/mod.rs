@@ -32,7 +32,7 @@ use zonemq_world::{Clock, World};
 use self::args::{LogFormat, NodeArgs, api_at, peers_at};
 use crate::failure::Failure;
 use crate::files::identity::Identity;
-use crate::files::node_folder::{lock_folder, store_folder};
+use crate::files::node_folder::{lock_folder, store_folder, test_server_file};
 use crate::local::parent_process::parent_ended;
 use crate::options::members::MemberArg;
 use crate::options::{Auth, Switch};
@@ -82,6 +82,9 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         None => lock_folder(&args.data, world.disk())?,
     });
     claim_folder(&args, &me, world.disk())?;
+    if args.setup.is_none() {
+        end_use_for_tests(&args.data, world.disk())?;
+    }
     let members = args.members.len();
     keys.own = peer_keys::of_itself(world.disk(), &args.data, &keys.cluster, members)?;
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
@@ -278,6 +281,7 @@ fn config(
         } else {
             PlainHttp::Taken
         },
+        setup: args.setup.clone().unwrap_or_default(),
         faults: None,
     }
 }
@@ -380,6 +384,16 @@ fn claim_folder(args: &NodeArgs, me: &MemberArg, disk: &FileSystem) -> Result<()
             Ok(())
         }
     }
+}
+
+/// Once a node has used the data of the image's server for tests, the image never lets anybody reset it again.
+fn end_use_for_tests(folder: &std::path::Path, disk: &FileSystem) -> anyhow::Result<()> {
+    let file = test_server_file(folder);
+    if file.exists() {
+        let removed = std::fs::remove_file(&file).and_then(|()| disk.sync_folder(folder));
+        removed.with_context(|| format!("{} cannot be removed", file.display()))?;
+    }
+    Ok(())
 }
 
 /// The exit code for a failed start.

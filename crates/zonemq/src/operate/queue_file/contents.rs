@@ -74,8 +74,7 @@ pub(super) struct Topic {
 #[serde(deny_unknown_fields)]
 pub(super) struct Subscriber {
     /// Whether the queue gets the message itself instead of an envelope.
-    #[serde(default)]
-    raw: bool,
+    raw: Option<bool>,
     /// The filter policy.
     filter: Option<Value>,
     /// Other attributes of the subscription, with their SNS names.
@@ -144,8 +143,8 @@ impl Topic {
 impl Subscriber {
     pub(super) fn attributes(&self) -> BTreeMap<String, String> {
         let mut attributes = texts(&self.attributes);
-        if self.raw {
-            attributes.insert("RawMessageDelivery".to_owned(), "true".to_owned());
+        if let Some(raw) = self.raw {
+            attributes.insert("RawMessageDelivery".to_owned(), raw.to_string());
         }
         if let Some(filter) = &self.filter {
             attributes.insert("FilterPolicy".to_owned(), filter.to_string());

@@ -1,0 +1,120 @@
+//! Executes a decoded call to SQS or SNS, and encodes the reply.
+
+use std::future::poll_fn;
+use std::net::IpAddr;
+use std::task::Poll;
+
+use axum::http::Response;
+use bytes::Bytes;
+use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
+use zonemq_queue::command::{Command, CommandError, Outcome};
+use zonemq_queue::ids::QueueKey;
+use zonemq_world::World;
+
+use super::service_call::{self, Call};
+use crate::node_state::NodeState;
+
+/// A call that had no effect, and whose queue may not exist.
+pub(crate) struct Missed {
+    pub(crate) queue: QueueKey,
+    pub(crate) call: Call,
+    error: CommandError,
+}
+
+impl Missed {
+    /// The response with the error of the leader.
+    pub(crate) fn into_response(self, request_id: &str) -> Response<Bytes> {
+        self.call.answer(Some(Err(self.error)), request_id)
+    }
+}
+
+/// Executes a call, and encodes its reply, unless its queue may be missing.
+pub(crate) async fn answer<W: World>(
+    node: &NodeState<W>,
+    caller: IpAddr,
+    mut call: Call,
+    by: Option<Box<AskedBy>>,
+    request_id: &str,
+) -> Result<Response<Bytes>, Box<Missed>> {
+    if matches!(call, Call::Topics(_)) && !node.router.supports_topics().await {
+        let reason = "Topics are available ten minutes after all nodes run a release that supports them: \
+                      see `zonemq status`.";
+        return Ok(call.unavailable(reason, request_id));
+    }
+    if let Call::Queues(call) = &mut call {
+        call.share_sums(&node.body_sums);
+    }
+    let Some(mut command) = call.take_command() else {
+        return Ok(call.answer(None, request_id));
+    };
+    let router = &node.router;
+    if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
+        && let Err(why) = node.authenticator.record_requirement(router).await
+    {
+        return Ok(call.unavailable(&why, request_id));
+    }
+    let policies_apply = by.as_ref().is_some_and(|by| by.proven.is_some());
+    if let Err(why) = service_call::adapt_to_rules(&mut command, router, policies_apply).await {
+        return Ok(call.unavailable(why, request_id));
+    }
+    let mut asked_by = by.or_else(|| call.take_asked_by().map(Box::new));
+    if let Some(by) = &mut asked_by {
+        by.address = Some(caller);
+    }
+    let reply = router.execute_borrowed(&command, asked_by.as_deref()).await;
+    if let Ok(Err(error)) = &reply
+        && let Some(queue) = command.queue()
+        && may_mean_no_queue(error, asked_by.as_deref())
+    {
+        let (queue, error) = (queue.clone(), error.clone());
+        return Err(Box::new(Missed { queue, call, error }));
+    }
+    drop(command);
+    Ok(match reply {
+        // The leader's error has no details, since every release must understand it.
+        Ok(Err(CommandError::StorageFull)) => {
+            let rejection = node.disk_monitor.latest_rejection_message().await;
+            call.unavailable(&rejection, request_id)
+        }
+        Ok(reply) => {
+            match (&reply, &mut call) {
+                // A receive with more messages computes their sums side by side itself.
+                (Ok(Outcome::Received(messages)), Call::Queues(call)) if messages.len() == 1 => {
+                    call.share_sums_of(messages, &node.body_sums);
+                    // The other receives of the same entry are ready to run, and add their messages.
+                    after_ready_tasks().await;
+                }
+                (Ok(Outcome::Notified(messages)), call) => {
+                    // Boxed, so that the future of a send stays small.
+                    call.sign(Box::pin(node.sign_received(messages)).await);
+                }
+                _ => {}
+            }
+            call.answer(Some(reply), request_id)
+        }
+        Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
+    })
+}
+
+/// Anonymous callers are denied access whether or not the queue exists.
+fn may_mean_no_queue(error: &CommandError, by: Option<&AskedBy>) -> bool {
+    match error {
+        CommandError::QueueDoesNotExist => true,
+        CommandError::AccessDenied(_) => by.is_some_and(|by| by.proven == Some(Proven::Anonymous)),
+        _ => false,
+    }
+}
+
+/// Lets the tasks that are ready run first. tokio's `yield_now` would wait for the sockets as well, and the client's next
+/// request could miss the next entry.
+async fn after_ready_tasks() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}

@@ -1,0 +1,214 @@
+//! Finds the queue that a request means, if the one that it names does not exist. All requests first go to the queue
+//! that they name, so only these pay for the search.
+//!
+//! | request | means |
+//! |---|---|
+//! | for a queue that a file of ElasticMQ defines | that queue, in the default account and region |
+//! | with neither a signature nor a region in the URL | the only queue of that name in the account |
+
+use std::collections::BTreeSet;
+use std::future::ready;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use axum::http::{Request, Response};
+use bytes::Bytes;
+use futures_util::future::try_join_all;
+use tokio::time::timeout;
+use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::command::{Command, Outcome, Reply};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::State;
+use zonemq_sqs::Identity;
+use zonemq_world::World;
+
+use super::execution::{self, Missed};
+use super::service_call::Call;
+use crate::console::group_queries::{GroupQuery, Unanswered, complete};
+use crate::console::queue_key::named_in;
+use crate::node_state::NodeState;
+use crate::routing::router::Unavailable;
+use crate::setup::apply;
+use crate::setup::definitions::Definitions;
+
+/// An error does not wait longer for the advice in it.
+const ADVICE_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// All that is needed to decode a request again.
+pub(super) struct KeptRequest {
+    pub(super) request: Request<Bytes>,
+    pub(super) identity: Identity,
+}
+
+impl KeptRequest {
+    fn decode_for<W: World>(
+        &self,
+        node: &NodeState<W>,
+        queue: &QueueKey,
+    ) -> Result<Call, zonemq_sqs::Failure> {
+        let call =
+            zonemq_sqs::decode_for(&self.request, &node.defaults, &self.identity, Some(queue));
+        call.map(|call| Call::Queues(Box::new(call)))
+    }
+}
+
+/// Whether a call may mean another queue than the one that it names.
+pub(super) fn may_be_needed<W: World>(node: &NodeState<W>, call: &Call) -> bool {
+    let Call::Queues(call) = call else {
+        return false;
+    };
+    let is_unknown = |queue| {
+        let replica = node.groups.route_to_queue(queue).replica();
+        let has_it = |state: &State| state.visibility_timeout(queue).is_some();
+        !replica.is_some_and(|it| it.group.read(has_it))
+    };
+    elasticmq_file(node).is_some()
+        || (!call.names_region()
+            && call
+                .command()
+                .and_then(Command::queue)
+                .is_some_and(is_unknown))
+}
+
+/// Executes a call for the queue that it means.
+pub(super) async fn answer<W: World>(
+    node: &NodeState<W>,
+    caller: IpAddr,
+    mut call: Call,
+    by: Option<Box<AskedBy>>,
+    kept: &KeptRequest,
+    request_id: &str,
+) -> Response<Bytes> {
+    let defaults = &node.defaults;
+    match (elasticmq_file(node), call.command()) {
+        // Another account gets a queue of its own: parallel tests rely on that.
+        (Some(file), Some(Command::CreateQueue { queue, .. }))
+            if queue.account == defaults.account && file.defines(&queue.name) =>
+        {
+            let of_file = kept.decode_for(node, &node.default_queue(&queue.name));
+            call = of_file.unwrap_or(call);
+        }
+        (
+            Some(file),
+            Some(
+                list @ Command::ListQueues {
+                    account, region, ..
+                },
+            ),
+        ) if *account == defaults.account && *region != defaults.region => {
+            return match list_with_file(node, file, list).await {
+                Ok(reply) => call.answer(Some(reply), request_id),
+                Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
+            };
+        }
+        _ => {}
+    }
+    let missed = match execution::answer(node, caller, call, by.clone(), request_id).await {
+        Ok(response) => return response,
+        Err(missed) => *missed,
+    };
+    let is_region_open = zonemq_sqs::leaves_region_open(&kept.request, defaults);
+    let call = match meant(node, &missed.queue, is_region_open).await {
+        Ok(Some(queue)) => kept.decode_for(node, &queue),
+        Ok(None) => return explain(node, missed, request_id).await,
+        Err(why) => return missed.call.unavailable(&why, request_id),
+    };
+    let call = match call {
+        Ok(call) => call,
+        Err(failure) => return failure.into_response(request_id),
+    };
+    let mut answered = execution::answer(node, caller, call, by.clone(), request_id).await;
+    if let Err(missed) = &answered
+        && let Some(template) = elasticmq_file(node).and_then(|it| it.template(&missed.queue.name))
+    {
+        if let Err(why) = apply::create_on_demand(node, &missed.queue.name, template).await {
+            tracing::warn!(queue = missed.queue.name, %why, "a queue cannot be created on demand");
+        } else if let Ok(call) = kept.decode_for(node, &missed.queue) {
+            answered = execution::answer(node, caller, call, by, request_id).await;
+        }
+    }
+    answered.unwrap_or_else(|missed| missed.into_response(request_id))
+}
+
+/// The queue to try instead of one that was not found. The error says why that cannot be known at the moment.
+pub(crate) async fn meant<W: World>(
+    node: &NodeState<W>,
+    named: &QueueKey,
+    is_region_open: bool,
+) -> Result<Option<QueueKey>, String> {
+    if elasticmq_file(node).is_some_and(|file| file.defines(&named.name)) {
+        return Ok(Some(node.default_queue(&named.name)));
+    }
+    if !is_region_open {
+        return Ok(None);
+    }
+    // The queue may just have been created through another node.
+    let replicas = node.groups.with_queues();
+    let current = try_join_all(replicas.iter().map(|it| node.router.until_current(it)));
+    current.await.map_err(|why| why.to_string())?;
+    let found = complete(queues_named(node, &named.name).await);
+    let mut found = found.map_err(|why| why.to_string())?.concat();
+    found.retain(|queue| queue.account == named.account);
+    Ok(found.pop().filter(|only| found.is_empty() && only != named))
+}
+
+/// The error for a missing queue. It says where a queue of that name exists, unless callers must prove who they are.
+pub(super) async fn explain<W: World>(
+    node: &NodeState<W>,
+    missed: Missed,
+    request_id: &str,
+) -> Response<Bytes> {
+    if node.authenticator.requires_signatures(node.cluster()) {
+        return missed.into_response(request_id);
+    }
+    let parts = timeout(ADVICE_TIMEOUT, queues_named(node, &missed.queue.name)).await;
+    let others = parts.into_iter().flatten().flatten().flatten();
+    let mut others: Vec<QueueKey> = others.filter(|other| *other != missed.queue).collect();
+    others.sort_by_key(|other| (other.account != missed.queue.account, other.clone()));
+    match missed.call {
+        Call::Queues(call) if !others.is_empty() => call.queue_is_elsewhere(&others, request_id),
+        _ => missed.into_response(request_id),
+    }
+}
+
+/// The node's file, if it is one of ElasticMQ. Where callers must sign, names are as strict as in AWS.
+fn elasticmq_file<W: World>(node: &NodeState<W>) -> Option<&Definitions> {
+    let file = node.config.setup.file.as_ref()?;
+    (file.is_of_elasticmq && !node.authenticator.requires_signatures(node.cluster()))
+        .then_some(file)
+}
+
+async fn queues_named<W: World>(
+    node: &NodeState<W>,
+    name: &str,
+) -> Vec<Result<Vec<QueueKey>, Unanswered>> {
+    let query = GroupQuery::QueuesNamed(name.to_owned());
+    let asked = query.ask_all(node, |replicas| ready(named_in(&replicas, name)));
+    asked.await
+}
+
+/// A page of the caller's own queues and those of the file, which are in another region.
+async fn list_with_file<W: World>(
+    node: &NodeState<W>,
+    file: &Definitions,
+    list: &Command,
+) -> Result<Reply, Unavailable> {
+    let (mut of_file, mut page_size) = (list.clone(), 0);
+    if let Command::ListQueues { region, limit, .. } = &mut of_file {
+        region.clone_from(&node.defaults.region);
+        page_size = usize::from(std::mem::replace(limit, u16::MAX));
+    }
+    let own = node.router.execute_borrowed(list, None).await?;
+    let of_file = node.router.execute(of_file, None).await?;
+    let (Ok(Outcome::Queues { names, more }), Ok(Outcome::Queues { names: others, .. })) =
+        (&own, &of_file)
+    else {
+        return Ok(own);
+    };
+    let others = others.iter().filter(|name| file.defines(name));
+    let all: BTreeSet<&String> = names.iter().chain(others).collect();
+    Ok(Ok(Outcome::Queues {
+        more: *more || all.len() > page_size,
+        names: all.into_iter().take(page_size).cloned().collect(),
+    }))
+}

@@ -1,0 +1,81 @@
+//! The messages of a queue in the form in which receivers get them. Nothing is received, and no log entry is written.
+
+use std::sync::Arc;
+
+use zonemq_queue::command::Notified;
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::inspect::MessageState;
+use zonemq_world::World;
+
+use super::group_queries::GroupQuery;
+use super::queue_query::PreviewQuery;
+use super::shown_message::content_of;
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+const MAX_MESSAGES: usize = 10_000;
+/// A preview ends after so much content. As JSON, it must fit into one frame between nodes.
+const MAX_BYTES: usize = 5 << 20;
+
+/// Messages and their states, in the same order.
+pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
+
+/// The oldest messages, including all that were sent before this call. `None` if the queue does not exist.
+pub(crate) async fn preview<W: World>(
+    node: &NodeState<W>,
+    queue: &QueueKey,
+    query: PreviewQuery,
+) -> Result<Option<Preview>, String> {
+    let route = node.groups.route_to_queue(queue);
+    let question = GroupQuery::Preview(queue.clone(), query);
+    let asked = question.ask(node, route, |replica| {
+        preview_in(node, replica, queue, query)
+    });
+    asked.await.map_err(|unanswered| unanswered.to_string())?
+}
+
+/// The same from a replica on this node.
+pub(super) async fn preview_in<W: World>(
+    node: &NodeState<W>,
+    replica: Arc<LeaderService>,
+    queue: &QueueKey,
+    query: PreviewQuery,
+) -> Result<Option<Preview>, String> {
+    let current = node.router.until_current(&replica).await;
+    current.map_err(|unavailable| unavailable.to_string())?;
+    let group = &replica.group;
+    let now = group.time().now();
+    let now = group.read(|state| state.queue_time(now));
+    let is_wanted = |state: MessageState| match state.at(now) {
+        MessageState::Visible => true,
+        MessageState::DelayedUntil(_) => query.delayed,
+        MessageState::InFlightUntil(_) => query.in_flight,
+    };
+    let Some(stored) = group.read(|state| state.preview(queue, is_wanted, MAX_MESSAGES)) else {
+        return Ok(None);
+    };
+    let (mut messages, mut states, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for (
+        Notified {
+            message,
+            notification,
+        },
+        state,
+    ) in stored
+    {
+        let content = content_of(node, group, message.content).await;
+        let content =
+            content.map_err(|why| format!("message {} cannot be read: {why}", message.id))?;
+        bytes += content.size_bytes();
+        let message = message.with_content(content);
+        messages.push(Notified {
+            message,
+            notification,
+        });
+        states.push(state.at(now));
+        if bytes >= MAX_BYTES {
+            break;
+        }
+    }
+    Ok(Some((messages, states)))
+}

@@ -1,0 +1,51 @@
+//! `/admin/setup`: the program that started the node has its file applied, and reports how far the setup is.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::post;
+use axum::{Json, Router};
+use zonemq_world::World;
+
+use super::definitions::{SetupProgress, SetupStage};
+use super::{apply, readiness};
+use crate::node_state::NodeState;
+
+/// The path.
+pub const SETUP_PATH: &str = "/admin/setup";
+
+type Refusal = (StatusCode, String);
+
+pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+    let path = post(apply_file::<W>).put(report::<W>);
+    Router::new()
+        .route(SETUP_PATH, path)
+        .with_state(node.clone())
+}
+
+/// `POST`. A refusal is one sentence.
+async fn apply_file<W: World>(State(node): State<Arc<NodeState<W>>>) -> Result<(), Refusal> {
+    if !readiness::is_file_pending(&node) {
+        return Err(nothing_pending());
+    }
+    let applied = apply::file(&node).await;
+    applied.map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, format!("{why}\n")))
+}
+
+/// `PUT`.
+async fn report<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+    Json(progress): Json<SetupProgress>,
+) -> Result<(), Refusal> {
+    if node.setup_progress.borrow().stage == SetupStage::Done {
+        return Err(nothing_pending());
+    }
+    node.setup_progress.send_replace(progress);
+    Ok(())
+}
+
+fn nothing_pending() -> Refusal {
+    let sentence = "this node does not wait for a setup\n";
+    (StatusCode::CONFLICT, sentence.to_owned())
+}

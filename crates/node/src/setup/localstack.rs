@@ -1,0 +1,161 @@
+//! The paths of LocalStack on which tests wait for the server, and look into queues.
+//!
+//! Shell loops search these documents for text such as `"sqs": "running"`, so the spaces in them matter.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Path, State};
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{Request, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use serde_json::json;
+use zonemq_queue::ids::QueueKey;
+use zonemq_sqs::Peek;
+use zonemq_world::World;
+
+use super::definitions::{SetupProgress, SetupStage};
+use crate::admin::health::health;
+use crate::api::handler::request_id;
+use crate::api::queue_lookup;
+use crate::console::preview::{Preview, preview};
+use crate::console::queue_query::PreviewQuery;
+use crate::node_state::NodeState;
+
+/// Far more than the parameters of a receive need.
+const MAX_BODY_BYTES: usize = 64 << 10;
+
+pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+    let by_url = async |State(node), request| messages::<W>(node, None, request).await;
+    let by_path = async |State(node), Path((region, account, name)), request| {
+        messages::<W>(
+            node,
+            Some(QueueKey {
+                account,
+                region,
+                name,
+            }),
+            request,
+        )
+        .await
+    };
+    Router::new()
+        .route("/_localstack/health", get(services::<W>))
+        .route("/_localstack/init", get(all_stages::<W>))
+        .route("/_localstack/init/ready", get(ready_stage::<W>))
+        .route("/_aws/sqs/messages", get(by_url).post(by_url))
+        // Some SDKs add a slash to their endpoint.
+        .route("/_aws/sqs/messages/", get(by_url).post(by_url))
+        .route(
+            "/_aws/sqs/messages/{region}/{account}/{name}",
+            get(by_path).post(by_path),
+        )
+        .with_state(node.clone())
+}
+
+/// `GET /_localstack/health`. LocalStack calls a service available before its first request and running afterwards, and
+/// loops wait for either word.
+async fn services<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
+    let is_healthy = health(node).await.status().is_success();
+    let spaced = |it| format!(r#"{{"sns": "{it}", "sqs": "{it}", "sts": "{it}"}}"#);
+    let (state, spellings) = if is_healthy {
+        let (available, running) = (spaced("available"), spaced("running"));
+        (
+            "running",
+            format!(r#","available": {available},"running": {running}"#),
+        )
+    } else {
+        ("starting", String::new())
+    };
+    let services = spaced(state).replace(' ', "");
+    let version = env!("CARGO_PKG_VERSION");
+    let members = format!(r#""edition":"zonemq","services":{services},"version":"{version}""#);
+    document(is_healthy, format!("{{{members}{spellings}}}"))
+}
+
+/// `GET /_localstack/init`.
+async fn all_stages<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
+    init(node, |ready| {
+        format!(r#"{{"BOOT": true, "START": true, "READY": {ready}, "SHUTDOWN": false}}"#)
+    })
+    .await
+}
+
+/// `GET /_localstack/init/ready`.
+async fn ready_stage<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
+    init(node, |ready| ready.to_string()).await
+}
+
+async fn init<W: World>(node: State<Arc<NodeState<W>>>, completed: fn(bool) -> String) -> Response {
+    let SetupProgress { stage, scripts } = node.setup_progress.borrow().clone();
+    let is_ready = stage == SetupStage::Done && health(node).await.status().is_success();
+    let scripts = scripts.iter().map(|(name, state)| {
+        let (name, state) = (json!(name), json!(state));
+        format!(r#"{{"stage": "READY", "name": {name}, "state": {state}}}"#)
+    });
+    let (completed, scripts) = (completed(is_ready), scripts.collect::<Vec<_>>().join(", "));
+    document(
+        is_ready,
+        format!(r#"{{"completed": {completed}, "scripts": [{scripts}]}}"#),
+    )
+}
+
+/// The status tells loops that only use `curl --fail` the same as the text.
+fn document(is_ready: bool, json: String) -> Response {
+    let status = if is_ready {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
+    (status, [(CONTENT_TYPE, "application/json")], json).into_response()
+}
+
+/// `/_aws/sqs/messages`.
+async fn messages<W: World>(
+    node: Arc<NodeState<W>>,
+    in_path: Option<QueueKey>,
+    request: Request<Body>,
+) -> Response {
+    let request_id = request_id(node.world.chance());
+    let (head, body) = request.into_parts();
+    let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else {
+        return (
+            StatusCode::BAD_REQUEST,
+            "the request is too long or incomplete\n",
+        )
+            .into_response();
+    };
+    let peek = match Peek::decode(&Request::from_parts(head, body), &node.defaults, in_path) {
+        Ok(peek) => peek,
+        Err(failure) => return failure.into_response(&request_id).map(Body::from),
+    };
+    let response = match find(&node, &peek).await {
+        Ok(Some(found)) => {
+            let signatures = node.sign_received(&found.0).await;
+            peek.answer(found, signatures, &request_id)
+        }
+        Ok(None) => peek.queue_does_not_exist(&request_id),
+        Err(why) => return (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
+    };
+    response.map(Body::from)
+}
+
+/// The messages of the queue that a receive would mean.
+async fn find<W: World>(node: &NodeState<W>, peek: &Peek) -> Result<Option<Preview>, String> {
+    let query = PreviewQuery {
+        in_flight: peek.shows_in_flight,
+        delayed: peek.shows_delayed,
+    };
+    if peek.queue.is_outbox() {
+        return Ok(None);
+    }
+    if let Some(found) = preview(node, &peek.queue, query).await? {
+        return Ok(Some(found));
+    }
+    match queue_lookup::meant(node, &peek.queue, peek.is_region_open).await? {
+        Some(queue) => preview(node, &queue, query).await,
+        None => Ok(None),
+    }
+}

@@ -1,0 +1,117 @@
+//! Refuses requests for other services of AWS, each in the protocol of its service, so that SDKs show the reason.
+
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
+use http::{HeaderValue, Request, Response, StatusCode};
+use serde_json::json;
+
+use crate::caller::signed_service;
+use crate::protocol::json::TARGET;
+use crate::protocol::query::write_text;
+use crate::protocol::{OutcomeCode, REQUEST_ID, content_type};
+
+const SENTENCE: &str = "This server is zonemq, which has only SQS, SNS and GetCallerIdentity of STS: set another \
+                        endpoint for other services, for example with AWS_ENDPOINT_URL_S3.";
+const CBOR_PROTOCOL: &str = "smithy-protocol";
+
+/// A request for a service that is not here.
+#[derive(Clone, Copy, Debug)]
+pub struct OtherService(ErrorForm);
+
+/// The forms in which services of AWS report errors.
+#[derive(Clone, Copy, Debug)]
+enum ErrorForm {
+    Json,
+    Cbor,
+    Query,
+    Ec2,
+    S3,
+}
+
+impl OtherService {
+    /// For a request that is no operation of this server: present if its signature or its target names another service.
+    pub fn of(request: &Request<Bytes>) -> Option<OtherService> {
+        ErrorForm::of(request).map(OtherService)
+    }
+
+    /// The refusal.
+    pub fn into_response(self, request_id: &str) -> Response<Bytes> {
+        let OtherService(form) = self;
+        let code = form.code();
+        let mut error = String::new();
+        write_text(&mut error, "Code", code);
+        write_text(&mut error, "Message", SENTENCE);
+        let xml = |document: String| ("text/xml", document.into_bytes());
+        let (media_type, body) = match form {
+            ErrorForm::Json => {
+                let body = json!({ "__type": code, "message": SENTENCE, "Message": SENTENCE });
+                ("application/json", body.to_string().into_bytes())
+            }
+            ErrorForm::Cbor => ("application/cbor", cbor(code)),
+            ErrorForm::Query => xml(format!(
+                "<ErrorResponse><Error><Type>Sender</Type>{error}</Error></ErrorResponse>"
+            )),
+            ErrorForm::Ec2 => xml(format!(
+                "<Response><Errors><Error>{error}</Error></Errors></Response>"
+            )),
+            ErrorForm::S3 => xml(format!("<Error>{error}</Error>")),
+        };
+        let mut response = Response::new(body.into());
+        *response.status_mut() = StatusCode::BAD_REQUEST;
+        response.extensions_mut().insert(OutcomeCode(code));
+        let headers = response.headers_mut();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
+        headers.insert("x-amzn-errortype", HeaderValue::from_static(code));
+        if let ErrorForm::Cbor = form {
+            headers.insert(CBOR_PROTOCOL, HeaderValue::from_static("rpc-v2-cbor"));
+        }
+        if let Ok(request_id) = HeaderValue::from_str(request_id) {
+            headers.insert(REQUEST_ID, request_id);
+        }
+        response
+    }
+}
+
+impl ErrorForm {
+    fn of(request: &Request<Bytes>) -> Option<ErrorForm> {
+        let target = request.headers().get(TARGET).map(HeaderValue::as_bytes);
+        let is_foreign = |target: &[u8]| {
+            let is_ours = target.starts_with(b"AmazonSQS") || target.starts_with(b"AmazonSNS");
+            target.contains(&b'.') && !is_ours
+        };
+        let media_type = content_type(request).unwrap_or_default();
+        Some(match signed_service(request) {
+            Some("sqs" | "sns") => return None,
+            None if !target.is_some_and(is_foreign) => return None,
+            // The content type is that of the user's object.
+            Some("s3" | "s3express") => ErrorForm::S3,
+            Some("ec2") => ErrorForm::Ec2,
+            Some("route53" | "cloudfront") => ErrorForm::Query,
+            _ if media_type.contains("cbor") => ErrorForm::Cbor,
+            _ if request.headers().contains_key(CBOR_PROTOCOL) => ErrorForm::Cbor,
+            _ if media_type.contains("x-www-form-urlencoded") => ErrorForm::Query,
+            _ => ErrorForm::Json,
+        })
+    }
+
+    fn code(self) -> &'static str {
+        match self {
+            ErrorForm::Json | ErrorForm::Cbor => "UnknownOperationException",
+            ErrorForm::Query | ErrorForm::Ec2 => "InvalidAction",
+            ErrorForm::S3 => "NotImplemented",
+        }
+    }
+}
+
+/// A map of two entries, whose keys and values are texts with a length of one byte (RFC 8949).
+fn cbor(code: &str) -> Vec<u8> {
+    const MAP_OF_TWO: u8 = 0xa2;
+    const SHORT_TEXT: u8 = 0x78;
+    let mut bytes = vec![MAP_OF_TWO];
+    for text in ["__type", code, "message", SENTENCE] {
+        let length = u8::try_from(text.len()).expect("the texts are short constants");
+        bytes.extend([SHORT_TEXT, length]);
+        bytes.extend(text.as_bytes());
+    }
+    bytes
+}

@@ -1,0 +1,244 @@
+//! The data folder of a local cluster: `cluster.json`, a folder for each node, and the locks of running processes.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use nix::unistd::Pid;
+use zonemq_node::Setup;
+use zonemq_world::{World, real::RealWorld};
+
+use super::{Cluster, LocalNode};
+use crate::failure::Failure;
+use crate::files::durable_file;
+use crate::files::git_ignore;
+use crate::files::key_file;
+use crate::files::lock::{self, Held};
+use crate::files::node_folder::{self, holder};
+
+/// The data folder of a local cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct DataFolder {
+    path: PathBuf,
+}
+
+impl DataFolder {
+    /// The folder at this path, which may not exist.
+    pub(crate) fn at(path: &Path) -> Result<DataFolder, Failure> {
+        // Absolute, so that nodes find it from any working directory.
+        let path = std::path::absolute(path)
+            .with_context(|| format!("{} is not a valid path", path.display()))?;
+        Ok(DataFolder { path })
+    }
+
+    /// Reads the cluster in this folder; fails if there is none.
+    pub(crate) fn existing(path: &Path) -> Result<(DataFolder, Cluster), Failure> {
+        let folder = DataFolder::at(path)?;
+        match folder.load()? {
+            Some(cluster) => Ok((folder, cluster)),
+            None => Err(Failure::Usage(format!(
+                "there is no cluster in {}: start one with `zonemq up`, or name its folder with --data or a \
+                 node with --endpoint",
+                folder.path.display()
+            ))),
+        }
+    }
+
+    /// Creates the folder. An existing one must be empty or contain a cluster.
+    pub(crate) fn prepare(&self) -> Result<(), Failure> {
+        let shown = self.path.display();
+        if self.path.exists() && !self.cluster_file().exists() {
+            let mut entries =
+                fs::read_dir(&self.path).with_context(|| format!("{shown} cannot be read"))?;
+            let paths = [self.up_lock(), git_ignore::file(&self.path)];
+            let ours = |entry: &io::Result<fs::DirEntry>| {
+                entry
+                    .as_ref()
+                    .is_ok_and(|entry| paths.contains(&entry.path()))
+            };
+            if entries.any(|entry| !ours(&entry)) {
+                return Err(Failure::Usage(format!(
+                    "{shown} is not empty, and is not the data folder of a cluster: choose another folder with \
+                     --data"
+                )));
+            }
+        }
+        let world = RealWorld::new();
+        let made = world.disk().create_folder(&self.path);
+        made.with_context(|| format!("{shown} cannot be created"))?;
+        git_ignore::write(world.disk(), &self.path);
+        Ok(())
+    }
+
+    /// Deletes the cluster and all its data, if there is one.
+    pub(crate) fn clear(&self) -> Result<(), Failure> {
+        let Some(cluster) = self.load()? else {
+            return Ok(());
+        };
+        // Deletes only files that zonemq created.
+        let of_nodes = cluster.nodes.iter().map(|node| self.node_folder(node));
+        for folder in of_nodes.chain([self.script_tools()]) {
+            if folder.exists() {
+                fs::remove_dir_all(&folder)
+                    .with_context(|| format!("{} cannot be removed", folder.display()))?;
+            }
+        }
+        let beside_them = [
+            self.key_file(),
+            self.ca_file(),
+            self.setup_file(),
+            self.faults_file(),
+            self.faults_lock(),
+            self.fault_change_lock(),
+        ];
+        for file in beside_them {
+            if file.exists() {
+                fs::remove_file(&file)
+                    .with_context(|| format!("{} cannot be removed", file.display()))?;
+            }
+        }
+        fs::remove_file(self.cluster_file())
+            .with_context(|| format!("{} cannot be removed", self.cluster_file().display()))?;
+        Ok(())
+    }
+
+    /// Reads `cluster.json`.
+    pub(crate) fn load(&self) -> Result<Option<Cluster>, Failure> {
+        let file = self.cluster_file();
+        let text = match fs::read(&file) {
+            Ok(text) => text,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => {
+                return Err(anyhow::Error::new(error)
+                    .context(format!("{} cannot be read", file.display()))
+                    .into());
+            }
+        };
+        serde_json::from_slice(&text).map(Some).map_err(|error| {
+            Failure::Usage(format!(
+                "{} is not a valid cluster file: {error}",
+                file.display()
+            ))
+        })
+    }
+
+    /// Writes `cluster.json` atomically and durably.
+    pub(crate) fn save(&self, cluster: &Cluster) -> anyhow::Result<()> {
+        let text = serde_json::to_string_pretty(cluster)? + "\n";
+        durable_file::replace(RealWorld::new().disk(), &self.cluster_file(), &text)
+            .with_context(|| format!("{} cannot be written", self.cluster_file().display()))
+    }
+
+    /// Writes the setup for all nodes that start from now on.
+    pub(crate) fn save_setup(&self, setup: &Setup) -> anyhow::Result<()> {
+        let file = self.setup_file();
+        durable_file::replace(
+            RealWorld::new().disk(),
+            &file,
+            &serde_json::to_string(setup)?,
+        )
+        .with_context(|| format!("{} cannot be written", file.display()))
+    }
+
+    /// Creates the cluster key if there is none. No node may be running.
+    pub(crate) fn make_key(&self) -> anyhow::Result<()> {
+        let file = self.key_file();
+        if file.exists() {
+            return Ok(());
+        }
+        let text = key_file::new_key().to_text();
+        durable_file::replace(RealWorld::new().disk(), &file, &text)
+            .with_context(|| format!("{} cannot be written", file.display()))
+    }
+
+    /// Takes the lock of `up`, so that only one process starts or supervises this cluster.
+    pub(crate) fn lock_for_up(&self) -> anyhow::Result<Option<Held>> {
+        lock::take(&self.up_lock())
+            .with_context(|| format!("{} cannot be locked", self.up_lock().display()))
+    }
+
+    /// The `up` process that supervises this cluster.
+    pub(crate) fn up_pid(&self) -> anyhow::Result<Option<Pid>> {
+        holder(&self.up_lock())
+    }
+
+    /// The process of a node, if it is running.
+    pub(crate) fn node_pid(&self, node: &LocalNode) -> anyhow::Result<Option<Pid>> {
+        node_folder::node_pid(&self.node_folder(node))
+    }
+
+    /// The running nodes with their processes.
+    pub(crate) fn living<'a>(
+        &self,
+        nodes: impl IntoIterator<Item = &'a LocalNode>,
+    ) -> anyhow::Result<Vec<(&'a LocalNode, Pid)>> {
+        let mut living = Vec::new();
+        for node in nodes {
+            if let Some(pid) = self.node_pid(node)? {
+                living.push((node, pid));
+            }
+        }
+        Ok(living)
+    }
+
+    /// The data folder of a node.
+    pub(crate) fn node_folder(&self, node: &LocalNode) -> PathBuf {
+        self.path.join(node.name())
+    }
+
+    /// Deletes the data of a node that was removed from the cluster.
+    pub(crate) fn remove_node(&self, node: &LocalNode) -> anyhow::Result<()> {
+        let folder = self.node_folder(node);
+        fs::remove_dir_all(&folder)
+            .with_context(|| format!("{} cannot be removed", folder.display()))
+    }
+
+    /// The lock of `up`. Supervised nodes stop when it is released.
+    pub(crate) fn up_lock(&self) -> PathBuf {
+        self.path.join("up.pid")
+    }
+
+    /// The cluster key.
+    pub(crate) fn key_file(&self) -> PathBuf {
+        self.path.join("cluster.key")
+    }
+
+    /// The CA certificate for TLS clients.
+    pub(crate) fn ca_file(&self) -> PathBuf {
+        self.path.join("ca.pem")
+    }
+
+    /// What nodes need to know of `--queues` and `--init-scripts`.
+    pub(crate) fn setup_file(&self) -> PathBuf {
+        self.path.join("setup.json")
+    }
+
+    /// The folder with the commands and settings that init scripts get.
+    pub(crate) fn script_tools(&self) -> PathBuf {
+        self.path.join("script-tools")
+    }
+
+    /// Processes that were stopped by faults.
+    pub(crate) fn faults_file(&self) -> PathBuf {
+        self.path.join("faults.json")
+    }
+
+    /// Held while the file above changes.
+    pub(crate) fn faults_lock(&self) -> PathBuf {
+        self.path.join("faults.lock")
+    }
+
+    /// Held while a command injects or undoes faults.
+    pub(crate) fn fault_change_lock(&self) -> PathBuf {
+        self.path.join("fault-deeds.lock")
+    }
+
+    fn cluster_file(&self) -> PathBuf {
+        self.path.join("cluster.json")
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+}

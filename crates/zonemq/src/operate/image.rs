@@ -1,0 +1,61 @@
+//! What this program knows of its container image: its settings, and where users of emulators mount their files.
+
+use std::path::{Path, PathBuf};
+
+use crate::failure::Failure;
+use crate::operate::setup::SetupArgs;
+
+/// The settings of the image itself, which `packaging/package.py` and `packaging/Dockerfile` write.
+pub(super) const SETTINGS: [(&str, &str); 6] = [
+    ("ZONEMQ_BOOTSTRAP", "true"),
+    ("ZONEMQ_CLUSTER", "zonemq"),
+    ("ZONEMQ_DATA", "/data"),
+    ("ZONEMQ_ID", "1"),
+    ("ZONEMQ_LISTEN", "0.0.0.0:9324"),
+    ("ZONEMQ_MEMBERS", "1=a@localhost:9324/localhost:9424"),
+];
+/// Where the image of `ElasticMQ` expects its configuration.
+const ELASTICMQ_FILE: &str = "/opt/elasticmq.conf";
+/// Where the image of `LocalStack` expects init scripts, and where its older releases did.
+const SCRIPT_FOLDERS: [&str; 2] = [
+    "/etc/localstack/init/ready.d",
+    "/docker-entrypoint-initaws.d",
+];
+
+/// The file and the scripts that are mounted where ElasticMQ and LocalStack look for them.
+pub(super) fn mounted_files() -> SetupArgs {
+    let has_files = |folder: &PathBuf| folder.read_dir().is_ok_and(|mut it| it.next().is_some());
+    SetupArgs {
+        queues: Some(PathBuf::from(ELASTICMQ_FILE)).filter(|file| file.exists()),
+        init_scripts: SCRIPT_FOLDERS
+            .map(PathBuf::from)
+            .into_iter()
+            .find(has_files),
+    }
+}
+
+/// In the image, adds the mounted files to the options that are not given.
+pub(super) fn with_mounted_files(given: SetupArgs) -> Result<SetupArgs, Failure> {
+    let is_set = |(name, _): &(&str, &str)| std::env::var_os(name).is_some();
+    if !SETTINGS.iter().all(is_set) {
+        return Ok(given);
+    }
+    let mounted = mounted_files();
+    match given.init_scripts.or(mounted.init_scripts) {
+        Some(scripts) if !Path::new("/bin/sh").exists() => Err(cannot_run(&scripts)),
+        init_scripts => Ok(SetupArgs {
+            queues: given.queues.or(mounted.queues),
+            init_scripts,
+        }),
+    }
+}
+
+/// The refusal of init scripts.
+pub(super) fn cannot_run(scripts: &Path) -> Failure {
+    Failure::Usage(format!(
+        "the init scripts in {} need a shell and the AWS CLI, which this image does not have: describe the queues in a \
+         file for `test --queues`, or copy /usr/bin/zonemq into an image that has both and run `zonemq test \
+         --init-scripts` there",
+        scripts.display()
+    ))
+}

@@ -1,0 +1,207 @@
+//! What a server must have before it is ready: the queues of a file, and the effects of init scripts. The nodes apply
+//! the file. This side tells them when, runs the scripts, and reports the progress to all of them.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use clap::Args;
+use reqwest::{Client, Method};
+use zonemq_node::{FILE_IS_PENDING, SETUP_PATH, ScriptState, Setup, SetupProgress, SetupStage};
+
+use crate::client::operator::Operator;
+use crate::failure::Failure;
+use crate::http;
+use crate::operate::init_scripts::{self, ScriptRunner};
+use crate::operate::queue_file::QueueFile;
+use crate::options::service::{GivenNames, ServiceArgs};
+use crate::terminal::output::print_error;
+
+/// Enough for the largest file on a slow disk.
+const APPLY_TIMEOUT: Duration = Duration::from_mins(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Options for what a server has from its start.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct SetupArgs {
+    /// File with queues and topics to create: TOML, or the .conf of ElasticMQ
+    #[arg(long, value_name = "FILE")]
+    pub(crate) queues: Option<PathBuf>,
+    /// Script to run when the server is healthy, or a folder of them, such as LocalStack's ready.d
+    #[arg(long, value_name = "PATH")]
+    pub(crate) init_scripts: Option<PathBuf>,
+}
+
+/// The steps of a setup.
+#[derive(Debug)]
+pub(crate) struct SetupPlan {
+    file: Option<QueueFile>,
+    scripts: Vec<PathBuf>,
+}
+
+/// The nodes that wait for a setup.
+pub(crate) struct WaitingNodes<'n> {
+    pub(crate) client: &'n Client,
+    pub(crate) operator: Operator,
+    pub(crate) addresses: Vec<SocketAddr>,
+}
+
+impl SetupPlan {
+    /// Reads the file and finds the scripts. Nothing has started if this fails.
+    pub(crate) fn read(args: &SetupArgs) -> Result<SetupPlan, Failure> {
+        let scripts = args.init_scripts.as_deref().map(init_scripts::find);
+        Ok(SetupPlan {
+            file: args.queues.as_deref().map(QueueFile::read).transpose()?,
+            scripts: scripts.transpose()?.unwrap_or_default(),
+        })
+    }
+
+    /// Takes region and account from the file, unless the user has `given` them, or there is `stored` data with them.
+    pub(crate) fn choose_names(
+        &self,
+        service: &mut ServiceArgs,
+        given: GivenNames,
+        stored: Option<[&String; 2]>,
+    ) {
+        let Some(file) = &self.file else { return };
+        let [region, account] = file.region_and_account();
+        let stored = stored.map_or([None; 2], |names| names.map(Some));
+        for (option, chosen, is_given, in_file, stored) in [
+            (
+                "region",
+                &mut service.region,
+                given.region,
+                region,
+                stored[0],
+            ),
+            (
+                "account",
+                &mut service.account,
+                given.account,
+                account,
+                stored[1],
+            ),
+        ] {
+            let Some(in_file) = in_file.filter(|_| !is_given) else {
+                continue;
+            };
+            chosen.clone_from(stored.unwrap_or(in_file));
+            if chosen != in_file {
+                print_error!(
+                    "{} names the {option} {in_file}, but the existing queues have {chosen}, which stays: to change \
+                     it, start without the existing data",
+                    file.path().display()
+                );
+            }
+        }
+    }
+
+    /// What nodes are told when they start. One that replaces an emulator is for tests, whatever it keeps.
+    pub(crate) fn for_nodes(&self, is_for_tests: bool) -> Setup {
+        let file = self.file.as_ref().map(QueueFile::definitions);
+        let is_of_elasticmq = file.as_ref().is_some_and(|it| it.is_of_elasticmq);
+        Setup {
+            is_for_tests: is_for_tests || is_of_elasticmq || !self.scripts.is_empty(),
+            progress: match file {
+                Some(_) => self.progress(SetupStage::File),
+                None => self.progress_after_file(),
+            },
+            file,
+        }
+    }
+
+    fn progress(&self, stage: SetupStage) -> SetupProgress {
+        let name = |script: &Path| script.file_name().unwrap_or_default().display().to_string();
+        let scripts = self.scripts.iter();
+        let scripts = scripts.map(|it| (name(it), ScriptState::Unknown)).collect();
+        SetupProgress { stage, scripts }
+    }
+
+    fn progress_after_file(&self) -> SetupProgress {
+        self.progress(if self.scripts.is_empty() {
+            SetupStage::Done
+        } else {
+            SetupStage::Scripts
+        })
+    }
+
+    /// Has the first node apply the file. All nodes become healthy afterwards.
+    pub(crate) async fn apply_file(&self, nodes: &WaitingNodes<'_>) -> Result<(), Failure> {
+        let Some(file) = &self.file else {
+            return Ok(());
+        };
+        let applied = nodes.call(nodes.addresses[0], Method::POST, None).await;
+        applied.with_context(|| file.path().display().to_string())?;
+        nodes.report(&self.progress_after_file()).await
+    }
+
+    /// Runs the scripts in their order, and returns their results. As in LocalStack, one that fails stops nothing.
+    pub(crate) async fn run_scripts(
+        &self,
+        nodes: &WaitingNodes<'_>,
+        runner: impl FnOnce() -> Result<ScriptRunner, Failure>,
+    ) -> Result<SetupProgress, Failure> {
+        let mut progress = self.progress_after_file();
+        if self.scripts.is_empty() {
+            return Ok(progress);
+        }
+        let runner = runner()?;
+        for (at, script) in self.scripts.iter().enumerate() {
+            progress.scripts[at].1 = ScriptState::Running;
+            nodes.report(&progress).await?;
+            progress.scripts[at].1 = match runner.run(script).await {
+                Ok(()) => ScriptState::Successful,
+                Err(why) => {
+                    print_error!("the init script {} failed: {why:#}", script.display());
+                    ScriptState::Error
+                }
+            };
+        }
+        progress.stage = SetupStage::Done;
+        nodes.report(&progress).await?;
+        Ok(progress)
+    }
+}
+
+impl WaitingNodes<'_> {
+    async fn report(&self, progress: &SetupProgress) -> Result<(), Failure> {
+        for node in &self.addresses {
+            let reported = self.call(*node, Method::PUT, Some(progress)).await;
+            reported.with_context(|| format!("the node at {node} has not taken its setup"))?;
+        }
+        Ok(())
+    }
+
+    async fn call(
+        &self,
+        node: SocketAddr,
+        method: Method,
+        progress: Option<&SetupProgress>,
+    ) -> anyhow::Result<()> {
+        let mut request = self.client.request(method, http::url(node, SETUP_PATH));
+        if let Some(progress) = progress {
+            request = request.json(progress);
+        }
+        let request = request.timeout(APPLY_TIMEOUT);
+        let response = self.operator.send(self.client, request).await?;
+        if response.status().is_success() {
+            return Ok(());
+        }
+        Err(anyhow!("{}", response.text().await?.trim_end()))
+    }
+}
+
+/// Waits until a node is healthy, or would be if its file had been applied.
+pub(crate) async fn until_available(client: Client, node: SocketAddr) {
+    let url = http::url(node, "/health");
+    loop {
+        if let Ok(answer) = client.get(&url).send().await {
+            let is_pending = |text: String| text.starts_with(FILE_IS_PENDING);
+            if answer.status().is_success() || answer.text().await.is_ok_and(is_pending) {
+                return;
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
