@@ -13,6 +13,7 @@ mod heal;
 mod health;
 mod http;
 mod imports;
+mod last_release;
 mod leader_loss;
 mod lessons;
 mod links;
