@@ -137,13 +137,21 @@ impl TestCluster {
 
     /// Starts a new cluster with another program, an earlier release. It does not end with its starter.
     pub fn started_by(program: &Path) -> TestCluster {
+        TestCluster::started_in_zones(program, "a,b,c")
+    }
+
+    /// The same with one node in each of these zones.
+    pub fn started_in_zones(program: &Path, zones: &str) -> TestCluster {
         let home = tempfile::Builder::new()
             .prefix("zonemq-test-")
             .tempdir()
             .expect("a folder can be made");
         let home = Home::Own(home);
         let cluster = TestCluster::at(home);
-        let started = cluster.run(program, &["up", "--port", "0", "--detach"]);
+        let started = cluster.run(
+            program,
+            &["up", "--port", "0", "--detach", "--zones", zones],
+        );
         assert!(started.status.success(), "up: {started:?}");
         cluster
     }

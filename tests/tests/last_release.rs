@@ -63,7 +63,8 @@ struct Transcript {
 
 impl Transcript {
     async fn of(program: &Path) -> Answers {
-        let cluster = TestCluster::started_by(program);
+        // The metrics of a follower could lag behind.
+        let cluster = TestCluster::started_in_zones(program, "a");
         let node = Api::of(&cluster, 1);
         let mut transcript = Transcript {
             address: node.address.to_string(),
