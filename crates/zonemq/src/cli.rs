@@ -106,7 +106,7 @@ pub(crate) enum Command {
         /// Name of the shell
         shell: Shell,
     },
-    /// Run a node, or a server for tests if nothing is configured: the default of the container image
+    /// Run a server for tests, or a node if settings or data ask for one: the default of the container image
     #[command(hide = true)]
     Container(ContainerArgs),
     /// Write a man page for each command

@@ -151,7 +151,7 @@ fn mark_as_test_data(file: &Path, args: &NodeArgs) -> anyhow::Result<()> {
 }
 
 fn node_command() -> Command {
-    NodeArgs::augment_args(Command::new("zonemq node").no_binary_name(true))
+    NodeArgs::augment_args(Command::new("node").no_binary_name(true))
 }
 
 /// The settings of `zonemq node` with these options.
