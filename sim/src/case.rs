@@ -2,6 +2,7 @@
 //! format.
 
 use std::collections::BTreeMap;
+use std::io::Read;
 use std::path::Path;
 
 use anyhow::{Context, bail};
@@ -19,9 +20,19 @@ const DEFAULT_SEED: u64 = 1;
 /// calls does not shift the others.
 pub(crate) type Calls = BTreeMap<String, Vec<(u64, u64)>>;
 
+/// Reads a file or a pipe in any encoding that editors write.
+fn read(file: &str) -> std::io::Result<String> {
+    const MAX_BYTES: u64 = 256 << 20;
+    let (mut limited, mut bytes) = (std::fs::File::open(file)?.take(MAX_BYTES + 1), Vec::new());
+    limited.read_to_end(&mut bytes)?;
+    if limited.limit() == 0 {
+        return Err(std::io::Error::other("it is longer than 256 MiB"));
+    }
+    zonemq_scenario::decode_text(&bytes)
+}
+
 /// A bundled scenario, or the content of a file.
 pub(crate) fn scenario(name: &str) -> anyhow::Result<Scenario> {
-    let read = |file: &str| zonemq_scenario::decode_text(&std::fs::read(file)?);
     let scenario = zonemq_scenario::load(name, read)?;
     scenario.check_targets(&scenario.cluster.places())?;
     scenario.check_times()?;
@@ -83,8 +94,7 @@ impl Case {
             );
         }
         let path = &args.scenario;
-        let text =
-            std::fs::read_to_string(path).with_context(|| format!("{path} cannot be read"))?;
+        let text = read(path).with_context(|| format!("{path} cannot be read"))?;
         let case: Case = toml::from_str(&text).with_context(|| format!("{path} is wrong"))?;
         Ok(Case {
             file: Some(path.clone()),
