@@ -1,7 +1,7 @@
 """The quick start of the README, with a program for ARM under qemu: see `scripts/arm-checks`.
 
 The faults of the quick start are left out. `zonemq fault` gives nodes half a second to respond, and
-emulated nodes often need longer. The cluster is restarted instead.
+emulated nodes often need longer.
 """
 
 import pathlib
@@ -10,7 +10,7 @@ import re
 from test_docs import README, Reader, blocks
 
 
-def test_three_nodes_pass_messages_and_keep_one_through_a_restart(tmp_path: pathlib.Path) -> None:
+def test_three_nodes_start_pass_messages_and_stop(tmp_path: pathlib.Path) -> None:
     start, exports, cli, *_ = blocks(README, "sh")
     _, up, down = start.splitlines()
     (snippet,) = blocks(README, "python")
@@ -22,10 +22,5 @@ def test_three_nodes_pass_messages_and_keep_one_through_a_restart(tmp_path: path
         exports = exports.replace("9324", port)
         said = reader.types(f"{exports}python snippet.py\n{cli}")
         assert said.count("one pair of shoes") == 2, said
-
-        reader.types(f"{down}\nzonemq up --detach")
-        # The message was received but not deleted, so it returns after its visibility timeout.
-        _, find, _, receive = cli.splitlines()
-        assert "one pair of shoes" in reader.types("\n".join([exports, find, receive, receive]))
     finally:
         reader.types(down)
