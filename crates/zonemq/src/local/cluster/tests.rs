@@ -1,5 +1,7 @@
 use clap::Parser;
 
+use std::fs;
+
 use super::*;
 
 #[derive(Parser)]
