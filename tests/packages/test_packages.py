@@ -174,7 +174,9 @@ def container(package, tmp_path):
 
 
 @needs_root
-def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_has_used_it(container):
+def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_has_used_it(
+    container,
+):
     first = container(CREATE + SEND)
     assert "POST /admin/reset" in first and "the command `node`" in first, first
     again = container(RECEIVE + RESET + CREATE + SEND)

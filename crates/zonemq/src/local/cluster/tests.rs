@@ -1,6 +1,6 @@
-use clap::Parser;
-
 use std::fs;
+
+use clap::Parser;
 
 use super::*;
 
