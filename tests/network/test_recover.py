@@ -30,7 +30,8 @@ def test_a_cluster_that_has_lost_a_majority_goes_on_from_one_node_as_the_page_sa
         shutil.rmtree(cluster.folder / f"n{node}")
     for node in NODES:
         cluster.start(node)
-    cluster.until(lambda: cluster.health(1) == 503, 30)
+    cluster.until(lambda: all(cluster.ask(node, "/admin/status")[0] == 200 for node in NODES), 30)
+    assert cluster.health(1) == 503
 
     (command,) = set(re.findall(r"`zonemq (recover n1 --endpoint \S+)`", PAGE.read_text()))
     told = []

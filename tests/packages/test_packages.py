@@ -136,7 +136,7 @@ until "${@:1:4}" health; do kill -0 $node || { trap - EXIT; exit 0; }; done
 ask() { curl -s -w ' status: %{http_code}\\n' "${@:2}" "http://172.17.0.2:9324$1"; }
 """
 CREATE = "ask '/?Action=CreateQueue&QueueName=orders'\n"
-SEND = "ask '/000000000000/orders?Action=SendMessage&MessageBody=shoes'\n"
+SEND_ONE = "ask '/000000000000/orders?Action=SendMessage&MessageBody=shoes'\n"
 RECEIVE = "ask '/000000000000/orders?Action=ReceiveMessage&VisibilityTimeout=0'\n"
 RESET = "ask /admin/reset -X POST\n"
 
@@ -177,9 +177,9 @@ def container(package, tmp_path):
 def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_has_used_it(
     container,
 ):
-    first = container(CREATE + SEND)
+    first = container(CREATE + SEND_ONE)
     assert "POST /admin/reset" in first and "the command `node`" in first, first
-    again = container(RECEIVE + RESET + CREATE + SEND)
+    again = container(RECEIVE + RESET + CREATE + SEND_ONE)
     assert "<Body>shoes" in again and again.count("status: 200") == 4, again
     for command in (["node"], ["container"]):
         told = container(RECEIVE + RESET, command)
@@ -190,9 +190,9 @@ def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_ha
 def test_the_image_uses_a_file_of_elasticmq_unless_a_setting_asks_for_a_node(container):
     files = {"opt/elasticmq.conf": "queues { orders {} }"}
     harmless = {"ZONEMQ_REGION": "eu-west-1", "ZONEMQ_PORT": "tcp://10.0.0.1:9324"}
-    told = container(SEND + RESET, files=files, **harmless)
+    told = container(SEND_ONE + RESET, files=files, **harmless)
     assert told.count("status: 200") == 2, told
-    assert "status: 200" in container(SEND, ["test"])
+    assert "status: 200" in container(SEND_ONE, ["test"])
     told = container(RESET, ZONEMQ_AUTH="off")
     assert "elasticmq.conf is not used" in told and "status: 403" in told, told
 
