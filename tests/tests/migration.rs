@@ -317,4 +317,6 @@ async fn the_path_of_localstack_shows_messages_as_receivers_get_them_and_changes
     );
     assert_eq!(all[1]["Body"], "delayed");
     assert_eq!(visible["Body"], receive(api, "orders").await);
+    let purge = "/_aws/sqs/messages?QueueUrl=orders&Action=PurgeQueue";
+    assert_eq!(api.get(purge).await.status, 400);
 }

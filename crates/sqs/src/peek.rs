@@ -46,6 +46,11 @@ impl Peek {
     ) -> Result<Peek, Failure> {
         let protocol = Protocol::of(request);
         let failed = |error| Failure::of(protocol, error);
+        let operation = protocol.operation(request, &protocol.input(request));
+        if operation.is_ok_and(|it| it != OperationName::ReceiveMessage) {
+            let why = "This path only answers ReceiveMessage: send other operations to the endpoint itself.";
+            return Err(failed(Error::invalid_parameter(why)));
+        }
         let parameters = query::all(&query::parameters(request)).map_err(failed)?;
         let as_json = match protocol {
             Protocol::Json => request.body().clone(),
@@ -89,6 +94,9 @@ impl Peek {
         for (message, state) in messages.into_iter().flatten().zip(states) {
             message["ReceiptHandle"] = RECEIPT_HANDLE.into();
             let attributes = &mut message["Attributes"];
+            if attributes["ApproximateReceiveCount"] == "0" {
+                attributes["ApproximateFirstReceiveTimestamp"] = "0".into();
+            }
             if self.shows_in_flight {
                 let is_in_flight = matches!(state, MessageState::InFlightUntil(_));
                 attributes["IsVisible"] = (!is_in_flight).to_string().into();

@@ -154,9 +154,11 @@ async fn update_queue<W: World>(
     stored: &Value,
 ) -> Result<(), Refusal> {
     let mut changed = queue.attributes.clone();
-    changed.retain(|name, value| stored[name] != *value);
-    // Standard queues do not report this attribute, and no queue can change it.
-    changed.remove("FifoQueue");
+    changed.retain(|name, value| match stored[name].as_str() {
+        Some(stored) => stored != value,
+        // Standard queues do not report this attribute, and it cannot be set.
+        None => (name.as_str(), value.as_str()) != ("FifoQueue", "false"),
+    });
     if !changed.is_empty() {
         let input = json!({ "QueueUrl": name, "Attributes": changed });
         sqs(node, "SetQueueAttributes", &input).await?;
