@@ -50,6 +50,17 @@ async fn a_page_does_what_it_may_and_nothing_else() {
     nothing_is_shown_or_broken_for_a_page_that_is_not_ours(&cluster).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lagging_follower_shows_a_queue_as_soon_as_its_creation_is_acknowledged() {
+    let cluster = TestCluster::start();
+    let leader = cluster.leader().await;
+    let follower = leader % 3 + 1;
+    cluster.told(&format!("slow n{follower} --latency 100ms"));
+    create_queue(&cluster.client(leader), "new").await;
+    let shown = json_of(&cluster, follower, "/admin/queues/new").await;
+    assert_eq!(shown["name"], "new");
+}
+
 async fn remove(client: &aws_sdk_sqs::Client, queue: String) {
     let removed = client.delete_queue().queue_url(queue).send().await;
     removed.expect("the queue is there");

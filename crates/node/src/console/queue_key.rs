@@ -2,8 +2,11 @@
 
 use std::future::ready;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::http::{StatusCode, Uri};
+use futures_util::future::join_all;
+use tokio::time::timeout;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_world::World;
@@ -12,6 +15,9 @@ use super::group_queries::{GroupQuery, complete};
 use super::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
+
+/// Without a leader, a node answers from its own replicas after this time.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The queue with this name. If there are several, it is the one of the default account and region, or the one that the
 /// request names.
@@ -32,6 +38,10 @@ pub(super) async fn queue_named<W: World>(
     if replica.is_some_and(|it| it.group.read(has_it)) && !preferred.is_outbox() {
         return Ok(preferred);
     }
+    // A follower may not have applied a `CreateQueue` that the leader has just acknowledged.
+    let replicas = node.groups.with_queues();
+    let current = join_all(replicas.iter().map(|it| node.router.until_current(it)));
+    let _ = timeout(CATCH_UP_TIMEOUT, current).await;
     let question = GroupQuery::QueuesNamed(name.to_owned());
     let parts = question
         .ask_all(node, |replicas| ready(named_in(&replicas, name)))
