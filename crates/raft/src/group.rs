@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::linearizable_read::LinearizerOption;
 use tokio::sync::{mpsc, watch};
@@ -434,14 +435,18 @@ impl Group {
     }
 }
 
-async fn start_raft(
+/// Not an `async fn`, whose code would be generated in each crate that awaits it: openraft's core is compiled here, once.
+fn start_raft(
     config: &GroupConfig,
     network: PeerNetwork,
     log: LogStore,
     machine: StateMachine,
-) -> Result<Raft, GroupError> {
-    let raft_config = raft_config();
-    let raft_config = raft_config.map_err(|error| GroupError::Raft(error.to_string()))?;
-    let raft = Raft::new(config.me, Arc::new(raft_config), network, log, machine).await;
-    raft.map_err(|error| GroupError::Raft(error.to_string()))
+) -> BoxFuture<'static, Result<Raft, GroupError>> {
+    let me = config.me;
+    Box::pin(async move {
+        let raft_config = raft_config().map_err(|error| GroupError::Raft(error.to_string()))?;
+        Raft::new(me, Arc::new(raft_config), network, log, machine)
+            .await
+            .map_err(|error| GroupError::Raft(error.to_string()))
+    })
 }
