@@ -9,8 +9,9 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The picture of crates/README.md: each crate, and the crates of ours that it may depend on.
-const ARROWS: [(&str, &[&str]); 25] = [
+const ARROWS: [(&str, &[&str]); 26] = [
     ("zonemq-planted", &[]),
+    ("zonemq-contracts", &[]),
     ("zonemq-keys", &[]),
     ("zonemq-policy", &[]),
     ("zonemq-signature", &["zonemq-keys"]),
@@ -22,7 +23,12 @@ const ARROWS: [(&str, &[&str]); 25] = [
     ("zonemq-sqs", &["zonemq-policy", "zonemq-queue"]),
     (
         "zonemq-sns",
-        &["zonemq-policy", "zonemq-queue", "zonemq-sqs"],
+        &[
+            "zonemq-contracts",
+            "zonemq-policy",
+            "zonemq-queue",
+            "zonemq-sqs",
+        ],
     ),
     ("zonemq-wal", &["zonemq-planted", "zonemq-world"]),
     (
@@ -78,6 +84,7 @@ const ARROWS: [(&str, &[&str]); 25] = [
         "zonemq",
         &[
             "zonemq-bench",
+            "zonemq-contracts",
             "zonemq-history",
             "zonemq-keys",
             "zonemq-lessons",
@@ -126,7 +133,8 @@ const ARROWS: [(&str, &[&str]); 25] = [
 ];
 
 /// Crates that are functions over data: no runtime, no socket, no randomness, no logging.
-const PURE: [&str; 12] = [
+const PURE: [&str; 13] = [
+    "zonemq-contracts",
     "zonemq-recording",
     "zonemq-filter",
     "zonemq-history",
@@ -153,7 +161,11 @@ const NOT_IN_PURE: [&str; 9] = [
 ];
 
 /// Dependencies that one crate hides from all others.
-const HIDDEN: [(&str, &str); 2] = [("openraft", "zonemq-raft"), ("bincode", "zonemq-raft")];
+const HIDDEN: [(&str, &str); 3] = [
+    ("jsonschema", "zonemq-contracts"),
+    ("openraft", "zonemq-raft"),
+    ("bincode", "zonemq-raft"),
+];
 
 /// What reaches around `world`. The binary and the tests are the edge: they may.
 const AROUND_THE_WORLD: [&str; 14] = [

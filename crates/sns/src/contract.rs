@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use jsonschema::{PatternOptions, Validator};
 use serde_json::Value;
+use zonemq_contracts::{Schema, check_cost};
 use zonemq_queue::topics::command::Publication;
 use zonemq_queue::topics::contract::{Contract, Mode};
 
@@ -14,8 +14,6 @@ use crate::topics::ATTRIBUTE_BYTES;
 
 /// The size of the cache of compiled contracts.
 const MOST_READY: usize = 256;
-/// Maximum number of nested schemas, including references.
-const MOST_CHECKS: u64 = 1_000;
 /// Maximum length of a reason, which quotes the message.
 const REASON_CHARACTERS: usize = 300;
 
@@ -31,11 +29,10 @@ pub(crate) fn checked(text: &str) -> Result<Contract, Error> {
         Ok(contract) => contract,
         Err(why) => return refuse(why),
     };
-    let schema = &contract.schema;
-    if let Err(why) = size_of(schema, schema, 0, &mut Vec::new(), &mut BTreeMap::new()) {
+    if let Err(why) = check_cost(&contract.schema) {
         return refuse(format!("the schema cannot be used: {why}"));
     }
-    match validator(schema) {
+    match Schema::compile(&contract.schema) {
         Ok(_) => Ok(contract),
         Err(why) => refuse(format!("the schema is not a valid JSON Schema: {why}")),
     }
@@ -54,97 +51,6 @@ fn parsed(text: &str) -> Result<Contract, String> {
     })
 }
 
-/// The number of schemas that apply to one value of a message, including references. The limit bounds the time to
-/// validate any message: a schema with two references to itself would take twice as long for each level of nesting.
-fn size_of<'s>(
-    root: &'s Value,
-    schema: &'s Value,
-    depth: u64,
-    open: &mut Vec<&'s str>,
-    known: &mut BTreeMap<&'s str, u64>,
-) -> Result<u64, String> {
-    let too_large = || format!("it requires more than {MOST_CHECKS} checks for each message");
-    // Each level is a check, and a long chain of references would exhaust the stack before it is counted.
-    if depth > MOST_CHECKS {
-        return Err(too_large());
-    }
-    let mut size: u64 = 1;
-    let mut add = |more: u64| {
-        size = size.saturating_add(more);
-        let is_small = size <= MOST_CHECKS;
-        is_small.then_some(()).ok_or_else(too_large)
-    };
-    match schema {
-        Value::Array(schemas) => {
-            for schema in schemas.iter().filter(|schema| !schema.is_string()) {
-                add(size_of(root, schema, depth + 1, open, known)?)?;
-            }
-        }
-        Value::Object(keywords) => {
-            for (keyword, value) in keywords {
-                match (keyword.as_str(), value) {
-                    ("$defs" | "definitions", _) => {}
-                    ("$dynamicRef" | "$recursiveRef", _) => {
-                        return Err(format!("{keyword} is not supported. Use $ref instead"));
-                    }
-                    ("$ref", Value::String(name)) => {
-                        let name = name.as_str();
-                        let place = name.strip_prefix('#').and_then(|it| root.pointer(it));
-                        let place = place.ok_or_else(|| {
-                            format!(
-                                "{name} is not a reference within the schema such as #/$defs/order"
-                            )
-                        })?;
-                        if open.contains(&name) || name == "#" {
-                            return Err(format!("{name} refers to itself"));
-                        }
-                        if !known.contains_key(name) {
-                            open.push(name);
-                            let size = size_of(root, place, depth + 1, open, known)?;
-                            open.pop();
-                            known.insert(name, size);
-                        }
-                        add(known.get(name).copied().unwrap_or_default())?;
-                    }
-                    (_, Value::Object(_) | Value::Array(_)) => {
-                        add(size_of(root, value, depth + 1, open, known)?)?;
-                    }
-                    _ => {}
-                }
-            }
-        }
-        _ => {}
-    }
-    Ok(size)
-}
-
-/// Compiles a schema. Regular expressions run in linear time, whatever the pattern.
-fn validator(schema: &Value) -> Result<Validator, String> {
-    let options = jsonschema::options().with_pattern_options(PatternOptions::regex());
-    let options = options.should_validate_formats(true);
-    options.build(schema).map_err(|error| {
-        let pattern = error.instance().as_str().filter(|it| looks_around(it));
-        let with_place = || match error.instance_path().as_str() {
-            "" => error.to_string(),
-            place => format!("{place}: {error}"),
-        };
-        pattern.map_or_else(with_place, |pattern| {
-            format!(
-                "the pattern {pattern} uses look-around or back-references: (?=…), (?!…), (?<=…), (?<!…) or \\1. They are \
-                 not supported, because they can take exponential time. Combine simple patterns with allOf and not"
-            )
-        })
-    })
-}
-
-/// Whether a regular expression uses look-around or back-references, which the linear-time engine does not support.
-fn looks_around(pattern: &str) -> bool {
-    let looks = ["(?=", "(?!", "(?<=", "(?<!"];
-    let refers_back = |pair: &[u8]| pair[0] == b'\\' && (b'1'..=b'9').contains(&pair[1]);
-    looks.iter().any(|look| pattern.contains(look))
-        || pattern.as_bytes().windows(2).any(refers_back)
-}
-
 /// A cache of compiled contracts.
 #[derive(Debug, Default)]
 pub struct Contracts(Mutex<BTreeMap<String, Arc<Ready>>>);
@@ -154,7 +60,7 @@ struct Ready {
     version: u32,
     mode: Mode,
     /// Absent if this version cannot compile a contract that an older version has accepted.
-    validator: Option<Validator>,
+    schema: Option<Schema>,
 }
 
 /// A message that violates the contract of its topic.
@@ -172,7 +78,7 @@ impl Contracts {
     /// The violations of a contract in these messages, at most one for each message.
     pub fn breaches(&self, contract: &str, publications: &[Publication]) -> Vec<Breach> {
         let ready = self.ready(contract);
-        let Some(validator) = &ready.validator else {
+        let Some(schema) = &ready.schema else {
             return Vec::new();
         };
         // Texts that only web servers receive are not validated.
@@ -182,11 +88,7 @@ impl Contracts {
             let Ok(body) = serde_json::from_slice::<Value>(body) else {
                 return Some("the message is not valid JSON".to_owned());
             };
-            let error = validator.validate(&body).err()?;
-            let why = match error.instance_path().as_str() {
-                "" => error.to_string(),
-                place => format!("{place}: {error}"),
-            };
+            let why = schema.violation(&body)?;
             Some(why.chars().take(REASON_CHARACTERS).collect())
         });
         let breaches = reasons.map(|why| Breach {
@@ -207,7 +109,7 @@ impl Contracts {
         let ready = Arc::new(Ready {
             version: parsed.as_ref().map_or(0, |it| it.version),
             mode: parsed.as_ref().map_or(Mode::Observe, |it| it.mode),
-            validator: parsed.and_then(|contract| validator(&contract.schema).ok()),
+            schema: parsed.and_then(|contract| Schema::compile(&contract.schema).ok()),
         });
         let mut all = locked();
         if all.len() >= MOST_READY {

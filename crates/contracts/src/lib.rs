@@ -1,0 +1,17 @@
+//! JSON Schemas for the contracts of topics. The tests are in `zonemq-sns`, which turns these errors into those of SNS.
+//!
+//! `jsonschema` is large, and generic over its type for JSON, so much of it is compiled in the crate that calls it. This
+//! crate is its only caller, and has no generic interface. The simulator uses no contracts, and is built without the
+//! feature `jsonschema`.
+
+mod cost;
+#[cfg_attr(not(feature = "jsonschema"), path = "no_schema.rs")]
+mod schema;
+
+pub use cost::check_cost;
+pub use schema::Schema;
+
+/// Why a schema cannot be used, in words for its author.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidSchema(String);
