@@ -38,4 +38,4 @@ jobs:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo test --workspace --exclude zonemq-sim --locked --no-fail-fast --lib --bins
-      - run: cargo test --workspace --exclude zonemq-sim --locked --test promises first_minute
+      - run: cargo test --workspace --exclude zonemq-sim --locked --test end_to_end first_minute

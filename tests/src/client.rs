@@ -62,20 +62,6 @@ fn client(
     Client::from_conf(config)
 }
 
-/// A client for topics, of the node at this address. It does not try again.
-pub fn connect_for_topics(api: SocketAddr) -> aws_sdk_sns::Client {
-    use aws_sdk_sns::config::{BehaviorVersion, Config, Region};
-    let config = Config::builder()
-        .behavior_version(BehaviorVersion::latest())
-        .region(Region::new("us-east-1"))
-        .credentials_provider(any_key())
-        .endpoint_url(format!("http://{api}"))
-        .http_client(aws_smithy_http_client::Builder::new().build_http())
-        .retry_config(aws_sdk_sns::config::retry::RetryConfig::disabled())
-        .build();
-    aws_sdk_sns::Client::from_conf(config)
-}
-
 /// Creates a queue and returns its URL.
 pub async fn create_queue(client: &Client, name: &str) -> String {
     client

@@ -9,7 +9,6 @@ use crate::client::create_queue;
 use crate::cluster::{QueueGroup, Status, TestCluster};
 use crate::drain::{assert_exactly_as_sent, drain};
 use crate::senders::{Outcome, Senders};
-use crate::store::report::Report;
 
 impl Status {
     /// Whether there are queue groups, and each has a leader and only its wanted voters, which are up to date.
@@ -112,34 +111,4 @@ impl FilledQueues {
         }
         draining.join_all().await;
     }
-}
-
-/// Gives an upgraded cluster queue groups, and checks that new queues use them.
-pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
-    cluster.found_queue_groups(6).await;
-    let clients = cluster.clients_except(0);
-    let mut queues = BusyQueues::start(&clients).await;
-    queues.acknowledge(20).await;
-    let queues = queues.finish().await;
-    let in_groups = |status: &Status| {
-        status
-            .queue_groups
-            .iter()
-            .map(|it| it.messages)
-            .sum::<u64>()
-    };
-    let sent = queues.messages();
-    let status = cluster
-        .wait_until("the groups report their messages", |it| {
-            in_groups(it) >= sent
-        })
-        .await;
-    let found = in_groups(&status);
-    report.figure(
-        "messages of new queues in queue groups",
-        sent,
-        found,
-        found == sent,
-    );
-    queues.drain(&clients).await;
 }

@@ -86,6 +86,65 @@ impl Api {
         answer(call.body(body)).await
     }
 
+    /// Calls an SNS action, with the credential scope that an SDK would use.
+    pub async fn sns(&self, action: &str, parameters: &[(&str, &str)]) -> Answer {
+        let body = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([("Action", action), ("Version", "2010-03-31")])
+            .extend_pairs(parameters)
+            .finish();
+        let caller = self.claiming("zonemq", "us-east-1", "sns");
+        caller.form("/", body).await
+    }
+
+    /// Creates a topic and returns its ARN.
+    pub async fn create_topic(&self, name: &str, attributes: &[(&str, &str)]) -> String {
+        let parameters = [("Name", name)];
+        let created = self.sns_with_attributes("CreateTopic", &parameters, attributes);
+        created.await.ok().element("TopicArn").to_owned()
+    }
+
+    /// Subscribes a queue's ARN or a URL to a topic, and returns the ARN of the subscription.
+    pub async fn subscribe(
+        &self,
+        topic: &str,
+        endpoint: &str,
+        attributes: &[(&str, &str)],
+    ) -> String {
+        let protocol = endpoint
+            .split_once("://")
+            .map_or("sqs", |(scheme, _)| scheme);
+        let parameters = [
+            ("TopicArn", topic),
+            ("Protocol", protocol),
+            ("Endpoint", endpoint),
+        ];
+        let subscribed = self.sns_with_attributes("Subscribe", &parameters, attributes);
+        subscribed.await.ok().element("SubscriptionArn").to_owned()
+    }
+
+    /// Publishes a message and returns its id.
+    pub async fn publish(&self, topic: &str, message: &str) -> String {
+        let parameters = [("TopicArn", topic), ("Message", message)];
+        let published = self.sns("Publish", &parameters).await;
+        published.ok().element("MessageId").to_owned()
+    }
+
+    async fn sns_with_attributes(
+        &self,
+        action: &str,
+        parameters: &[(&str, &str)],
+        attributes: &[(&str, &str)],
+    ) -> Answer {
+        let mut entries = Vec::new();
+        for (number, (key, value)) in (1..).zip(attributes) {
+            entries.push((format!("Attributes.entry.{number}.key"), *key));
+            entries.push((format!("Attributes.entry.{number}.value"), *value));
+        }
+        let mut all = parameters.to_vec();
+        all.extend(entries.iter().map(|(name, value)| (name.as_str(), *value)));
+        self.sns(action, &all).await
+    }
+
     /// Sends these bytes on a connection of their own, and returns all that comes back.
     pub async fn exchange(&self, request: &[u8]) -> String {
         let mut connection = self.connect_and_send(request).await;
@@ -150,10 +209,15 @@ impl Answer {
         value.expect("visible ASCII")
     }
 
+    /// Asserts that the status is 200.
+    pub fn ok(&self) -> &Answer {
+        assert_eq!(self.status, 200, "{self:#?}");
+        self
+    }
+
     /// The body of a success in AWS JSON.
     pub fn value(&self) -> Value {
-        assert_eq!(self.status, 200, "{self:#?}");
-        serde_json::from_str(&self.body).unwrap_or_else(|_| panic!("no JSON: {self:#?}"))
+        serde_json::from_str(&self.ok().body).unwrap_or_else(|_| panic!("no JSON: {self:#?}"))
     }
 
     /// It is this error of AWS JSON: the shape's name, the code that SDKs report, the status.

@@ -15,8 +15,8 @@ use anyhow::Context;
 use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
 use zonemq_tests::binary;
-use zonemq_tests::speed::BODY_BYTES;
-use zonemq_tests::speed::machine::Machine;
+use zonemq_checks::speed::BODY_BYTES;
+use zonemq_checks::speed::machine::Machine;
 
 mod load;
 mod nats;

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
-use zonemq_tests::speed::figures::median;
-use zonemq_tests::speed::machine::Machine;
+use zonemq_checks::speed::figures::median;
+use zonemq_checks::speed::machine::Machine;
 
 use crate::load::{Measured, float};
 use crate::stage::{Durability, Run, Scale, Subject};

@@ -1,0 +1,97 @@
+//! The command `bench`: runs the standard set, and writes and prints its record.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Context;
+
+use super::cases::Scale;
+use super::figures::figures;
+use super::machine::Machine;
+use super::record::Record;
+use crate::speed::{self, table};
+
+/// Options of the standard set.
+#[derive(Debug, clap::Args)]
+pub struct BenchArgs {
+    /// Where the record goes, with all that was measured. Everything else is written beside it for
+    /// as long as the set runs: it must lie on the disk that is to be measured
+    #[arg(long, value_name = "FILE")]
+    record: PathBuf,
+    /// A record to compare with
+    #[arg(long, value_name = "FILE")]
+    before: Option<PathBuf>,
+    /// What the sources are called in the record
+    #[arg(long, default_value = "", hide_default_value = true)]
+    revision: String,
+    /// A few seconds, which show that the set runs; its figures say nothing and cannot be missed
+    #[arg(long, conflicts_with_all = ["rounds", "seconds", "long_backlog"])]
+    quick: bool,
+    /// How often each case is measured; the median counts [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
+    rounds: Option<u32>,
+    /// How long each time [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=600))]
+    seconds: Option<u64>,
+    /// Messages that wait in the long queue [default: 1000000]
+    #[arg(long, value_name = "MESSAGES", value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
+    long_backlog: Option<u64>,
+}
+
+impl BenchArgs {
+    fn scale(&self) -> Scale {
+        if self.quick {
+            return Scale::quick();
+        }
+        let full = Scale::full();
+        Scale {
+            rounds: self.rounds.unwrap_or(full.rounds),
+            run: self.seconds.map_or(full.run, Duration::from_secs),
+            backlogs: (
+                full.backlogs.0,
+                self.long_backlog.unwrap_or(full.backlogs.1),
+            ),
+            ..full
+        }
+    }
+}
+
+/// Runs the standard set, and returns whether all targets were met.
+pub async fn run(args: &BenchArgs) -> anyhow::Result<bool> {
+    let before = args.before.as_deref().map(Record::read).transpose()?;
+    let record = measure(args).await?;
+    record.write(&args.record)?;
+    print!("{}", table::told(&record, before.as_ref()));
+    println!("All results are in {}.", args.record.display());
+    if args.quick || record.profile != "release" {
+        println!(
+            "These results are not meaningful: the run was short, or the build was not optimized."
+        );
+        return Ok(true);
+    }
+    Ok(record.figures.iter().all(|figure| figure.holds))
+}
+
+async fn measure(args: &BenchArgs) -> anyhow::Result<Record> {
+    let beside = args.record.parent().context("the record has no folder")?;
+    std::fs::create_dir_all(beside)
+        .with_context(|| format!("{} cannot be made", beside.display()))?;
+    let folder = tempfile::tempdir_in(beside)?;
+    let machine = Machine::this(folder.path());
+    let scale = args.scale();
+    let least = speed::takes_at_least(&scale).as_secs();
+    eprintln!("This takes at least {least} s, and what the long queue takes to be filled.");
+    let runs = speed::run(&scale, &std::env::current_exe()?, folder.path()).await?;
+    Ok(Record {
+        revision: args.revision.clone(),
+        profile: if cfg!(debug_assertions) {
+            "debug".to_owned()
+        } else {
+            "release".to_owned()
+        },
+        machine,
+        scale,
+        figures: figures(&runs),
+        runs,
+    })
+}

@@ -1,0 +1,84 @@
+//! Messages that are sent again and again while a cluster is upgraded: a FIFO queue takes each once in five minutes.
+
+use std::time::{Duration, Instant};
+
+use aws_sdk_sqs::Client;
+use aws_sdk_sqs::types::QueueAttributeName;
+use zonemq_tests::queue::Queue;
+
+use crate::report::Report;
+
+/// A queue remembers a message for five minutes. One that is nearly as old may be forgotten on its way.
+const KNOWN_FOR: Duration = Duration::from_secs(290);
+const NEW_EACH_TIME: usize = 20;
+
+/// What was sent to a queue that makes deduplication ids from bodies.
+#[derive(Debug)]
+pub struct Duplicates {
+    queue: Queue,
+    sent: Vec<Sent>,
+    sent_again: usize,
+    taken_twice: Vec<String>,
+}
+
+#[derive(Debug)]
+struct Sent {
+    body: String,
+    /// Before the first send.
+    at: Instant,
+    id: Option<String>,
+}
+
+impl Duplicates {
+    /// Creates the queue, and sends the first messages.
+    pub async fn begin(client: &Client) -> Duplicates {
+        let by_body = [(QueueAttributeName::ContentBasedDeduplication, "true")];
+        let queue = Queue::create_fifo(client, "duplicates.fifo", &by_body).await;
+        let mut duplicates = Duplicates {
+            queue,
+            sent: Vec::new(),
+            sent_again: 0,
+            taken_twice: Vec::new(),
+        };
+        duplicates.go_on(client, "the beginning").await;
+        duplicates
+    }
+
+    /// Sends all messages once more that the queue must know, and some new ones.
+    pub async fn go_on(&mut self, client: &Client, when: &str) {
+        self.queue = self.queue.through(client);
+        for sent in &self.sent {
+            if sent.at.elapsed() > KNOWN_FOR {
+                continue;
+            }
+            let id = send(&self.queue, &sent.body).await;
+            self.sent_again += 1;
+            // The answer may come later than the queue forgets the message.
+            if id != sent.id && sent.at.elapsed() <= KNOWN_FOR {
+                let body = &sent.body;
+                self.taken_twice.push(format!("{body}, again at {when}"));
+            }
+        }
+        for number in 0..NEW_EACH_TIME {
+            let (at, body) = (Instant::now(), format!("{number} of {when}"));
+            let id = send(&self.queue, &body).await;
+            self.sent.push(Sent { body, at, id });
+        }
+    }
+
+    /// Tells what came of it.
+    pub fn tell(&self, report: &mut Report) {
+        let again = self.sent_again;
+        report.figure("duplicates that were sent", "some", again, again > 0);
+        let twice = self.taken_twice.len();
+        report.figure("duplicates that were taken", 0, twice, twice == 0);
+        for taken in self.taken_twice.iter().take(3) {
+            report.note("taken twice", taken);
+        }
+    }
+}
+
+async fn send(queue: &Queue, body: &str) -> Option<String> {
+    let send = queue.message(body).message_group_id("g").send();
+    send.await.expect("sent").message_id
+}

@@ -1,0 +1,239 @@
+//! Nodes are upgraded one after the other while clients go on, until the new release's rules are in force.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use serde_json::Value;
+use zonemq_tests::client::{connect_as_users_do, create_queue};
+use zonemq_tests::cluster::{NodeStatus, Status, TestCluster};
+use zonemq_tests::drain::{assert_exactly_as_sent, drain};
+use zonemq_tests::queue::Queue;
+use zonemq_tests::senders::Senders;
+
+use crate::report::Report;
+use crate::upgrade::balancer::Balancer;
+use crate::upgrade::duplicates::Duplicates;
+use crate::upgrade::queue_groups;
+use crate::upgrade::topic_settings::TopicSettings;
+
+/// From which release.
+#[derive(Args, Clone, Debug)]
+pub struct RollingArgs {
+    /// The program of an earlier release that knows fewer rules, and greets nodes as this one does
+    #[arg(long, value_name = "PROGRAM")]
+    pub from: PathBuf,
+    /// Clients that send, each one message after the other
+    #[arg(long, default_value_t = 16)]
+    pub clients: usize,
+    /// Sends that are acknowledged between two steps
+    #[arg(long, default_value_t = 2_000)]
+    pub sends: usize,
+}
+
+const NODES: [u64; 3] = [1, 2, 3];
+/// The rules version that added topics.
+const WITH_TOPICS: u64 = 4;
+const RAISED_WITHIN: Duration = Duration::from_mins(1);
+const COMPARED_EVERY: u64 = 8192;
+const COMPARED_WITHIN: Duration = Duration::from_mins(5);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// Upgrades a cluster of three nodes under load, then starts one with the earlier release once more.
+pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> {
+    let cluster = TestCluster::started_by(&args.from);
+    let url = create_queue(&cluster.client(1), "work").await;
+    let nodes = cluster.status().nodes;
+    let balancer = Balancer::start(nodes.iter().map(|node| node.api).collect()).await?;
+    let client = connect_as_users_do(balancer.address);
+    let mut duplicates = Duplicates::begin(&client).await;
+    let mut senders = Senders::start(std::slice::from_ref(&client), &url, args.clients);
+    senders.acknowledge(args.sends).await;
+    let before = told(&cluster, 1).await;
+    let settings = if before["rules"].as_u64() >= Some(WITH_TOPICS) {
+        Some(TopicSettings::store(&cluster).await)
+    } else {
+        None
+    };
+    for node in NODES {
+        cluster.end(node).await;
+        senders.acknowledge(args.sends).await;
+        let without = format!("the end of n{node}");
+        duplicates.go_on(&client, &without).await;
+        cluster.fault("restart", &format!("n{node}"));
+        cluster.caught_up().await;
+        senders.acknowledge(args.sends).await;
+        change_queues(&cluster, node).await;
+        let upgraded = format!("the upgrade of n{node}");
+        duplicates.go_on(&client, &upgraded).await;
+        if node == NODES[1] {
+            // Two releases side by side: their states are compared, too.
+            let last = told(&cluster, node).await["last_log_index"].as_u64();
+            passes_comparison(&cluster, last.unwrap_or_default()).await;
+            if let Some(settings) = &settings {
+                settings.check_beside_earlier_nodes(&cluster, report).await;
+            }
+        }
+        let rules = told(&cluster, node).await["rules"].clone();
+        report.note(&format!("n{node} is upgraded; rules in force"), rules);
+    }
+    let mut differ = 0;
+    for node in NODES {
+        let log = std::fs::read_to_string(cluster.node_folder(node).join("node.log"))?;
+        differ += log.lines().filter(|line| line.contains("differ")).count();
+    }
+    report.figure(
+        "states that differ between releases",
+        0,
+        differ,
+        differ == 0,
+    );
+    let raised_at = raised(&cluster, &before["rules"]).await;
+    let is_raised = raised_at.is_some();
+    report.figure(
+        "new rules in force on all nodes",
+        true,
+        is_raised,
+        is_raised,
+    );
+    duplicates.go_on(&client, "the new rules").await;
+    duplicates.go_on(&client, "the end").await;
+    duplicates.tell(report);
+    let since = raised_at.unwrap_or_default();
+    let hashes = compared_after(&cluster, since).await;
+    let are_equal = hashes.windows(2).all(|pair| pair[0] == pair[1]);
+    report.figure(
+        "states after the same entry",
+        "equal",
+        format!("{hashes:?}"),
+        are_equal,
+    );
+
+    if let Some(settings) = &settings {
+        settings.check_after_upgrade(&cluster, report).await?;
+    }
+    queue_groups::check_after_upgrade(&cluster, report).await;
+
+    let outcome = senders.finish().await;
+    let errors = outcome.errors.len();
+    report.figure("errors", 0, errors, errors == 0);
+    for error in outcome.errors.iter().take(3) {
+        report.note("error", error);
+    }
+    let received = drain(&cluster.clients_except(0), &url).await;
+    assert_exactly_as_sent(&outcome.acknowledged, &received);
+    report.figure(
+        "acknowledged messages that came out, as sent",
+        outcome.acknowledged.len(),
+        received.len(),
+        received.len() == outcome.acknowledged.len(),
+    );
+
+    check_downgrade(&cluster, args, report).await
+}
+
+/// Starts n3 with the earlier release, which does not know the new rules.
+async fn check_downgrade(
+    cluster: &TestCluster,
+    args: &RollingArgs,
+    report: &mut Report,
+) -> anyhow::Result<()> {
+    cluster.end(3).await;
+    // It may say that the node has ended again.
+    cluster.run(&args.from, &["fault", "restart", "n3", "--no-watch"]);
+    let is_gone = |status: &Status| status.nodes.iter().any(|node| !node.alive);
+    cluster.wait_until("n3 has stopped", is_gone).await;
+    let log = std::fs::read_to_string(cluster.node_folder(3).join("node.log"))?;
+    let last = log.lines().last().unwrap_or_default();
+    let says_why = last.contains("rules");
+    report.figure(
+        "the earlier release on n3",
+        "stops, and says why",
+        last,
+        says_why,
+    );
+    cluster.fault("restart", "n3");
+    cluster.caught_up().await;
+    Ok(())
+}
+
+/// The last entry of a node's log when it had rules beyond the first ones; nothing if they do not come.
+async fn raised(cluster: &TestCluster, before: &Value) -> Option<u64> {
+    let until = Instant::now() + RAISED_WITHIN;
+    while Instant::now() < until {
+        let mut last = None;
+        for node in NODES {
+            let told = told(cluster, node).await;
+            if told["rules"] == *before {
+                last = None;
+                break;
+            }
+            last = last.max(told["last_log_index"].as_u64());
+        }
+        if last.is_some() {
+            return last;
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    None
+}
+
+/// The hashes of all nodes' states after one entry that came after this one.
+async fn compared_after(cluster: &TestCluster, index: u64) -> Vec<String> {
+    let until = Instant::now() + COMPARED_WITHIN;
+    loop {
+        let mut compared = Vec::new();
+        for node in NODES {
+            let told = told(cluster, node).await;
+            compared.push((
+                told["compared_index"].as_u64(),
+                told["compared_hash"].to_string(),
+            ));
+        }
+        let (first, _) = compared[0];
+        if first > Some(index) && compared.iter().all(|(at, _)| *at == first) {
+            return compared.into_iter().map(|(_, hash)| hash).collect();
+        }
+        assert!(
+            Instant::now() < until,
+            "states are not compared: {compared:?}"
+        );
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// What the log keeps of a change of queues depends on the rules: nodes of each release must read it.
+async fn change_queues(cluster: &TestCluster, through: u64) {
+    let queue = Queue::create(&cluster.client(through), "changed", &[]).await;
+    let tag = queue.client.tag_queue().queue_url(&queue.url);
+    tag.tags("by", "nobody").send().await.expect("tagged");
+    let delete = queue.client.delete_queue().queue_url(&queue.url).send();
+    delete.await.expect("deleted");
+    cluster.caught_up().await;
+}
+
+/// Waits until all nodes have applied an entry after which states are compared, and some more.
+async fn passes_comparison(cluster: &TestCluster, last: u64) {
+    let next = last.next_multiple_of(COMPARED_EVERY);
+    let until = Instant::now() + COMPARED_WITHIN;
+    let has_passed = |status: &Status| {
+        let applied = |node: &NodeStatus| node.applied_index.unwrap_or_default();
+        status
+            .nodes
+            .iter()
+            .all(|node| applied(node) > next + COMPARED_EVERY / 16)
+    };
+    while !has_passed(&cluster.status()) {
+        assert!(
+            Instant::now() < until,
+            "the log does not grow to entry {next}"
+        );
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn told(cluster: &TestCluster, node: u64) -> Value {
+    let answer = reqwest::get(format!("http://{}/admin/status", cluster.api(node))).await;
+    let told = answer.expect("the node answers").json().await;
+    told.expect("its status is JSON")
+}

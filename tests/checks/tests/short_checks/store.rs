@@ -1,0 +1,233 @@
+//! The store on real processes: short forms of the long checks, and the check of what is stored.
+
+use std::path::{Path, PathBuf};
+
+use zonemq_checks::report::Report;
+use zonemq_checks::store::load::Load;
+use zonemq_checks::store::memory::MemoryArgs;
+use zonemq_checks::store::restart::RestartArgs;
+use zonemq_checks::store::soak::SoakArgs;
+use zonemq_checks::store::{full_disk, memory, restart, soak};
+use zonemq_tests::binary;
+use zonemq_tests::cluster::TestCluster;
+
+const BODY_BYTES: usize = 1_000;
+
+fn assert_holds(report: &Report) {
+    assert!(report.end(), "{:#?}", report.missed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backlog_takes_less_memory_than_its_bodies() {
+    let mut report = Report::begin("memory");
+    // 80 MiB of bodies.
+    let args = MemoryArgs {
+        messages: 10_000,
+        body: 8_192,
+        limit: 160.0,
+    };
+    memory::run(&args, &mut report).await;
+    assert_holds(&report);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_nodes_serve_again_soon_and_lose_nothing() {
+    let mut report = Report::begin("restart");
+    let args = RestartArgs {
+        messages: 10_000,
+        body: BODY_BYTES,
+        limit: 5.0,
+        drain: true,
+    };
+    restart::run(&args, &mut report).await;
+    assert_holds(&report);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_lost_at_a_backlog_while_nodes_die() {
+    let mut report = Report::begin("soak");
+    let args = SoakArgs {
+        minutes: 0.25,
+        backlog: 5_000,
+        body: BODY_BYTES,
+        kill_every: 3.0,
+        look_every: 0.5,
+        // Within seconds a new cluster still grows: the long form holds it against ten percent.
+        growth: 100.0,
+        seed: 1,
+    };
+    soak::run(&args, &mut report).await;
+    assert_holds(&report);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn full_disks_refuse_sends_in_words_and_are_forgiven_when_they_have_space() {
+    if !full_disk::can_mount() {
+        // The simulator's scenario failing-disks shows the same where nobody may mount.
+        eprintln!("no small disk can be mounted here");
+        return;
+    }
+    let mut report = Report::begin("full disks");
+    let args = full_disk::FullDiskArgs {
+        disk: 256,
+        ballast: 96,
+        body: 16_384,
+        refused_within: 15.0,
+        back_within: 30.0,
+    };
+    full_disk::run(&args, &mut report)
+        .await
+        .expect("small disks");
+    assert_holds(&report);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_whose_disk_was_full_catches_up_when_the_queue_is_empty() {
+    if !full_disk::can_mount() {
+        eprintln!("no small disk can be mounted here: this needs root");
+        return;
+    }
+    let filled = full_disk::fill_one(160, 65_536).await;
+    filled.expect("the others do without it");
+}
+
+async fn filled(cluster: &TestCluster, messages: u64, body_bytes: usize) -> Load {
+    let load = Load::create(cluster, "backlog", body_bytes, &[]).await;
+    load.fill(messages).await;
+    cluster.caught_up().await;
+    load
+}
+
+/// The files of a node's log, in order.
+fn segments(cluster: &TestCluster, node: u64) -> Vec<PathBuf> {
+    let log = cluster.node_folder(node).join("store/log");
+    let files = std::fs::read_dir(log).expect("a log");
+    let paths = files.map(|file| file.expect("listed").path());
+    let mut segments: Vec<PathBuf> = paths
+        .filter(|path| path.extension().is_some_and(|end| end == "log"))
+        .collect();
+    segments.sort();
+    segments
+}
+
+/// Turns a bit of a file in the first body of a message. Where that was.
+fn damage_a_body(path: &Path) -> usize {
+    // So an encrypted one begins: see `queue/src/messages/encrypted_body.rs`.
+    const BEGINS: [u8; 4] = [0xff, 2, 0, 0];
+    let mut bytes = std::fs::read(path).expect("a segment");
+    let body = bytes.windows(BEGINS.len()).position(|it| it == BEGINS);
+    let at = body.expect("a body in this segment") + 100;
+    bytes[at] ^= 1;
+    std::fs::write(path, bytes).expect("written");
+    at
+}
+
+/// What `zonemq check-store` says of a folder, and its exit code.
+fn checked(folder: &Path) -> (String, Option<i32>) {
+    let output = binary::run(&["check-store", &folder.display().to_string()]);
+    let mut said = String::from_utf8_lossy(&output.stdout).into_owned();
+    said += &String::from_utf8_lossy(&output.stderr);
+    (said, output.status.code())
+}
+
+/// All files of a folder with their bytes.
+fn contents_of(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(folder).expect("a folder") {
+        let path = entry.expect("listed").path();
+        if path.is_dir() {
+            found.extend(contents_of(&path));
+        } else {
+            let bytes = std::fs::read(&path).expect("readable");
+            found.push((path, bytes));
+        }
+    }
+    found.sort();
+    found
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_store_counts_what_is_there_changes_nothing_and_finds_each_kind_of_damage() {
+    let mut cluster = TestCluster::start();
+    let load = filled(&cluster, 10_000, 8 * BODY_BYTES).await;
+    let snapshots = [1, 2, 3].map(|node| {
+        let store = cluster.node_folder(node).join("store");
+        store.join("snapshots/group-0.snapshot")
+    });
+    cluster
+        .wait_until("snapshots are taken", |_| {
+            snapshots.iter().all(|snapshot| snapshot.exists())
+        })
+        .await;
+    load.fill(100).await;
+    cluster.caught_up().await;
+    // Not what was acknowledged: a send that timed out may have been carried out all the same.
+    let held = load.counts(0).await.expect("a living queue").visible;
+    let held = format!("messages  {}, ", indicatif::HumanCount(held));
+    let (said, code) = checked(&cluster.node_folder(1));
+    assert!(said.contains("is running (process"), "{said}");
+    assert_eq!(code, Some(2));
+
+    cluster.down();
+    let before = contents_of(&cluster.data());
+    let (said, code) = checked(&cluster.data());
+    assert_eq!(code, Some(0), "{said}");
+    let member = format!("members   1=a@{api}/", api = cluster.api(1));
+    for words in ["node n1 of zone a", member.as_str(), held.as_str()] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+    assert_eq!(said.matches("intact: ").count(), 3, "{said}");
+    assert!(
+        contents_of(&cluster.data()) == before,
+        "files were changed by a check"
+    );
+    finds_each_kind_of_damage(&cluster.node_folder(2), &segments(&cluster, 2));
+}
+
+fn finds_each_kind_of_damage(folder: &Path, log: &[PathBuf]) {
+    let snapshot = folder.join("store/snapshots/group-0.snapshot");
+    let finds = |what: &str, words: &str| {
+        let (said, code) = checked(folder);
+        assert_eq!(code, Some(1), "{what}: {said}");
+        assert!(said.contains(words), "{what}: {said}");
+    };
+    let restored = |path: &Path, change: &dyn Fn(&Path), what: &str, words: &str| {
+        let whole = std::fs::read(path).expect("readable");
+        change(path);
+        finds(what, words);
+        std::fs::write(path, whole).expect("writable");
+    };
+    let last = log.last().expect("a segment");
+    let damage = |path: &Path| {
+        damage_a_body(path);
+    };
+    restored(&log[0], &damage, "a body", "the content of a message");
+    restored(last, &damage, "an entry", "the log ends with entry");
+    let flip = |at: usize| {
+        move |path: &Path| {
+            let mut bytes = std::fs::read(path).expect("readable");
+            bytes[at] ^= 1;
+            std::fs::write(path, bytes).expect("writable");
+        }
+    };
+    restored(last, &flip(8), "a header's copy", "at byte 0");
+    restored(
+        &snapshot,
+        &flip(40),
+        "the snapshot",
+        "the snapshot cannot be",
+    );
+    let remove = |path: &Path| std::fs::remove_file(path).expect("removed");
+    restored(&snapshot, &remove, "no snapshot", "it is missing");
+    restored(&log[1], &remove, "no segment", "is missing");
+    let (said, code) = checked(folder);
+    assert_eq!(code, Some(0), "{said}");
+}
+
+#[test]
+fn check_store_says_what_to_name_where_there_is_no_store() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (said, code) = checked(folder.path());
+    assert!(said.contains("neither a node nor a cluster"), "{said}");
+    assert_eq!(code, Some(2));
+}

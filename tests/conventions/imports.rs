@@ -1,0 +1,255 @@
+//! Files that import each other can only be understood together. This test keeps such circles small.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+const CRATES: [&str; 4] = ["node", "queue", "raft", "zonemq"];
+const LARGEST_CIRCLE_FILES: usize = 4;
+/// A re-export may lead to another one. No chain of them is longer.
+const LONGEST_CHAIN: usize = 8;
+
+/// Where a module lies in its crate: `["members", "plan"]`; the crate's root is empty.
+type ModulePath = Vec<String>;
+
+/// What a file says of other files.
+#[derive(Default)]
+struct Module {
+    /// Paths that the file names, from the crate's root on.
+    named: BTreeSet<ModulePath>,
+    /// Names that the file re-exports, and the paths behind them.
+    exported: BTreeMap<String, ModulePath>,
+}
+
+type Modules = BTreeMap<ModulePath, Module>;
+
+/// Splits code into names and the signs that matter in paths: `::`, `{`, `}`, `,`, `;`.
+fn words(code: &str) -> Vec<&str> {
+    let mut words = Vec::new();
+    let mut rest = code;
+    while let Some(first) = rest.chars().next() {
+        let is_name = |sign: char| sign.is_alphanumeric() || sign == '_';
+        let end = if is_name(first) {
+            rest.find(|sign| !is_name(sign)).unwrap_or(rest.len())
+        } else if rest.starts_with("::") {
+            2
+        } else {
+            first.len_utf8()
+        };
+        if !first.is_whitespace() {
+            words.push(&rest[..end]);
+        }
+        rest = &rest[end..];
+    }
+    words
+}
+
+/// Reads a path, or a tree of paths such as `a::{b, c::D}`, and adds each to `found` with the name that it
+/// gets. Returns how many words were read.
+fn read_paths(words: &[&str], before: &[String], found: &mut Vec<(String, ModulePath)>) -> usize {
+    let mut path = before.to_vec();
+    let mut at = 0;
+    while let Some(word) = words.get(at) {
+        if *word == "{" {
+            at += 1;
+            while words.get(at).is_some_and(|word| *word != "}") {
+                at += read_paths(&words[at..], &path, found);
+                at += usize::from(words.get(at) == Some(&","));
+            }
+            return at + 1;
+        }
+        path.push((*word).to_owned());
+        at += 1;
+        if words.get(at) != Some(&"::") {
+            break;
+        }
+        at += 1;
+    }
+    let mut name = path.last().cloned().unwrap_or_default();
+    if words.get(at) == Some(&"as") {
+        name = words
+            .get(at + 1)
+            .map_or_else(String::new, ToString::to_string);
+        at += 2;
+    }
+    found.push((name, path));
+    at.max(1)
+}
+
+/// The same path from the crate's root on. Nothing if it leads to another crate.
+fn from_root(
+    path: &[String],
+    module: &[String],
+    children: &BTreeSet<String>,
+) -> Option<ModulePath> {
+    let mut base = match path.first()?.as_str() {
+        "crate" => Vec::new(),
+        "self" | "super" => module.to_vec(),
+        child if children.contains(child) => {
+            return Some([module, path].concat());
+        }
+        _ => return None,
+    };
+    let is_up = |name: &&String| *name == "super";
+    for _ in path.iter().filter(is_up) {
+        base.pop();
+    }
+    let is_name = |name: &&String| !["crate", "self", "super", "*"].contains(&name.as_str());
+    base.extend(path.iter().filter(is_name).cloned());
+    Some(base)
+}
+
+fn read_module(text: &str, module: &[String], children: &BTreeSet<String>) -> Module {
+    // Unit tests stand at the end of a file.
+    let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or(text);
+    let without_comment = |line: &str| line.split("//").next().unwrap_or(line).to_owned();
+    let code: Vec<String> = code.lines().map(without_comment).collect();
+    let code = code.join("\n");
+    let words = words(&code);
+    let mut read = Module::default();
+    let mut at = 0;
+    while at < words.len() {
+        let is_use = words[at] == "use";
+        let is_path =
+            ["crate", "self", "super"].contains(&words[at]) && words.get(at + 1) == Some(&"::");
+        if !is_use && !is_path {
+            at += 1;
+            continue;
+        }
+        let is_exported = is_use && at > 0 && ["pub", ")"].contains(&words[at - 1]);
+        let mut found = Vec::new();
+        at += usize::from(is_use);
+        at += read_paths(&words[at..], &[], &mut found);
+        for (name, path) in found {
+            if let Some(path) = from_root(&path, module, children) {
+                if is_exported {
+                    read.exported.insert(name, path.clone());
+                } else {
+                    read.named.insert(path);
+                }
+            }
+        }
+    }
+    read
+}
+
+fn texts(source: &Path, folder: &Path, found: &mut BTreeMap<ModulePath, String>) {
+    for entry in fs::read_dir(folder).expect("a readable folder") {
+        let path = entry.expect("a readable entry").path();
+        let inside = path
+            .strip_prefix(source)
+            .expect("a path below the sources")
+            .with_extension("");
+        let mut module: ModulePath = inside
+            .iter()
+            .map(|name| name.to_string_lossy().into_owned())
+            .collect();
+        if module.iter().any(|name| name == "tests") {
+            continue;
+        }
+        if path.is_dir() {
+            texts(source, &path, found);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            if ["lib", "main", "mod"].contains(&module.last().map_or("", String::as_str)) {
+                module.pop();
+            }
+            found.insert(module, fs::read_to_string(&path).expect("a readable file"));
+        }
+    }
+}
+
+fn modules_of(source: &Path) -> Modules {
+    let mut found = BTreeMap::new();
+    texts(source, source, &mut found);
+    let children = |of: &ModulePath| -> BTreeSet<String> {
+        let is_child =
+            |path: &&ModulePath| path.split_last().is_some_and(|(_, parent)| parent == of);
+        found
+            .keys()
+            .filter(is_child)
+            .filter_map(|path| path.last().cloned())
+            .collect()
+    };
+    let read = |(path, text): (&ModulePath, &String)| {
+        (path.clone(), read_module(text, path, &children(path)))
+    };
+    found.iter().map(read).collect()
+}
+
+/// The module that has what a path names, behind all re-exports.
+fn owner<'a>(modules: &'a Modules, path: &[String], chain: usize) -> Option<&'a ModulePath> {
+    let mut ends = (0..=path.len()).rev();
+    let (end, (module, read)) =
+        ends.find_map(|end| Some((end, modules.get_key_value(&path[..end])?)))?;
+    match path.get(end).and_then(|name| read.exported.get(name)) {
+        Some(behind) if chain < LONGEST_CHAIN => owner(modules, behind, chain + 1),
+        _ => Some(module),
+    }
+}
+
+/// All modules that can be reached from one by its imports.
+fn reached<'a>(
+    imports: &BTreeMap<&'a ModulePath, BTreeSet<&'a ModulePath>>,
+    from: &'a ModulePath,
+) -> BTreeSet<&'a ModulePath> {
+    let mut reached = BTreeSet::new();
+    let mut open = vec![from];
+    while let Some(module) = open.pop() {
+        for next in &imports[module] {
+            if reached.insert(*next) {
+                open.push(next);
+            }
+        }
+    }
+    reached
+}
+
+#[test]
+fn few_files_import_each_other() {
+    let root = crate::root();
+    let mut too_large = BTreeSet::new();
+    for name in CRATES {
+        let modules = modules_of(&root.join("crates").join(name).join("src"));
+        assert!(modules.len() > 20, "{name}: the files were not found");
+        let imports: BTreeMap<&ModulePath, BTreeSet<&ModulePath>> = modules
+            .iter()
+            .map(|(path, module)| {
+                let owners = module
+                    .named
+                    .iter()
+                    .filter_map(|named| owner(&modules, named, 0));
+                (path, owners.filter(|owner| *owner != path).collect())
+            })
+            .collect();
+        let all_reached: BTreeMap<_, _> = modules
+            .keys()
+            .map(|path| (path, reached(&imports, path)))
+            .collect();
+        for (path, reaches) in &all_reached {
+            let circle: Vec<String> = reaches
+                .iter()
+                .filter(|other| all_reached[*other].contains(path))
+                .map(|module| {
+                    if module.is_empty() {
+                        "(root)".to_owned()
+                    } else {
+                        module.join("::")
+                    }
+                })
+                .collect();
+            if circle.len() > LARGEST_CIRCLE_FILES {
+                too_large.insert(format!(
+                    "{name}, {} files: {}",
+                    circle.len(),
+                    circle.join(", ")
+                ));
+            }
+        }
+    }
+    let too_large: Vec<String> = too_large.into_iter().collect();
+    assert!(
+        too_large.is_empty(),
+        "files that import each other in a circle:\n  {}",
+        too_large.join("\n  ")
+    );
+}

@@ -1,0 +1,35 @@
+//! End-to-end tests: they run the `zonemq` program and real clusters. Each module covers one feature.
+
+mod access_keys;
+mod access_table;
+mod bench;
+mod command_line;
+mod console;
+mod encryption;
+mod fault_words;
+mod faults;
+mod first_minute;
+mod heal;
+mod health;
+mod http;
+mod last_release;
+mod leader_loss;
+mod lessons;
+mod long_poll;
+mod majority_loss;
+mod migration;
+mod move_tasks;
+mod paused_leader;
+mod queue_groups;
+mod queue_urls;
+mod recording;
+mod replacement;
+mod restarts;
+mod scenario_runs;
+mod surface;
+mod test_server;
+mod tls;
+mod topics;
+mod unsigned_operations;
+mod user_files;
+mod with;

@@ -1,0 +1,254 @@
+//! Delivery from SNS topics to HTTP and HTTPS endpoints.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rcgen::generate_simple_self_signed;
+use rustls::ServerConfig;
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::raw_http::Api;
+
+/// A web server that answers one request at a time, as the test wants it.
+struct WebServer {
+    listener: TcpListener,
+    tls: Option<TlsAcceptor>,
+}
+
+impl WebServer {
+    async fn start() -> (WebServer, SocketAddr) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("its address");
+        let tls = None;
+        (WebServer { listener, tls }, address)
+    }
+
+    /// With a certificate for `localhost`, which it tells.
+    async fn start_with_tls() -> (WebServer, SocketAddr, String) {
+        let certified = generate_simple_self_signed(["localhost".to_owned()]).expect("made");
+        let key = PrivatePkcs8KeyDer::from(certified.signing_key.serialize_der());
+        #[expect(deprecated, reason = "all our cryptography is that of ring")]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .expect("versions")
+            .with_no_client_auth()
+            .with_single_cert(vec![certified.cert.der().clone()], key.into());
+        let tls = TlsAcceptor::from(Arc::new(config.expect("a certificate with its key")));
+        let (server, address) = WebServer::start().await;
+        let server = WebServer {
+            tls: Some(tls),
+            ..server
+        };
+        (server, address, certified.cert.pem())
+    }
+
+    /// What the next caller posts.
+    async fn answer(&self, status: &str) -> Value {
+        let (stream, _) = self.listener.accept().await.expect("a caller");
+        match &self.tls {
+            None => answer_on(stream, status).await,
+            Some(tls) => answer_on(tls.accept(stream).await.expect("TLS"), status).await,
+        }
+    }
+}
+
+async fn answer_on(stream: impl AsyncRead + AsyncWrite + Unpin, status: &str) -> Value {
+    let mut stream = BufReader::new(stream);
+    let body = read_post(&mut stream).await.expect("a request");
+    answer_post(&mut stream, status).await;
+    body
+}
+
+/// What is posted next on a connection, unless it is closed.
+async fn read_post(stream: &mut BufReader<impl AsyncRead + Unpin>) -> Option<Value> {
+    let mut length = 0;
+    loop {
+        let mut line = String::new();
+        if stream.read_line(&mut line).await.unwrap_or_default() == 0 {
+            return None;
+        }
+        let line = line.trim_end().to_ascii_lowercase();
+        if let Some(told) = line.strip_prefix("content-length: ") {
+            length = told.parse().expect("a number");
+        }
+        if line.is_empty() {
+            break;
+        }
+    }
+    let mut body = vec![0; length];
+    stream.read_exact(&mut body).await.expect("a body");
+    Some(serde_json::from_slice(&body).expect("JSON"))
+}
+
+async fn answer_post(stream: &mut (impl AsyncWrite + Unpin), status: &str) {
+    let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
+    // Who was killed meanwhile does not hear it.
+    let _ = stream.write_all(answer.as_bytes()).await;
+    let _ = stream.flush().await;
+}
+
+/// A request that waits until the test answers it with 200.
+struct Posted {
+    body: Value,
+    answer: oneshot::Sender<()>,
+}
+
+/// Takes any number of requests at a time, and keeps connections open.
+async fn take_posts(listener: TcpListener, posted: mpsc::Sender<Posted>) {
+    let mut connections = JoinSet::new();
+    loop {
+        let (stream, _) = listener.accept().await.expect("a caller");
+        let posted = posted.clone();
+        connections.spawn(async move {
+            let mut stream = BufReader::new(stream);
+            while let Some(body) = read_post(&mut stream).await {
+                let (answer, answered) = oneshot::channel();
+                let is_heard = posted.send(Posted { body, answer }).await.is_ok();
+                if !is_heard || answered.await.is_err() {
+                    return;
+                }
+                answer_post(&mut stream, "200 OK").await;
+            }
+        });
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn web_servers_hear_of_what_is_published() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (server, address, certificate) = WebServer::start_with_tls().await;
+    let file = folder.path().join("authorities.pem");
+    std::fs::write(&file, certificate).expect("a file");
+    let file = file.to_str().expect("a name");
+    let cluster = TestCluster::start_with(&["--zones", "a", "--webhooks-ca", file]);
+    a_message_that_a_web_server_answers_slowly_holds_up_no_other(&cluster).await;
+    a_web_server_hears_over_tls_of_its_subscription_from_beginning_to_end(
+        &cluster, &server, address,
+    )
+    .await;
+}
+
+async fn a_message_that_a_web_server_answers_slowly_holds_up_no_other(cluster: &TestCluster) {
+    const OTHERS: usize = 60;
+    /// A little less than a node waits for an answer.
+    const UNTIL_IT_IS_TRIED_AGAIN: Duration = Duration::from_secs(14);
+    let topics = Api::at(cluster.api(1));
+    let (WebServer { listener, .. }, address) = WebServer::start().await;
+    let (posted, mut posts) = mpsc::channel(1);
+    let mut server = JoinSet::new();
+    server.spawn(take_posts(listener, posted));
+    let topic = topics.create_topic("orders", &[]).await;
+    // Not by the name that the node has for itself: links lead to where the service was called.
+    let called = format!("http://localhost:{}/", cluster.api(1).port());
+    let subscribe = format!(
+        "{called}?Action=Subscribe&Version=2010-03-31&TopicArn={topic}&Protocol=http&Endpoint=http://{address}/"
+    );
+    let subscribed = reqwest::get(subscribe).await.expect("an answer");
+    assert_eq!(subscribed.status(), 200);
+    let asked = posts.recv().await.expect("a question");
+    asked.answer.send(()).expect("the node waits for it");
+    let link = asked.body["SubscribeURL"].as_str().expect("a link");
+    assert!(link.starts_with(&called), "{link} leads to {called}");
+    let confirmed = reqwest::get(link).await.expect("an answer");
+    assert_eq!(confirmed.status(), 200);
+
+    topics.publish(&topic, "slow").await;
+    let slow = posts.recv().await.expect("the slow one");
+    assert_eq!(slow.body["Message"], "slow");
+    let others = async {
+        for number in 0..OTHERS {
+            topics.publish(&topic, &number.to_string()).await;
+        }
+    };
+    let taken = async {
+        let mut messages = BTreeSet::new();
+        while messages.len() < OTHERS {
+            let Posted { body, answer } = posts.recv().await.expect("another one");
+            messages.insert(body["Message"].to_string());
+            answer.send(()).expect("the node waits for it");
+        }
+        messages
+    };
+    let all = async { tokio::join!(others, taken).1 };
+    let taken = timeout(UNTIL_IT_IS_TRIED_AGAIN, all).await;
+    assert!(!taken.expect("they wait for the slow one").contains("slow"));
+    slow.answer.send(()).expect("the node still waits for it");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_web_server_has_not_taken_is_sent_by_the_next_leader() {
+    let cluster = TestCluster::start();
+    let leader = cluster.leader().await;
+    let survivor = if leader == 1 { 2 } else { 1 };
+    let topics = Api::at(cluster.api(survivor));
+    let (server, address) = WebServer::start().await;
+    let topic = topics.create_topic("orders", &[]).await;
+    let endpoint = format!("http://{address}/");
+    let at_once =
+        r#"{"healthyRetryPolicy":{"numRetries":100,"minDelayTarget":1,"maxDelayTarget":1}}"#;
+    topics
+        .subscribe(&topic, &endpoint, &[("DeliveryPolicy", at_once)])
+        .await;
+    let asked = server.answer("200 OK").await;
+    let secret = asked["Token"].as_str().expect("a token");
+    let confirm = [("TopicArn", topic.as_str()), ("Token", secret)];
+    topics.sns("ConfirmSubscription", &confirm).await.ok();
+
+    topics.publish(&topic, "an order").await;
+    let refused = server.answer("503 Service Unavailable").await;
+    cluster.fault("kill", &format!("n{leader}"));
+    let taken = server.answer("200 OK").await;
+    assert_eq!(taken["MessageId"], refused["MessageId"]);
+    assert_eq!(taken["Message"], "an order");
+}
+
+async fn a_web_server_hears_over_tls_of_its_subscription_from_beginning_to_end(
+    cluster: &TestCluster,
+    server: &WebServer,
+    address: SocketAddr,
+) {
+    let topics = Api::at(cluster.api(1));
+    let topic = topics.create_topic("parcels", &[]).await;
+    let endpoint = format!("https://localhost:{}/", address.port());
+    topics.subscribe(&topic, &endpoint, &[]).await;
+    let visit = async |told: &Value, link: &str| {
+        let link = told[link].as_str().expect("a link");
+        let answer = reqwest::get(link).await.expect("an answer");
+        assert_eq!(answer.status(), 200, "{link}");
+    };
+    let asked = server.answer("200 OK").await;
+    assert_eq!(asked["Type"], "SubscriptionConfirmation");
+    visit(&asked, "SubscribeURL").await;
+
+    let texts = r#"{"default": "for all", "sqs": "for queues", "https": "for web servers"}"#;
+    let publish = [
+        ("TopicArn", topic.as_str()),
+        ("Message", texts),
+        ("MessageStructure", "json"),
+    ];
+    topics.sns("Publish", &publish).await.ok();
+    let told = server.answer("200 OK").await;
+    assert_eq!(told["Message"], "for web servers");
+
+    visit(&told, "UnsubscribeURL").await;
+    let ended = server.answer("200 OK").await;
+    assert_eq!(ended["Type"], "UnsubscribeConfirmation");
+    topics.sns("Publish", &publish).await.ok();
+    visit(&ended, "SubscribeURL").await;
+    topics.sns("Publish", &publish).await.ok();
+    let told = server.answer("200 OK").await;
+    assert_eq!(told["Message"], "for web servers");
+    for message in [asked, told, ended] {
+        assert_ne!(message["Signature"], "");
+    }
+}
