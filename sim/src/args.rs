@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Parser;
-use zonemq_planted::Bug;
+use zonemq_bug_injection::Bug;
 
 use crate::syncs::FailingSync;
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
-use zonemq_planted::Bug;
+use zonemq_bug_injection::Bug;
 
 use crate::args::BugsArgs;
 

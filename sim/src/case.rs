@@ -7,7 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
-use zonemq_planted::Bug;
+use zonemq_bug_injection::Bug;
 use zonemq_scenario::Scenario;
 
 use crate::args::CaseArgs;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use rand::Rng;
-use zonemq_planted::Limit;
+use zonemq_bug_injection::Limit;
 use zonemq_scenario::Store;
 
 use crate::world::SimChance;
@@ -55,7 +55,7 @@ pub(crate) fn draw(seed: u64, store: &mut Store, has_channels: bool) -> Vec<Stri
         small.insert(Limit::BytesInADelivery, most);
         words.push(format!("{most} bytes in a delivery"));
     }
-    let is_first = zonemq_planted::make_small(small);
+    let is_first = zonemq_bug_injection::make_small(small);
     assert!(is_first, "a process runs one simulation");
     words
 }

@@ -105,7 +105,7 @@ fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     let case = Case::of(&args.case)?;
     let scenario = case::scenario(&case.scenario)?;
     if let Some(bug) = case.bug()? {
-        zonemq_planted::plant(bug);
+        zonemq_bug_injection::inject(bug);
     }
     let is_traced = args.trace_hash || args.trace.is_some();
     let trace = is_traced

@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::{Deserialize, Serialize};
-use zonemq_planted::Bug;
+use zonemq_bug_injection::Bug;
 use zonemq_world::World;
 
 use crate::args::SyncsArgs;

@@ -12,8 +12,8 @@ use crate::root;
 
 /// The picture of crates/README.md: each crate, and the crates of ours that it may depend on.
 const ARROWS: &[(&str, &[&str])] = &[
-    ("zonemq-planted", &[]),
     ("zonemq-contracts", &[]),
+    ("zonemq-bug-injection", &[]),
     ("zonemq-keys", &[]),
     ("zonemq-policy", &[]),
     ("zonemq-signature", &["zonemq-keys"]),
@@ -21,7 +21,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("zonemq-world", &[]),
     ("zonemq-filter", &[]),
     ("zonemq-recording", &[]),
-    ("zonemq-queue", &["zonemq-filter", "zonemq-planted"]),
+    ("zonemq-queue", &["zonemq-filter", "zonemq-bug-injection"]),
     ("zonemq-sqs", &["zonemq-policy", "zonemq-queue"]),
     (
         "zonemq-sns",
@@ -32,12 +32,12 @@ const ARROWS: &[(&str, &[&str])] = &[
             "zonemq-sqs",
         ],
     ),
-    ("zonemq-wal", &["zonemq-planted", "zonemq-world"]),
+    ("zonemq-wal", &["zonemq-bug-injection", "zonemq-world"]),
     (
         "zonemq-raft",
         &[
             "zonemq-keys",
-            "zonemq-planted",
+            "zonemq-bug-injection",
             "zonemq-queue",
             "zonemq-recording",
             "zonemq-wal",
@@ -49,7 +49,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "zonemq-keys",
             "zonemq-lessons",
-            "zonemq-planted",
+            "zonemq-bug-injection",
             "zonemq-policy",
             "zonemq-queue",
             "zonemq-raft",
@@ -107,7 +107,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "zonemq-keys",
             "zonemq-lessons",
             "zonemq-node",
-            "zonemq-planted",
+            "zonemq-bug-injection",
             "zonemq-queue",
             "zonemq-raft",
             "zonemq-recording",

@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
@@ -143,7 +143,7 @@ impl Channels {
     fn remove_before(&mut self, to: GroupNumber, end: u64) -> Option<(u64, Arc<Item>)> {
         let channel = self.outgoing.get_mut(&to)?;
         let number = channel.first();
-        if number >= end && !is_planted(Bug::ChannelSkips) {
+        if number >= end && !is_injected(Bug::ChannelSkips) {
             return None;
         }
         let item = channel.items.remove(&number)?;

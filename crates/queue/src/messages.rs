@@ -27,7 +27,7 @@ mod stored_message;
 
 use std::sync::Arc;
 
-use zonemq_planted::{Bug, Limit, is_planted, limit};
+use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 
 use crate::cluster::rules::Rules;
 use crate::collections::key_set::KeySet;
@@ -286,7 +286,7 @@ impl Messages {
         let number = self.next;
         self.next += 1;
         self.insert_as(MessageKey(number), now, delay, message);
-        if is_planted(Bug::SequenceNumberReused) {
+        if is_injected(Bug::SequenceNumberReused) {
             return SequenceNumber(self.by_key.len());
         }
         SequenceNumber(number)
@@ -357,7 +357,7 @@ impl Messages {
             Order::Fifo { order, .. } => {
                 let mut position = Position::of(key);
                 message.visibility = Visibility::Visible;
-                if was_in_flight && rules.match_sqs_exactly() && !is_planted(Bug::BackToTheFront) {
+                if was_in_flight && rules.match_sqs_exactly() && !is_injected(Bug::BackToTheFront) {
                     position = Position(self.next);
                     self.next += 1;
                     message.visibility = Visibility::VisibleAtTheBack(position);
@@ -419,7 +419,7 @@ impl Messages {
 
     /// Removes and returns all messages. Their keys are not used again, so old receipt handles stay invalid.
     pub(crate) fn purge(&mut self, queue: &QueueKey) -> Messages {
-        if is_planted(Bug::PurgeMissesInFlight) {
+        if is_injected(Bug::PurgeMissesInFlight) {
             while let Some((key, _)) = self.first() {
                 self.remove(key);
             }

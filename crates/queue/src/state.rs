@@ -14,7 +14,7 @@ pub(crate) mod upkeep;
 
 use std::sync::Arc;
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::channels::Channels;
 use crate::cluster::access_keys::AccessKeys;
@@ -140,10 +140,10 @@ impl State {
     /// The state as stored in a snapshot, which is all of it (but for injected bugs).
     #[must_use]
     pub fn for_snapshot(mut self) -> State {
-        if is_planted(Bug::SnapshotWithoutRequestIds) {
+        if is_injected(Bug::SnapshotWithoutRequestIds) {
             self.sessions = Sessions::default();
         }
-        if is_planted(Bug::SnapshotWithoutDeduplication) {
+        if is_injected(Bug::SnapshotWithoutDeduplication) {
             self.partitions.forget_duplicates();
         }
         self

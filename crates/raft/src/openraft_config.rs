@@ -1,7 +1,7 @@
 //! The configuration of openraft.
 
 use openraft::{Config, ConfigError, SnapshotPolicy};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::elections::timing::{MAX_ROUND_TRIP, QUORUM_LEASE, millis};
 
@@ -20,7 +20,7 @@ pub(crate) fn raft_config() -> Result<Config, ConfigError> {
         election_timeout_max: millis(QUORUM_LEASE),
         // A leader that resumes its term may have lost committed entries, and would reuse their log ids. Never enable
         // this.
-        enable_leader_restore: Some(is_planted(Bug::LeaderRestored)),
+        enable_leader_restore: Some(is_injected(Bug::LeaderRestored)),
         // Snapshots are taken by size, not by number of entries: see `snapshots/schedule.rs`.
         snapshot_policy: SnapshotPolicy::Never,
         // For followers that are slightly behind. Each entry may be a megabyte, and keeps its segment.
@@ -35,7 +35,7 @@ pub(crate) fn raft_config() -> Result<Config, ConfigError> {
     let config = config.validate()?;
     assert_eq!(
         config.enable_leader_restore,
-        Some(is_planted(Bug::LeaderRestored)),
+        Some(is_injected(Bug::LeaderRestored)),
         "a leader that resumes its term loses committed entries"
     );
     Ok(config)

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::{Disk, Urgency, World};
 
 use crate::error::DiskError;
@@ -214,7 +214,7 @@ async fn put_in_place<W: World>(
     let rename = async {
         let from = directory.join(id.unfinished_name());
         world.disk().rename(&from, &path).await?;
-        if is_planted(Bug::DirectorySyncSkipped) {
+        if is_injected(Bug::DirectorySyncSkipped) {
             return Ok(());
         }
         world.disk().sync_dir(directory).await

@@ -12,7 +12,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::record::{
     self, ALIGNMENT, Fields, GroupId, HEADER_BYTES, Header, Kind, Record, Seed, Stored,
@@ -232,7 +232,7 @@ pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> Batch
         Tail::Durable { end: None } => later.is_some() || !is_zero(bytes, start..bytes.len()),
         Tail::MayBeTorn => later.is_some() || !is_torn(bytes, start, head.as_ref()),
     };
-    if !was_durable || is_planted(Bug::DamageCutOff) {
+    if !was_durable || is_injected(Bug::DamageCutOff) {
         return BatchRead::Nothing;
     }
     let known_end = match tail {

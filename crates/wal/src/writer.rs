@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::sleep;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::{Clock, Disk, DiskFile, World, is_lack_of_space};
 
 use crate::error::{DiskError, OpenError, WalFailed};
@@ -275,9 +275,9 @@ impl<W: World> Writer<W> {
         let clock = self.world.clock();
         file.write_at(self.current.end, bytes).await?;
         let written = clock.elapsed();
-        if !is_planted(Bug::SyncSkipped) {
+        if !is_injected(Bug::SyncSkipped) {
             let synced = file.sync_data().await;
-            if !is_planted(Bug::SyncErrorIgnored) {
+            if !is_injected(Bug::SyncErrorIgnored) {
                 synced?;
             }
         }

@@ -131,7 +131,7 @@ fn tell(tells: &mut PipeWriter, what: &Progress) -> anyhow::Result<()> {
 /// influences the next one.
 fn simulate(args: &FlipsArgs, tells: &mut PipeWriter) -> anyhow::Result<()> {
     if let Some(bug) = args.plant {
-        zonemq_planted::plant(bug);
+        zonemq_bug_injection::inject(bug);
     }
     let observer = Observer::default();
     let layer = observer.layer_of_warnings();

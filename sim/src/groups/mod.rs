@@ -13,7 +13,7 @@ use crate::run;
 /// Runs one check with one seed.
 pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
     if let Some(bug) = args.plant {
-        zonemq_planted::plant(bug);
+        zonemq_bug_injection::inject(bug);
     }
     run::watch_panics();
     let mut violations = match args.check {

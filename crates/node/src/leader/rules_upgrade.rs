@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::sleep;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::cluster::rules::{Build, Cluster, Rules};
 use zonemq_queue::command::Command;
@@ -117,7 +117,7 @@ impl RulesUpgrade {
     ) -> Option<Rules> {
         let holding_back = cluster.holding_back(replicas).count();
         let is_minority = || holding_back * 2 < replicas.len();
-        if holding_back > 0 && !(is_planted(Bug::RaisedByMajority) && is_minority()) {
+        if holding_back > 0 && !(is_injected(Bug::RaisedByMajority) && is_minority()) {
             return None;
         }
         let latest = cluster.nodes.values().map(|node| node.since).max()?;

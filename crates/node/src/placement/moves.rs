@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::members::Members;
 use zonemq_raft::{Group, Step, WantedMembers};
 use zonemq_world::World;
@@ -78,7 +78,7 @@ impl<W: World> Mover<'_, W> {
         let zone_of = |id| Some(members.nodes().get(&id)?.place.zone.as_str());
         let is_silent = |id| id != me && !self.group.answers(id);
         let mut voters = next_voters(&now.all_voters(), &placed, zone_of, is_silent);
-        if is_planted(Bug::RemovedBeforeAdded) && !placed.is_superset(&now.all_voters()) {
+        if is_injected(Bug::RemovedBeforeAdded) && !placed.is_superset(&now.all_voters()) {
             voters.retain(|id| now.is_voter(*id));
         }
         let learners = placed.difference(&voters).copied().collect();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::asked_by::AskedBy;
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
@@ -352,7 +352,7 @@ impl Router {
         routed: &RoutedRequest<'_>,
     ) -> Result<LeaderReply, String> {
         let with_new_id = match routed {
-            RoutedRequest::Execute(command, by, _) if is_planted(Bug::RetryUnderANewId) => {
+            RoutedRequest::Execute(command, by, _) if is_injected(Bug::RetryUnderANewId) => {
                 Some(RoutedRequest::Execute(command, *by, route.session.begin()))
             }
             _ => None,

@@ -1,6 +1,6 @@
 //! The receiving end of channels: each item is offered to its queues once, however often it is delivered.
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::item::{Item, Kind};
 use super::protocol::{Acknowledgement, Delivery, Refusal};
@@ -21,7 +21,7 @@ impl State {
         }
         let known = self.channels.incoming.remove(&delivery.from);
         let mut channel = known.unwrap_or_default();
-        let is_forgotten = is_planted(Bug::RefusalForgotten);
+        let is_forgotten = is_injected(Bug::RefusalForgotten);
         channel
             .refused
             .retain(|refusal| refusal.item >= delivery.first && !is_forgotten);
@@ -31,8 +31,8 @@ impl State {
         for (item, content) in &delivery.items {
             let logged = content.as_ref().and_then(|_| logged.next());
             let is_later =
-                item.appended_at > channel.latest && !is_planted(Bug::NumbersReusedAfterRecovery);
-            if end >= channel.next || is_later || is_planted(Bug::ChannelRepeats) {
+                item.appended_at > channel.latest && !is_injected(Bug::NumbersReusedAfterRecovery);
+            if end >= channel.next || is_later || is_injected(Bug::ChannelRepeats) {
                 if end < channel.next {
                     channel.refused.retain(|refusal| refusal.item < end);
                 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::protocol::GroupCommand;
 use crate::command::{Command, Event, Outcome, Sending};
@@ -56,7 +56,7 @@ impl State {
         self.channels.are_used()
             && home().is_some_and(|home| home != self.channels.group)
             && !self.confirms_own_subscription(command)
-            && !is_planted(Bug::DirectoryDisagrees)
+            && !is_injected(Bug::DirectoryDisagrees)
     }
 
     /// Whether this is a ConfirmSubscription whose token is here. That decides, whichever topic the request names.

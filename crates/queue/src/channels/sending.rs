@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use zonemq_planted::{Limit, limit};
+use zonemq_bug_injection::{Limit, limit};
 
 use super::Outgoing;
 use super::item::{Item, Kind, Transfer};

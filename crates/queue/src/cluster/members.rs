@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::command::outcome::Outcome;
 use crate::directory::MOST_QUEUE_GROUPS;
@@ -278,7 +278,7 @@ impl Members {
         if self.nodes.len() >= MOST_MEMBERS {
             return Err(MemberError::TooMany);
         }
-        if !is_planted(Bug::IdUsedAgain) || self.nodes.contains_key(&self.last_id) {
+        if !is_injected(Bug::IdUsedAgain) || self.nodes.contains_key(&self.last_id) {
             self.last_id += 1;
         }
         self.revision += 1;

@@ -21,7 +21,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use zonemq_planted::RULES_OF_SIMULATION;
+use zonemq_bug_injection::RULES_OF_SIMULATION;
 
 use crate::time::Millis;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::delays::Delay;
 use super::{Messages, Order, StoredMessage};
@@ -54,7 +54,7 @@ impl Messages {
             .by_key
             .get(key)
             .map_or(0, |message| message.receive_count);
-        if is_planted(Bug::ReceivesElsewhereCount) {
+        if is_injected(Bug::ReceivesElsewhereCount) {
             return all;
         }
         let elsewhere = self

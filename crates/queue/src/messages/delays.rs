@@ -4,7 +4,7 @@
 //! the queue applies to all delayed messages (since rules 8; before, it was fixed as well). These become visible in
 //! the order of arrival whatever the delay is, so changing the delay needs no update of messages.
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::stored_message::Visibility;
 use super::{Messages, Order};
@@ -32,7 +32,7 @@ impl Messages {
         // Even with a delay of 0, earlier messages can still wait for upkeep in the next batches. New messages must
         // not overtake them.
         let is_behind_others = || !self.waiting.is_empty() || self.delayed.len() > 0;
-        if is_planted(Bug::DelayIgnored) {
+        if is_injected(Bug::DelayIgnored) {
             Delay::None
         } else if self.applies_new_delays(rules) {
             let waits = delay > Seconds(0) || is_behind_others();

@@ -1,6 +1,6 @@
 //! DeleteMessage, and how a receipt handle identifies a message.
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::stored_message::StoredMessage;
 use super::{LONGEST_VISIBILITY, Messages, Order};
@@ -59,7 +59,7 @@ impl Messages {
                 if has_expired {
                     return Err(CommandError::ReceiptHandleHasExpired);
                 }
-                if !is_planted(Bug::DeleteOnlyAnswers) {
+                if !is_injected(Bug::DeleteOnlyAnswers) {
                     self.remove(handle.message);
                 }
                 Ok(())

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::collections::key_set::KeySet;
 use crate::collections::paged_map::PagedMap;
@@ -88,7 +88,7 @@ impl FifoOrder {
         self.visible -= 1;
         self.edit(group, |line| {
             line.visible.remove(key);
-            if !is_planted(Bug::GroupLockLost) {
+            if !is_injected(Bug::GroupLockLost) {
                 line.in_flight.insert(key);
             }
         });

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::Removed;
 use crate::channels::item::{Kind, Transfer};
@@ -32,7 +32,7 @@ impl State {
         letters: Vec<Removed>,
         context: &mut Context<'_>,
     ) -> Result<(), CommandError> {
-        if letters.is_empty() || is_planted(Bug::DeadLetterLost) {
+        if letters.is_empty() || is_injected(Bug::DeadLetterLost) {
             return Ok(());
         }
         let (from, to) = (Arc::new(source.clone()), Arc::new(target));

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::channels::item::{Kind, Transfer};
 use crate::command::{CommandError, Event, Moved, Outcome, Reply};
@@ -203,12 +203,12 @@ impl State {
             None => drop(self.touch(&to, context)?),
         }
         let partition = self.partitions.find_mut(from)?;
-        let taken = if is_planted(Bug::MoveCopies) {
+        let taken = if is_injected(Bug::MoveCopies) {
             partition.messages.copy(key)
         } else {
             partition.messages.take(key)
         };
-        if is_planted(Bug::MoveLoses) {
+        if is_injected(Bug::MoveLoses) {
             return Ok(Step::Arrived);
         }
         let Some(message) = taken else {

@@ -1,6 +1,6 @@
 //! Receiving messages, including retries with a ReceiveRequestAttemptId.
 
-use zonemq_planted::{Bug, Limit, is_planted, limit};
+use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 
 use super::stored_message::Visibility;
 use super::{Messages, Order, Removed, group_of};
@@ -39,7 +39,7 @@ impl Messages {
             ..Receipts::default()
         };
         let most_dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_IN_A_RECEIVE);
-        let until = if is_planted(Bug::ReceiveHidesNothing) {
+        let until = if is_injected(Bug::ReceiveHidesNothing) {
             now
         } else {
             now + timeout
@@ -55,7 +55,7 @@ impl Messages {
             }
             for key in turn {
                 if self.is_exhausted(key, most_receives) {
-                    if is_planted(Bug::DeadLetterCopied) {
+                    if is_injected(Bug::DeadLetterCopied) {
                         receipts.dead_letters.extend(self.copy(key));
                         self.deliver(queue, key, now, until, &mut receipts);
                         continue;
@@ -70,7 +70,7 @@ impl Messages {
     }
 
     fn is_exhausted(&self, key: MessageKey, most_receives: Option<u32>) -> bool {
-        let early = u32::from(is_planted(Bug::DeadLetterTooEarly));
+        let early = u32::from(is_injected(Bug::DeadLetterTooEarly));
         most_receives.is_some_and(|most| self.own_deliveries(key) >= most.saturating_sub(early))
     }
 
@@ -93,7 +93,7 @@ impl Messages {
                     is_wanted
                 };
                 let mut turn: Vec<MessageKey> = turn.take_while(is_wanted).collect();
-                if is_planted(Bug::GroupOrderReversed) {
+                if is_injected(Bug::GroupOrderReversed) {
                     turn.reverse();
                 }
                 turn
@@ -131,7 +131,7 @@ impl Messages {
         if message.receive_count == 0 {
             message.first_received_at = now;
         }
-        if !is_planted(Bug::ReceiveCountStays) || message.receive_count == 0 {
+        if !is_injected(Bug::ReceiveCountStays) || message.receive_count == 0 {
             message.receive_count = message.receive_count.saturating_add(1);
         }
         message.last_received_at = now;

@@ -1,6 +1,6 @@
 //! SendMessage, ReceiveMessage, DeleteMessage and ChangeMessageVisibility, with their batch variants.
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::cluster::rules::Rules;
 use crate::command::{CommandError, Outcome, Reply};
@@ -46,7 +46,7 @@ impl State {
         }
         let mut sent = Vec::with_capacity(messages.len());
         for (ordinal, (message, logged)) in messages.iter().zip(context.logged).enumerate() {
-            let accepted = if ordinal > 0 && is_planted(Bug::BatchKeepsTheFirst) {
+            let accepted = if ordinal > 0 && is_injected(Bug::BatchKeepsTheFirst) {
                 let sent = SentMessage {
                     id: logged.identity.id,
                     sequence_number: None,
@@ -139,7 +139,7 @@ impl State {
             .iter()
             .map(|handle| messages.delete(queue, now, handle, rules))
             .collect();
-        if is_planted(Bug::DeduplicationForgottenOnDelete) {
+        if is_injected(Bug::DeduplicationForgottenOnDelete) {
             partition.deduplication = Deduplication::default();
         }
         context.report_visible(key, partition.messages.take_became_receivable());

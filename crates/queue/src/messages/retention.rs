@@ -1,6 +1,6 @@
 //! Retention: when messages expire.
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::stored_message::StoredMessage;
 use super::{Messages, Order};
@@ -24,7 +24,7 @@ impl Messages {
     /// The oldest message, if its retention period has ended, so that it must not be received any more.
     pub(crate) fn expired(&self, now: Millis, retention: Seconds) -> Option<MessageKey> {
         let (sent_at, key) = self.oldest()?;
-        let is_expired = sent_at + retention <= now && !is_planted(Bug::RetentionIgnored);
+        let is_expired = sent_at + retention <= now && !is_injected(Bug::RetentionIgnored);
         is_expired.then_some(key)
     }
 

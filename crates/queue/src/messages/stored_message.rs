@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::ids::{MessageId, MessageKey, QueueId, QueueKey};
 use crate::message::{ContentPlace, ReceivedMessage, SequenceNumber};
@@ -158,7 +158,7 @@ impl StoredMessage {
     /// Whether this delivery is in flight.
     pub(super) fn is_delivery_in_flight(&self, handle: &ReceiptHandle) -> bool {
         let is_current =
-            handle.receive_count == self.receive_count || is_planted(Bug::OldHandleWorks);
+            handle.receive_count == self.receive_count || is_injected(Bug::OldHandleWorks);
         matches!(self.visibility, Visibility::InFlight { .. }) && is_current
     }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::command::{CommandError, Outcome, Reply, Request};
 use crate::ids::{RequestId, SessionId};
@@ -120,7 +120,7 @@ impl Sessions {
     /// Stores the reply to a request that was just executed.
     pub(crate) fn remember(&mut self, request: &Request, reply: Reply<ContentPlace>) {
         if let Some(session) = self.by_id.get_mut(&request.id.session)
-            && !is_planted(Bug::RequestIdsForgotten)
+            && !is_injected(Bug::RequestIdsForgotten)
         {
             session.remember(request.id.sequence, reply);
         }

@@ -1,7 +1,7 @@
 //! Work that becomes due as time passes: delays and timeouts end, messages and deduplication ids expire. Nothing runs
 //! in the background: the next command on the queue does this work first.
 
-use zonemq_planted::{Limit, limit};
+use zonemq_bug_injection::{Limit, limit};
 
 /// Steps of upkeep in one batch, which take some ten milliseconds. The task that applies batches also answers
 /// heartbeats: if a queue dropped millions of expired messages at once, the node would seem to have failed.

@@ -4,8 +4,8 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_filter::{Message, of_attributes, of_body};
-use zonemq_planted::{Bug, is_planted};
 
 use crate::cluster::rules::Rules;
 use crate::command::{CommandError, Outcome, Reply};
@@ -171,7 +171,7 @@ impl State {
         let subscriptions = subscriptions
             .filter(|(id, it)| !(it.queue.is_outbox() && self.topics.is_pending(key, *id)));
         let mut recipients: Vec<_> = subscriptions.map(|(id, it)| (id, Arc::clone(it))).collect();
-        if is_planted(Bug::FanOutForgetsOne) && recipients.len() > 1 {
+        if is_injected(Bug::FanOutForgetsOne) && recipients.len() > 1 {
             recipients.pop();
         }
         recipients

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
-use zonemq_planted::{Limit, limit};
+use zonemq_bug_injection::{Limit, limit};
 use zonemq_queue::command::{Command, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::ContentPlace;

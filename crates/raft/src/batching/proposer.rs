@@ -3,7 +3,7 @@
 use openraft::error::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use tokio::sync::{mpsc, oneshot};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Batch, Reply, Request};
 use zonemq_queue::message::ContentPlace;
 use zonemq_queue::messages::identity::Identity;
@@ -114,7 +114,7 @@ async fn propose(
     payload: Payload,
     mut replies: Vec<ReplySender>,
 ) -> impl Future<Output = ()> + Send + use<> {
-    if is_planted(Bug::AnsweredBeforeCommitted)
+    if is_injected(Bug::AnsweredBeforeCommitted)
         && let Ok((batch, logged)) = entry::decode_batch(&payload, 0)
     {
         let mut guess = applied::read(applied, Clone::clone);
@@ -145,7 +145,7 @@ fn distribute(result: Result<Vec<Reply<ContentPlace>>, ProposeError>, waiting: V
     match result {
         Ok(replies) => {
             assert!(
-                replies.len() == waiting.len() || is_planted(Bug::AnsweredBeforeCommitted),
+                replies.len() == waiting.len() || is_injected(Bug::AnsweredBeforeCommitted),
                 "there is one reply for each request"
             );
             for (reply, sender) in replies.into_iter().zip(waiting) {

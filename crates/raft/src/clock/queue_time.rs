@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::time::Millis;
 use zonemq_world::Clock;
 
@@ -126,7 +126,7 @@ impl QueueTime {
     /// Returns the stamp for the next entry.
     pub(crate) fn stamp(&self) -> Millis {
         let wall = self.0.clocks.wall();
-        if is_planted(Bug::StampWithoutBound) {
+        if is_injected(Bug::StampWithoutBound) {
             return millis(wall);
         }
         millis(self.locked().stamp(self.0.clocks.elapsed(), wall))

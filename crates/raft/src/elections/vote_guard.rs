@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Mutex, watch};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::{GroupId, Record, RecoveredGroup, Wal, WalFailed};
 
 use crate::bootstrap::note::{ClusterId, Note};
@@ -151,7 +151,7 @@ impl VoteGuard {
         match self.known_completeness().await {
             Completeness::Complete => true,
             Completeness::MissingUntil(until) => candidates_last >= Some(until),
-            Completeness::Empty => is_planted(Bug::EmptyNodeVotes),
+            Completeness::Empty => is_injected(Bug::EmptyNodeVotes),
             Completeness::RolledBack | Completeness::Unknown => false,
         }
     }
@@ -162,7 +162,7 @@ impl VoteGuard {
         match self.completeness() {
             Completeness::Unknown | Completeness::Complete => true,
             Completeness::MissingUntil(until) => leader.leader_id.term >= until.leader_id.term,
-            Completeness::Empty => is_planted(Bug::EmptyNodeVotes),
+            Completeness::Empty => is_injected(Bug::EmptyNodeVotes),
             Completeness::RolledBack => false,
         }
     }

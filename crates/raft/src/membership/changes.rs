@@ -9,7 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::impls::EmptyNode;
 use openraft::raft::Precondition;
 use tokio::time::timeout;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::group::Group;
 use crate::membership::members::GroupMembers;
@@ -72,7 +72,7 @@ impl Step {
         if let Some(latest) = now.voters.last()
             && now.is_joint()
         {
-            if is_planted(Bug::JointLeftBehind) {
+            if is_injected(Bug::JointLeftBehind) {
                 return Step::Settled;
             }
             return Step::EndJoint(latest.clone());
@@ -87,7 +87,7 @@ impl Step {
             let new = wanted.voters.difference(&voters).copied();
             let behind: BTreeSet<NodeId> = new.filter(|node| !keeps_up(*node)).collect();
             let stay: BTreeSet<NodeId> = voters.intersection(&wanted.voters).copied().collect();
-            return if !behind.is_empty() && !is_planted(Bug::PromotedTooEarly) {
+            return if !behind.is_empty() && !is_injected(Bug::PromotedTooEarly) {
                 Step::WaitFor(behind)
             } else if !wanted.voters.contains(&leader) && !stay.is_empty() {
                 Step::HandOver(stay)

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::{GroupId, LiveData, Record, RecoveredGroup};
 
 use crate::bootstrap::note::Note;
@@ -46,7 +46,7 @@ impl Group {
             .service()
             .log
             .vote()
-            .filter(|_| !is_planted(Bug::ReturnsWithoutItsVote));
+            .filter(|_| !is_injected(Bug::ReturnsWithoutItsVote));
         log.vote = vote.map(|it| codec::encode(&it).into());
         for record in &records {
             log.replay(record);

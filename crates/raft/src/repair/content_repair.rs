@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::{sleep, timeout};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentPlace;
 use zonemq_wal::{GroupId, Part, Record, Wal};
 
@@ -162,7 +162,7 @@ impl ContentRepair {
             Some(Part { offset, bytes })
         });
         let parts = parts.collect();
-        if is_planted(Bug::MendedNotKept) {
+        if is_injected(Bug::MendedNotKept) {
             return;
         }
         if append_retained(&self.wal, self.group, vec![(index, parts)]).await {

@@ -16,7 +16,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::{GroupId, Record, Wal, WalFailed};
 use zonemq_world::{Clock, World};
 
@@ -186,7 +186,7 @@ impl DiskTimes {
             told
         };
         let forgotten = heard.filter(|heard| !told.includes(*heard));
-        if let Some(forgotten) = forgotten.filter(|_| !is_planted(Bug::OlderDiskUnnoticed)) {
+        if let Some(forgotten) = forgotten.filter(|_| !is_injected(Bug::OlderDiskUnnoticed)) {
             let mut affected = self.affected();
             if self.0.forgotten.fetch_max(forgotten, Ordering::SeqCst) < forgotten {
                 affected

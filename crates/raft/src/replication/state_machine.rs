@@ -8,7 +8,7 @@ use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tokio::sync::mpsc;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::rules::Rules;
 use zonemq_queue::command::{self, Batch, Command, Event, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
@@ -115,11 +115,11 @@ impl StateMachine {
         };
         let mut applied = self.applied.write().unwrap_or_else(PoisonError::into_inner);
         let done = decoded.map(|(mut batch, logged)| {
-            if is_planted(Bug::ClockOfTheReplica) {
+            if is_injected(Bug::ClockOfTheReplica) {
                 // The clocks of two machines always differ slightly.
                 batch.stamp.0 += self.replica.node * 100;
             }
-            if is_planted(Bug::RuleWithoutGate) {
+            if is_injected(Bug::RuleWithoutGate) {
                 go_by_own_rules(&mut applied.state, self.replica.knows, batch.stamp);
             }
             let done = applied.state.apply(&batch, &logged);

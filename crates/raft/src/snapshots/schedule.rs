@@ -9,7 +9,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval};
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Wal};
 
@@ -76,7 +76,7 @@ pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiv
             last = Instant::now();
             for group in &mut groups {
                 let is_quiet = group.applied_bytes.now() - group.bytes_at_last < log_bytes;
-                if !(is_planted(Bug::IdleGroupKeepsTheLog) && is_quiet) {
+                if !(is_injected(Bug::IdleGroupKeepsTheLog) && is_quiet) {
                     group.take_turn(&wal).await;
                 }
             }

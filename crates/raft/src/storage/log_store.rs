@@ -17,7 +17,7 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-use zonemq_planted::{Bug, is_planted};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentPlace;
 use zonemq_recording::{EntryCommand, Recorder, What};
 use zonemq_wal::{EntryId, GroupId, ReadError, Record, RecoveredGroup, Wal, WalFailed};
@@ -324,7 +324,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 let _ = done.send(result);
             }),
         );
-        if !is_planted(Bug::VoteNotAwaited) {
+        if !is_injected(Bug::VoteNotAwaited) {
             durable
                 .await
                 .map_err(|_| io::Error::other("the log was closed"))?
@@ -365,7 +365,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             }
             (log.next_index(), log.truncations)
         };
-        if is_planted(Bug::AppendAcknowledgedAtOnce) {
+        if is_injected(Bug::AppendAcknowledgedAtOnce) {
             callback.io_completed(Ok(()));
             self.wal.append(records, Box::new(|_| {}));
             return Ok(());

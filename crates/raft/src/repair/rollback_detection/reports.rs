@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
-use zonemq_planted::{Limit, limit};
+use zonemq_bug_injection::{Limit, limit};
 use zonemq_wal::{GroupId, Wal, WalFailed};
 
 use super::{DiskTime, DiskTimes, Informed, ReportedTime};

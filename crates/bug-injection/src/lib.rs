@@ -1,8 +1,8 @@
 //! Changes that only the simulator's build can make to a node: injected bugs, which prove that the simulator and its
 //! judge would find them, and smaller limits.
 //!
-//! Each bug is one wrong line, where a developer could really make that mistake. Without the feature `plant`, which
-//! only the simulator's build has, [`is_planted`] is the constant `false` and the compiler removes all bugs. A process
+//! Each bug is one wrong line, where a developer could really make that mistake. Without the feature `inject`, which
+//! only the simulator's build has, [`is_injected`] is the constant `false` and the compiler removes all bugs. A process
 //! has at most one.
 
 mod limits;
@@ -150,31 +150,31 @@ bugs! {
 }
 
 /// Whether the process has this bug.
-#[cfg(not(feature = "plant"))]
+#[cfg(not(feature = "inject"))]
 #[inline]
-pub const fn is_planted(_: Bug) -> bool {
+pub const fn is_injected(_: Bug) -> bool {
     false
 }
 
-#[cfg(feature = "plant")]
-pub use planting::{is_planted, plant};
+#[cfg(feature = "inject")]
+pub use injection::{inject, is_injected};
 
-#[cfg(feature = "plant")]
-mod planting {
+#[cfg(feature = "inject")]
+mod injection {
     use std::sync::OnceLock;
 
     use super::Bug;
 
     /// One per process, since each simulation is a process of its own.
-    static PLANTED: OnceLock<Bug> = OnceLock::new();
+    static INJECTED: OnceLock<Bug> = OnceLock::new();
 
     /// Whether the process has this bug.
-    pub fn is_planted(bug: Bug) -> bool {
-        PLANTED.get() == Some(&bug)
+    pub fn is_injected(bug: Bug) -> bool {
+        INJECTED.get() == Some(&bug)
     }
 
     /// Injects a bug into the process, for good. Returns `false` if there is one already.
-    pub fn plant(bug: Bug) -> bool {
-        PLANTED.set(bug).is_ok()
+    pub fn inject(bug: Bug) -> bool {
+        INJECTED.set(bug).is_ok()
     }
 }

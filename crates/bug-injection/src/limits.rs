@@ -19,19 +19,19 @@ pub enum Limit {
 }
 
 /// The number of rules that only the simulator's build knows.
-pub const RULES_OF_SIMULATION: u16 = if cfg!(feature = "plant") { 1 } else { 0 };
+pub const RULES_OF_SIMULATION: u16 = if cfg!(feature = "inject") { 1 } else { 0 };
 
 /// The limit for this process. A released program always has its own.
-#[cfg(not(feature = "plant"))]
+#[cfg(not(feature = "inject"))]
 #[inline]
 pub const fn limit(_: Limit, released: usize) -> usize {
     released
 }
 
-#[cfg(feature = "plant")]
+#[cfg(feature = "inject")]
 pub use shrinking::{limit, make_small};
 
-#[cfg(feature = "plant")]
+#[cfg(feature = "inject")]
 mod shrinking {
     use std::collections::BTreeMap;
     use std::sync::OnceLock;
