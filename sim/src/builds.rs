@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use rand::Rng;
 use zonemq_node::Rules;
 
-use crate::world::SimChance;
+use crate::world::SimRandom;
 
 /// The build on a host, identified by its newest rules version. Clones share it.
 #[derive(Clone, Debug)]
@@ -56,21 +56,21 @@ pub(crate) enum Builds {
     /// All nodes always have the newest build.
     Newest,
     /// Nodes start with this old build.
-    Mixed(Rules, SimChance),
+    Mixed(Rules, SimRandom),
 }
 
 impl Builds {
     /// Chooses the builds of a run randomly. Queues that are created under an old build stay in the cluster's own
     /// group, so most runs with queue groups begin with one that knows them.
     pub(crate) fn draw(seed: u64, has_queue_groups: bool) -> Builds {
-        let chance = SimChance::new(seed, "builds");
-        if chance.draw(|rng| rng.random_bool(0.5)) {
-            let old = chance.draw(|rng| rng.random_range(Rules::FIRST.0..Rules::NEWEST.0));
+        let random = SimRandom::new(seed, "builds");
+        if random.draw(|rng| rng.random_bool(0.5)) {
+            let old = random.draw(|rng| rng.random_range(Rules::FIRST.0..Rules::NEWEST.0));
             let mut old = Rules(old);
-            if has_queue_groups && chance.draw(|rng| rng.random_bool(0.7)) {
+            if has_queue_groups && random.draw(|rng| rng.random_bool(0.7)) {
                 old = Rules(Rules::NEWEST.0 - 1);
             }
-            Builds::Mixed(old, chance)
+            Builds::Mixed(old, random)
         } else {
             Builds::Newest
         }
@@ -86,7 +86,7 @@ impl Builds {
 
     /// May install another build before a node restarts.
     pub(crate) fn before_restart(&self, installed: &Installed) {
-        let Builds::Mixed(old, chance) = self else {
+        let Builds::Mixed(old, random) = self else {
             return;
         };
         let share = if installed.knows() == Rules::NEWEST {
@@ -94,7 +94,7 @@ impl Builds {
         } else {
             0.7
         };
-        if chance.draw(|rng| rng.random_bool(share)) {
+        if random.draw(|rng| rng.random_bool(share)) {
             installed.replace(if installed.knows() == Rules::NEWEST {
                 *old
             } else {

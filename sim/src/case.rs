@@ -115,7 +115,7 @@ impl Case {
     }
 
     /// The seed of all random decisions except the plan of faults.
-    pub(crate) fn chance_seed(&self) -> u64 {
+    pub(crate) fn random_seed(&self) -> u64 {
         self.seed.wrapping_add(self.timing.unwrap_or(0) << 32)
     }
 

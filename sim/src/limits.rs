@@ -7,7 +7,7 @@ use rand::Rng;
 use zonemq_bug_injection::Limit;
 use zonemq_scenario::Store;
 
-use crate::world::SimChance;
+use crate::world::SimRandom;
 
 /// The ranges of small limits, with which a run can still finish.
 const SMALL: [(Limit, &str, RangeInclusive<usize>); 5] = [
@@ -33,25 +33,25 @@ const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 /// Chooses the limits of all nodes in a run. Half of the runs have the usual ones. Returns descriptions of the
 /// changed limits.
 pub(crate) fn draw(seed: u64, store: &mut Store, has_channels: bool) -> Vec<String> {
-    let chance = SimChance::new(seed, "limits");
+    let random = SimRandom::new(seed, "limits");
     let mut small = BTreeMap::new();
     let mut words = Vec::new();
-    if chance.draw(|rng| rng.random_bool(0.5)) {
+    if random.draw(|rng| rng.random_bool(0.5)) {
         return words;
     }
     for (limit, name, range) in SMALL {
-        if let Some(most) = chance.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range)))
+        if let Some(most) = random.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range)))
         {
             small.insert(limit, most);
             words.push(format!("{most} {name}"));
         }
     }
-    if store.segment_bytes > SMALL_SEGMENT_BYTES && chance.draw(|rng| rng.random_bool(0.5)) {
+    if store.segment_bytes > SMALL_SEGMENT_BYTES && random.draw(|rng| rng.random_bool(0.5)) {
         store.segment_bytes = SMALL_SEGMENT_BYTES;
         words.push(format!("{SMALL_SEGMENT_BYTES} bytes in a segment"));
     }
-    if has_channels && chance.draw(|rng| rng.random_bool(0.5)) {
-        let most = chance.draw(|rng| rng.random_range(SMALL_DELIVERY_BYTES));
+    if has_channels && random.draw(|rng| rng.random_bool(0.5)) {
+        let most = random.draw(|rng| rng.random_range(SMALL_DELIVERY_BYTES));
         small.insert(Limit::BytesInADelivery, most);
         words.push(format!("{most} bytes in a delivery"));
     }

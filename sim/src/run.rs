@@ -101,7 +101,7 @@ pub(crate) fn run(
     case: &Case,
     observer: Option<&Observer>,
 ) -> anyhow::Result<Finished> {
-    let seed = case.chance_seed();
+    let seed = case.random_seed();
     watch_panics();
     let wall_start = determinism::wall_elapsed();
     let sim = simulation(seed);

@@ -6,7 +6,7 @@ use zonemq_keys::ClusterKey;
 use zonemq_signature::UnixSeconds;
 use zonemq_workload::Credentials;
 
-use crate::world::{self, EPOCH, SimChance};
+use crate::world::{self, EPOCH, SimRandom};
 
 /// The cluster key of all simulated clusters.
 pub(crate) fn cluster_key() -> ClusterKey {
@@ -15,8 +15,8 @@ pub(crate) fn cluster_key() -> ClusterKey {
 
 /// The credentials of clients; `None` if they need not sign.
 pub(crate) fn draw(seed: u64) -> Option<Credentials> {
-    let chance = SimChance::new(seed, "signatures");
-    let sign = chance.draw(|rng| rng.random_bool(0.5));
+    let random = SimRandom::new(seed, "signatures");
+    let sign = random.draw(|rng| rng.random_bool(0.5));
     sign.then(|| Credentials {
         key: cluster_key().root_key(),
         region: "us-east-1".to_owned(),

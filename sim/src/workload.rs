@@ -11,7 +11,7 @@ use zonemq_workload::{ClientConfig, ClientPool, Names, Recorder, Stopwatch};
 use crate::case::Calls;
 use crate::cluster::{ClientHost, Cluster};
 use crate::coverage::Coverage;
-use crate::world::{self, SimChance, SimNetwork};
+use crate::world::{self, SimNetwork, SimRandom};
 
 /// Creates an empty history with the simulated clock.
 pub(crate) fn recorder() -> Recorder {
@@ -53,7 +53,7 @@ pub(crate) fn start(
             // Each client first uses the node in its own zone.
             credentials: cluster.credentials.clone(),
             first: number,
-            chance: SimChance::new(seed, &name),
+            random: SimRandom::new(seed, &name),
             names: Names::default(),
             kept: calls.map(|calls| calls.get(&name).cloned().unwrap_or_default()),
             name,

@@ -14,7 +14,7 @@ use zonemq_raft::{
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
 use zonemq_wal::{Options, Wal};
-use zonemq_world::{Chance, Clock, World};
+use zonemq_world::{Clock, Random, World};
 
 use crate::access::authentication::Authenticator;
 use crate::access::policies::authorizer::Authorizer;
@@ -140,11 +140,11 @@ impl Node {
         let disk_monitor = DiskMonitor::new(wal.stats());
         let (settled, bootstrap_barrier) = BootstrapBarrier::channel();
         let keyring = Arc::new(Keyring::new(&config.cluster_keys, cluster.clone()));
-        let random = Randomness::of(world.chance());
+        let random = Randomness::of(world.random());
         let encryption = Encryption::new(&config, keyring.clone(), random);
         let service = Arc::new(LeaderService {
             group: cluster.clone(),
-            session: Arc::new(Session::new(world.chance().next_u64())),
+            session: Arc::new(Session::new(world.random().next_u64())),
             queue_group: None,
             arrivals: Arrivals::default(),
             waiters: Waiters::default(),

@@ -170,7 +170,7 @@ impl Group {
             has_voted,
             applied: store.applied.clone(),
             node_heartbeats: host.heartbeats.clone(),
-            chance: world.chance().clone(),
+            random: world.random().clone(),
         }
         .start(&mut tasks, &leadership);
         tasks.spawn(Discovery::new(world, &config, peers, &voter).run());

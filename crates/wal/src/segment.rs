@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 use crate::record::Seed;
 use crate::write_batch::{self, BatchRead, Tail, WriteBatch};
@@ -71,10 +71,10 @@ pub(crate) enum HeaderError {
 }
 
 impl SegmentHeader {
-    pub(crate) fn new(id: SegmentId, chance: &impl Chance) -> Self {
+    pub(crate) fn new(id: SegmentId, random: &impl Random) -> Self {
         SegmentHeader {
             id,
-            salt: chance.next_u64(),
+            salt: random.next_u64(),
         }
     }
 

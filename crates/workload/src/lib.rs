@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use zonemq_history::event::What;
 use zonemq_scenario::{Load, Workload};
-use zonemq_world::{Chance, Network};
+use zonemq_world::{Network, Random};
 
 pub use calls::calls;
 pub use client::{CallError, Client, Credentials, Nodes};
@@ -60,7 +60,7 @@ pub struct ClientConfig<N, C> {
     /// Its credentials, if it signs requests.
     pub credentials: Option<Credentials>,
     /// Source of its random decisions.
-    pub chance: C,
+    pub random: C,
     /// Names of queues in requests.
     pub names: Names,
     /// Only these calls are made, at these times. `None` allows all.
@@ -88,7 +88,7 @@ impl ClientPool {
     }
 
     /// Creates a client for a workload. It starts working in [`Worker::run`].
-    pub fn worker<N: Network, C: Chance>(
+    pub fn worker<N: Network, C: Random>(
         &self,
         workload: Workload,
         config: ClientConfig<N, C>,
@@ -103,7 +103,7 @@ impl ClientPool {
             ),
             name: config.name,
             recorder: self.recorder.clone(),
-            chance: config.chance,
+            random: config.random,
             names: config.names,
             permits: Permits::new(config.kept, phases.clone()),
         };

@@ -26,7 +26,7 @@ pub struct RecordedClient<N: Network, C> {
     /// Records its calls.
     pub recorder: Recorder,
     /// Source of its random decisions.
-    pub chance: C,
+    pub random: C,
     /// Names of queues in requests.
     pub names: Names,
     /// The calls that it may make.

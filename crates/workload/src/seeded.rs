@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngCore, SeedableRng};
 use zonemq_scenario::RandomSource;
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 /// A generator that returns the same numbers for the same seed. Clones share it.
 #[derive(Clone, Debug)]
@@ -35,7 +35,7 @@ impl Seeded {
     }
 }
 
-impl Chance for Seeded {
+impl Random for Seeded {
     fn next_u64(&self) -> u64 {
         self.draw(RngCore::next_u64)
     }

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use zonemq_history::event::{Delivery, NewMessage};
 use zonemq_scenario::{Role, Workload};
-use zonemq_world::{Chance, Network};
+use zonemq_world::{Network, Random};
 
 use crate::Phase;
 use crate::recorded_client::{CallResult, RecordedClient};
@@ -34,7 +34,7 @@ pub struct Worker<N: Network, C> {
     send_pause: Duration,
 }
 
-impl<N: Network, C: Chance> Worker<N, C> {
+impl<N: Network, C: Random> Worker<N, C> {
     pub(crate) fn new(
         client: RecordedClient<N, C>,
         workload: Workload,
@@ -71,7 +71,7 @@ impl<N: Network, C: Chance> Worker<N, C> {
             reason = "a share of all numbers of 64 bits"
         )]
         let limit = (share * 2.0 * (1_u64 << 63) as f64) as u64;
-        self.client.chance.next_u64() < limit
+        self.client.random.next_u64() < limit
     }
 
     /// Works until the queues are empty. Senders stop when draining begins.

@@ -32,7 +32,7 @@ pub trait World: Clone + Send + Sync + 'static {
     /// The connections to other nodes and to clients.
     type Network: Network;
     /// The random numbers.
-    type Chance: Chance;
+    type Random: Random;
 
     /// The clocks of this node.
     fn clock(&self) -> &Self::Clock;
@@ -41,7 +41,7 @@ pub trait World: Clone + Send + Sync + 'static {
     /// The network as this node sees it.
     fn network(&self) -> &Self::Network;
     /// This node's source of random numbers.
-    fn chance(&self) -> &Self::Chance;
+    fn random(&self) -> &Self::Random;
     /// The certificates (DER) of the authorities that this machine trusts. May block.
     fn trusted_certificates(&self) -> Vec<Vec<u8>> {
         Vec::new()
@@ -82,7 +82,7 @@ pub trait Clock: Clone + Send + Sync + 'static {
 }
 
 /// A source of random numbers.
-pub trait Chance: Clone + Send + Sync + 'static {
+pub trait Random: Clone + Send + Sync + 'static {
     /// 64 random bits.
     fn next_u64(&self) -> u64;
 

@@ -25,7 +25,7 @@ use tokio::time::sleep;
 use crate::ownership::give_to_folder_owner;
 use crate::refusals::{has_no_folder_syncs, is_lack_of_files};
 use crate::{
-    Address, Chance, Clock, Disk, DiskFile, Host, Listener, Network, OpenMode, Urgency, Usage,
+    Address, Clock, Disk, DiskFile, Host, Listener, Network, OpenMode, Random, Urgency, Usage,
     World,
 };
 
@@ -45,7 +45,7 @@ pub struct RealWorld {
     clock: SystemClock,
     disk: FileSystem,
     network: Tcp,
-    chance: OsChance,
+    random: OsRandom,
 }
 
 impl RealWorld {
@@ -55,7 +55,7 @@ impl RealWorld {
             clock: SystemClock,
             disk: FileSystem::default(),
             network: Tcp,
-            chance: OsChance,
+            random: OsRandom,
         }
     }
 }
@@ -70,7 +70,7 @@ impl World for RealWorld {
     type Clock = SystemClock;
     type Disk = FileSystem;
     type Network = Tcp;
-    type Chance = OsChance;
+    type Random = OsRandom;
 
     fn clock(&self) -> &SystemClock {
         &self.clock
@@ -81,8 +81,8 @@ impl World for RealWorld {
     fn network(&self) -> &Tcp {
         &self.network
     }
-    fn chance(&self) -> &OsChance {
-        &self.chance
+    fn random(&self) -> &OsRandom {
+        &self.random
     }
     fn trusted_certificates(&self) -> Vec<Vec<u8>> {
         let found = rustls_native_certs::load_native_certs();
@@ -142,9 +142,9 @@ impl Clock for SystemClock {
 /// Random numbers of the kernel. A generator in this process would repeat its numbers if the virtual machine was cloned
 /// or reset with its memory. Panics if the kernel provides none.
 #[derive(Clone, Debug)]
-pub struct OsChance;
+pub struct OsRandom;
 
-impl Chance for OsChance {
+impl Random for OsRandom {
     fn next_u64(&self) -> u64 {
         OsRng.unwrap_err().random()
     }

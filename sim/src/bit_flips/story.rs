@@ -11,7 +11,7 @@ use zonemq_workload::{CallResult, Client, Names, Permits, Phase, RecordedClient,
 
 use crate::cluster::Cluster;
 use crate::workload;
-use crate::world::{SimChance, SimNetwork};
+use crate::world::{SimNetwork, SimRandom};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Longer than the visibility timeout of the queues: after this time without messages, a queue is empty.
@@ -57,7 +57,7 @@ impl Story {
                     client: Client::new(network, nodes, 0, None),
                     name: host.name.clone(),
                     recorder: recorder.clone(),
-                    chance: SimChance::new(seed, &host.name),
+                    random: SimRandom::new(seed, &host.name),
                     names: Names::default(),
                     permits: Permits::new(None, phases),
                 },
@@ -101,7 +101,7 @@ const LONG: &str = ", as long as what most people would call a message, so that 
                     there is of it in the log, and what is said about it is little";
 
 struct Teller {
-    client: RecordedClient<SimNetwork, SimChance>,
+    client: RecordedClient<SimNetwork, SimRandom>,
     /// The number of the last message.
     number: u64,
 }

@@ -47,7 +47,7 @@ impl Injector {
         }
         let everyone: Vec<IpAddr> = nodes.iter().chain(&clients).copied().collect();
         let mut all: Vec<IpAddr> = cluster.node_ips().collect();
-        self.chance.draw(|rng| all.shuffle(rng));
+        self.random.draw(|rng| all.shuffle(rng));
         let cut = self.cut();
         let held = LinkRule::passing(Passage::Held);
         let swallowed = LinkRule::passing(Passage::Swallowed);
@@ -90,7 +90,7 @@ impl Injector {
 impl Injector {
     /// Blocked packets are either retransmitted later, or lost with the connection.
     fn cut(&self) -> LinkRule {
-        let is_lost = self.chance.draw(|rng| rng.random_bool(0.25));
+        let is_lost = self.random.draw(|rng| rng.random_bool(0.25));
         LinkRule::passing(if is_lost {
             Passage::Swallowed
         } else {

@@ -15,7 +15,7 @@ use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::observer::micros;
 use crate::software::End;
-use crate::world::SimChance;
+use crate::world::SimRandom;
 use crate::world::disk::{DiskFaults, PowerLoss};
 
 /// Pause before a node that stopped by itself is restarted, like a supervisor.
@@ -49,7 +49,7 @@ pub(super) struct Active {
 pub(crate) struct Injector {
     pub(super) waiting: VecDeque<Planned>,
     pub(super) active: Vec<Active>,
-    pub(super) chance: SimChance,
+    pub(super) random: SimRandom,
     /// The time of the next restart by the supervisor.
     pub(super) restarts: BTreeMap<HostIndex, Duration>,
     /// Nodes whose durable data was destroyed. They may refuse to start.
@@ -78,7 +78,7 @@ impl Injector {
             disk_histories: plan.iter().any(goes_back).then(DiskHistories::default),
             waiting: plan.into(),
             active: Vec::new(),
-            chance: SimChance::new(seed, "faults"),
+            random: SimRandom::new(seed, "faults"),
             restarts: BTreeMap::new(),
             destroyed: BTreeSet::new(),
             refused: BTreeSet::new(),
@@ -199,7 +199,7 @@ impl Injector {
             ..
         } = planned;
         let mut members = cluster.members();
-        self.chance.draw(|rng| members.nodes.shuffle(rng));
+        self.random.draw(|rng| members.nodes.shuffle(rng));
         // Empty if no node has this role at the moment.
         let met = fault.target.nodes().resolve(&members);
         let hosts = cluster.hosts_of(&met.unwrap_or_default());
@@ -258,7 +258,7 @@ impl Injector {
                 }
             }
             Kind::DiskReplaced => {
-                self.chance.draw(|rng| active.hosts.shuffle(rng));
+                self.random.draw(|rng| active.hosts.shuffle(rng));
                 active
                     .hosts
                     .truncate(share(active.hosts.len(), fault.amount));
@@ -351,7 +351,7 @@ impl Injector {
         match fault.kind {
             Kind::Kill if !fault.pause.is_zero() => {
                 for index in &fault.hosts {
-                    let late = fault.pause.mul_f64(self.chance.draw(Rng::random::<f64>));
+                    let late = fault.pause.mul_f64(self.random.draw(Rng::random::<f64>));
                     let at = cluster.now() + late;
                     self.restarts.insert(*index, at);
                 }

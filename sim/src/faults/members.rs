@@ -72,7 +72,7 @@ impl Injector {
 
     /// In half of the cases, the leader is killed during the joint configuration.
     fn plan_leader_kill(&mut self) {
-        self.kills_leader_in_joint |= self.chance.draw(|rng| rng.random_bool(0.5));
+        self.kills_leader_in_joint |= self.random.draw(|rng| rng.random_bool(0.5));
     }
 
     /// Kills the leader during a joint configuration, which lasts some milliseconds.
@@ -84,7 +84,7 @@ impl Injector {
             return;
         };
         if self
-            .chance
+            .random
             .draw(|rng| rng.random_bool(STRIKES_EACH_MILLISECOND))
         {
             self.kills_leader_in_joint = false;

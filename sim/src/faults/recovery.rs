@@ -24,7 +24,7 @@ impl Injector {
         self.restarts.clear();
         self.kills_leader_in_joint = false;
         self.upgrade(cluster);
-        if self.chance.draw(|rng| rng.random_ratio(1, 3)) {
+        if self.random.draw(|rng| rng.random_ratio(1, 3)) {
             self.leave_dead(cluster);
         }
         self.apply(cluster, now);
@@ -62,7 +62,7 @@ impl Injector {
         if most == 0 {
             return;
         }
-        let count = self.chance.draw(|rng| {
+        let count = self.random.draw(|rng| {
             whole.shuffle(rng);
             rng.random_range(1..=most)
         });

@@ -13,7 +13,7 @@ use super::operator::Operator;
 use crate::cluster::Crash;
 use crate::script::Scripted;
 use crate::software::Layout;
-use crate::world::SimChance;
+use crate::world::SimRandom;
 
 const SEGMENT_BYTES: usize = 64 << 10;
 /// How many segments the busy group fills.
@@ -32,7 +32,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         queue_groups: 3,
     };
     let mut operator = Operator::start(seed, Size::default(), layout)?;
-    let chance = SimChance::new(seed, "quiet group");
+    let random = SimRandom::new(seed, "quiet group");
     let (busy, quiet) = (operator.name_in(GroupId(1))?, operator.name_in(GroupId(2))?);
     for queue in [&busy, &quiet] {
         operator.sqs("CreateQueue", queue, json!({}))?;
@@ -48,7 +48,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         }
         operator.sqs("PurgeQueue", &busy, json!({}))?;
         operator.pass(Duration::from_millis(
-            chance.draw(|rng| rng.random_range(200..600)),
+            random.draw(|rng| rng.random_range(200..600)),
         ))?;
     }
 

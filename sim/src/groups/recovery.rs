@@ -12,7 +12,7 @@ use zonemq_world::World;
 use super::operator::{Operator, arn};
 use crate::cluster::{Crash, HostIndex};
 use crate::software::Layout;
-use crate::world::SimChance;
+use crate::world::SimRandom;
 
 /// With six nodes, these two groups have none in common.
 const SENDER: GroupId = GroupId(1);
@@ -29,11 +29,11 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         queue_groups: 2,
     };
     let mut operator = Operator::start(seed, size, layout)?;
-    let chance = SimChance::new(seed, "recovery");
+    let random = SimRandom::new(seed, "recovery");
     let hosts_of = |group| -> Vec<HostIndex> {
         let voters = Vec::from_iter(operator.cluster.voters_of(group));
         let mut hosts = operator.cluster.hosts_of(&voters);
-        chance.draw(|rng| hosts.shuffle(rng));
+        random.draw(|rng| hosts.shuffle(rng));
         hosts
     };
     let (mut lost, mut unharmed) = (hosts_of(SENDER), hosts_of(RECEIVER));
@@ -51,7 +51,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     ))?;
     let mut published = Vec::new();
     let mut publish = |operator: &mut Operator, when: &str| {
-        (0..chance.draw(|rng| rng.random_range(1..10))).try_for_each(|number| {
+        (0..random.draw(|rng| rng.random_range(1..10))).try_for_each(|number| {
             let body = format!("{when}-{number}");
             let form = format!("Action=Publish&TopicArn={topic_arn}&Message={body}");
             published.push(body);

@@ -8,8 +8,8 @@ use std::net::IpAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use zonemq_recording::Recorder;
-pub(crate) use zonemq_workload::Seeded as SimChance;
-use zonemq_world::{Chance, World};
+pub(crate) use zonemq_workload::Seeded as SimRandom;
+use zonemq_world::{Random, World};
 
 pub(crate) use self::clock::SimClock;
 pub(crate) use self::disk::SimDisk;
@@ -44,7 +44,7 @@ pub(crate) struct SimWorld {
     clock: SimClock,
     disk: SimDisk,
     network: SimNetwork,
-    chance: SimChance,
+    random: SimRandom,
 }
 
 impl SimWorld {
@@ -55,12 +55,12 @@ impl SimWorld {
         fabric: &Fabric,
         coverage: &Coverage,
     ) -> SimWorld {
-        let uptime = SimChance::new(seed, &format!("uptime of {name}")).next_u64();
+        let uptime = SimRandom::new(seed, &format!("uptime of {name}")).next_u64();
         SimWorld {
             clock: SimClock::new(Duration::from_secs(uptime % MAX_UPTIME_SECONDS), coverage),
-            disk: SimDisk::new(SimChance::new(seed, &format!("disk of {name}")), coverage),
+            disk: SimDisk::new(SimRandom::new(seed, &format!("disk of {name}")), coverage),
             network: SimNetwork::new(fabric, address),
-            chance: SimChance::new(seed, name),
+            random: SimRandom::new(seed, name),
         }
     }
 }
@@ -69,7 +69,7 @@ impl World for SimWorld {
     type Clock = SimClock;
     type Disk = SimDisk;
     type Network = SimNetwork;
-    type Chance = SimChance;
+    type Random = SimRandom;
 
     fn clock(&self) -> &SimClock {
         &self.clock
@@ -80,7 +80,7 @@ impl World for SimWorld {
     fn network(&self) -> &SimNetwork {
         &self.network
     }
-    fn chance(&self) -> &SimChance {
-        &self.chance
+    fn random(&self) -> &SimRandom {
+        &self.random
     }
 }

@@ -19,7 +19,7 @@ use tokio::time::{Sleep, sleep};
 use zonemq_world::faulty::{LinkRule, Passage};
 use zonemq_world::{Address, Host, Listener, Network};
 
-use super::{SimChance, elapsed};
+use super::{SimRandom, elapsed};
 use crate::coverage::Coverage;
 
 /// Number of bytes that a reader takes from turmoil in advance.
@@ -37,7 +37,7 @@ struct LinkState {
 #[derive(Clone, Debug)]
 pub(crate) struct Fabric {
     state: Arc<Mutex<FabricState>>,
-    chance: SimChance,
+    random: SimRandom,
     coverage: Coverage,
 }
 
@@ -79,7 +79,7 @@ impl Fabric {
     pub(crate) fn new(seed: u64, coverage: &Coverage) -> Fabric {
         Fabric {
             state: Arc::default(),
-            chance: SimChance::new(seed, "network"),
+            random: SimRandom::new(seed, "network"),
             coverage: coverage.clone(),
         }
     }
@@ -132,8 +132,8 @@ impl Fabric {
 
     /// Additional latency of a packet.
     fn lateness(&self, rule: &LinkRule) -> Duration {
-        let delay = rule.delay(&self.chance);
-        let retransmission = rule.retransmission(&self.chance);
+        let delay = rule.delay(&self.random);
+        let retransmission = rule.retransmission(&self.random);
         if !retransmission.is_zero() {
             self.coverage.add("network: packets lost", 1);
         }

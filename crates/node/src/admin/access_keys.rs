@@ -223,9 +223,9 @@ async fn change<W: World>(node: &NodeState<W>, body: &Bytes) -> Response {
             {
                 return response;
             }
-            let chance = node.world.chance();
+            let random = node.world.random();
             ensure_key(node).await;
-            let Some(sealed_secret) = node.keyring.reencrypt(&id, &sealed_secret, chance) else {
+            let Some(sealed_secret) = node.keyring.reencrypt(&id, &sealed_secret, random) else {
                 return error_response(
                     StatusCode::BAD_REQUEST,
                     "its secret is not encrypted with the cluster key",

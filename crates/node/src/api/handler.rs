@@ -11,7 +11,7 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::MessageId;
 use zonemq_recording::{What, micros};
 use zonemq_sqs::{Denial, Identity, OutcomeCode, transport};
-use zonemq_world::{Chance, Clock, World};
+use zonemq_world::{Clock, Random, World};
 
 use super::execution;
 use super::queue_lookup::{self, KeptRequest};
@@ -41,7 +41,7 @@ pub(crate) async fn handle<W: World>(
     request: Request<Incoming>,
 ) -> Response<Bytes> {
     let started = node.world.clock().elapsed();
-    let request_id = request_id(node.world.chance());
+    let request_id = request_id(node.world.random());
     // Only for allowed origins: other pages could not read the response.
     let is_allowed = || {
         node.origin_check
@@ -192,6 +192,6 @@ async fn answer<W: World>(
 }
 
 /// A UUID, as in AWS.
-pub(crate) fn request_id(chance: &impl Chance) -> String {
-    MessageId(chance.next_label()).to_string()
+pub(crate) fn request_id(random: &impl Random) -> String {
+    MessageId(random.next_label()).to_string()
 }

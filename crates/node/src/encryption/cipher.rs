@@ -11,7 +11,7 @@ use zonemq_keys::{DataKey, KmsKey, KmsKeys, MasterKey, master_key_name};
 use zonemq_queue::command::MasterKeyError;
 use zonemq_queue::message::Content;
 use zonemq_queue::messages::encrypted_body::{BodyDigests, BodyHeader, EncryptedBody, sha256};
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 /// The shortest KmsDataKeyReusePeriodSeconds: a new data key costs nothing here.
 const DATA_KEY_LIFETIME: Duration = Duration::from_mins(1);
@@ -28,9 +28,9 @@ const MAX_CACHED: usize = 4_096;
 pub(crate) struct Randomness(Box<dyn Fn() -> u128 + Send + Sync>);
 
 impl Randomness {
-    pub(crate) fn of(chance: &impl Chance) -> Randomness {
-        let chance = chance.clone();
-        Randomness(Box::new(move || chance.next_u128()))
+    pub(crate) fn of(random: &impl Random) -> Randomness {
+        let random = random.clone();
+        Randomness(Box::new(move || random.next_u128()))
     }
 }
 
@@ -225,7 +225,7 @@ impl Cipher {
 mod tests {
     use zonemq_keys::Secret;
     use zonemq_queue::message::MessageAttributes;
-    use zonemq_world::real::OsChance;
+    use zonemq_world::real::OsRandom;
 
     use super::*;
 
@@ -245,7 +245,7 @@ mod tests {
 
     fn cipher(given: Option<&str>) -> Cipher {
         let given = given.map(|text| KmsKeys::parse(text).expect("keys"));
-        Cipher::new(given, Randomness::of(&OsChance))
+        Cipher::new(given, Randomness::of(&OsRandom))
     }
 
     fn encrypted(cipher: &Cipher, named: &str) -> Result<Content, MasterKeyError> {

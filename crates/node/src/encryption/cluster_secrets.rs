@@ -34,7 +34,7 @@ pub(crate) async fn secret<W: World>(
     ensure_key(node).await;
     let command = AccessKeyCommand::InitSecret {
         name: name.to_owned(),
-        sealed: keyring.encrypt(name, &make(), node.world.chance())?,
+        sealed: keyring.encrypt(name, &make(), node.world.random())?,
     };
     let command = Command::AccessKey(Box::new(command));
     match node.router.execute(command, None).await {
@@ -48,7 +48,7 @@ pub(crate) async fn ensure_key<W: World>(node: &NodeState<W>) {
     if node.keyring.is_unlocked() {
         return;
     }
-    if let Some(command) = node.keyring.new_key(node.world.chance()) {
+    if let Some(command) = node.keyring.new_key(node.world.random()) {
         let command = Command::AccessKey(Box::new(command));
         if let Ok(Ok(Outcome::WrappedKeys(wrapped_keys))) = node.router.execute(command, None).await
         {
@@ -66,7 +66,7 @@ pub(crate) async fn wrap_for_all_keys<W: World>(node: Arc<NodeState<W>>) {
         let has_key = node
             .cluster()
             .read(|state: &State| !state.access_keys().wrapped_keys().is_empty());
-        let command = has_key.then(|| node.keyring.wrap_for_missing_key(node.world.chance()));
+        let command = has_key.then(|| node.keyring.wrap_for_missing_key(node.world.random()));
         if let Some(command) = command.flatten() {
             // If this fails, the next round tries again.
             let command = Command::AccessKey(Box::new(command));

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use zonemq_keys::{ClusterKey, MasterKey, Sealer, Secret};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_raft::Group;
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 /// Name of the wrapped key, which is authenticated with it.
 const KEY_NAME: &str = "the key that seals secrets";
@@ -56,11 +56,11 @@ impl Keyring {
         &self,
         name: &str,
         sealed: &[u8],
-        chance: &impl Chance,
+        random: &impl Random,
     ) -> Option<Vec<u8>> {
         let mut cluster = self.cluster.iter();
         let secret = cluster.find_map(|sealer| sealer.open(name, sealed).ok())?;
-        self.encrypt(name, secret.expose(), chance)
+        self.encrypt(name, secret.expose(), random)
     }
 
     /// The master key for message bodies.
@@ -78,9 +78,9 @@ impl Keyring {
         &self,
         name: &str,
         secret: &[u8],
-        chance: &impl Chance,
+        random: &impl Random,
     ) -> Option<Vec<u8>> {
-        Some(self.sealer()?.seal(name, secret, nonce(chance)))
+        Some(self.sealer()?.seal(name, secret, nonce(random)))
     }
 
     fn sealer(&self) -> Option<&Sealer> {
@@ -130,17 +130,17 @@ impl Keyring {
     }
 
     /// Creates the key for secrets.
-    pub(crate) fn new_key(&self, chance: &impl Chance) -> Option<AccessKeyCommand> {
-        let [first, second] = [chance.next_u128(), chance.next_u128()];
+    pub(crate) fn new_key(&self, random: &impl Random) -> Option<AccessKeyCommand> {
+        let [first, second] = [random.next_u128(), random.next_u128()];
         let key = [first.to_le_bytes(), second.to_le_bytes()].concat();
         let newest = self.cluster.first()?;
         Some(AccessKeyCommand::InitWrappedKey {
-            wrapped_key: newest.seal(KEY_NAME, &key, nonce(chance)),
+            wrapped_key: newest.seal(KEY_NAME, &key, nonce(random)),
         })
     }
 
     /// Wraps the key for a cluster key that cannot unwrap it yet.
-    pub(crate) fn wrap_for_missing_key(&self, chance: &impl Chance) -> Option<AccessKeyCommand> {
+    pub(crate) fn wrap_for_missing_key(&self, random: &impl Random) -> Option<AccessKeyCommand> {
         let wrapped_keys = self.wrapped_keys();
         let opens = |sealer: &Sealer| {
             wrapped_keys
@@ -152,13 +152,13 @@ impl Keyring {
             wrapped_key: missing.seal(
                 KEY_NAME,
                 self.key_in(&wrapped_keys)?.expose(),
-                nonce(chance),
+                nonce(random),
             ),
         })
     }
 }
 
-fn nonce(chance: &impl Chance) -> [u8; 12] {
-    let random = chance.next_u128().to_le_bytes();
+fn nonce(random: &impl Random) -> [u8; 12] {
+    let random = random.next_u128().to_le_bytes();
     std::array::from_fn(|index| random[index])
 }

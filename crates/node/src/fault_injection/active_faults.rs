@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use zonemq_recording::{Recorder, What};
 use zonemq_world::Address;
-use zonemq_world::faulty::{RuleBook, Rules};
+use zonemq_world::faulty::{FaultRules, SharedFaultRules};
 
 use super::fault::{Effect, Fault, FaultError, MAX_FAULTS};
 
@@ -23,7 +23,7 @@ pub(crate) async fn keep_time(board: Option<FaultBoard>) {
 #[derive(Clone, Debug)]
 pub struct FaultBoard {
     me: u64,
-    book: RuleBook,
+    book: SharedFaultRules,
     posted: Arc<Mutex<BTreeMap<u64, Posted>>>,
     /// Notified when the next end may have become earlier.
     changed: Arc<Notify>,
@@ -40,7 +40,7 @@ struct Posted {
 
 impl FaultBoard {
     /// For a node whose world follows the rules in `book`.
-    pub fn new(me: u64, book: RuleBook) -> Self {
+    pub fn new(me: u64, book: SharedFaultRules) -> Self {
         FaultBoard {
             me,
             book,
@@ -158,7 +158,7 @@ impl FaultBoard {
         }
     }
 
-    pub(super) fn book(&self) -> &RuleBook {
+    pub(super) fn book(&self) -> &SharedFaultRules {
         &self.book
     }
 
@@ -194,7 +194,7 @@ impl FaultBoard {
     }
 
     fn put_in_force(&self, posted: &BTreeMap<u64, Posted>) {
-        let mut rules = Rules::default();
+        let mut rules = FaultRules::default();
         for effect in posted.values().flat_map(|fault| &fault.effects) {
             match *effect {
                 Effect::Link { from, to, rule } if [from, to].contains(&self.me) => {
@@ -233,8 +233,8 @@ mod tests {
         }
     }
 
-    fn board() -> (FaultBoard, RuleBook) {
-        let book = RuleBook::new();
+    fn board() -> (FaultBoard, SharedFaultRules) {
+        let book = SharedFaultRules::new();
         (FaultBoard::new(1, book.clone()), book)
     }
 

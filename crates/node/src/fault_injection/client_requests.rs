@@ -1,7 +1,7 @@
 //! Faults between a node and its clients. They affect requests rather than connections, since the endpoint that
 //! removes faults is on the same port.
 
-use zonemq_world::faulty::{Passage, Rules};
+use zonemq_world::faulty::{FaultRules, Passage};
 
 use super::active_faults::FaultBoard;
 
@@ -16,7 +16,7 @@ pub(crate) async fn let_answer_out(board: Option<&FaultBoard>) {
 }
 
 /// Waits as long as messages are held, and forever if they are lost: then the wait ends when the client disconnects.
-async fn get_through(board: Option<&FaultBoard>, passage: impl Fn(&Rules) -> Passage) {
+async fn get_through(board: Option<&FaultBoard>, passage: impl Fn(&FaultRules) -> Passage) {
     let Some(book) = board.map(FaultBoard::book).filter(|book| !book.is_calm()) else {
         return;
     };

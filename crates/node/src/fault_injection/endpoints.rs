@@ -90,7 +90,7 @@ mod tests {
     use http_body_util::BodyExt;
     use hyper::service::Service;
     use hyper_util::service::TowerToHyperService;
-    use zonemq_world::faulty::RuleBook;
+    use zonemq_world::faulty::SharedFaultRules;
 
     use super::*;
 
@@ -113,7 +113,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_fault_is_injected_listed_and_removed() {
-        let book = RuleBook::new();
+        let book = SharedFaultRules::new();
         let here = routes(Some(&FaultBoard::new(1, book.clone())));
         let (status, text) = ask(&here, "POST", ALL, CUT).await;
         assert_eq!((status, text.as_str()), (StatusCode::OK, r#"{"number":1}"#));

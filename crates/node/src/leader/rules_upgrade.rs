@@ -83,7 +83,7 @@ impl RulesUpgrade {
             .send_if_modified(|known| std::mem::replace(known, is_settled) != is_settled);
         let leads = group.status().role == Role::Leader;
         if let Some(keyring) = keyring.filter(|_| leads) {
-            let command = keyring.new_key(node.world.chance())?;
+            let command = keyring.new_key(node.world.random())?;
             return Some(Command::AccessKey(Box::new(command)));
         }
         // Before any node can join: new nodes read it from the state.

@@ -1,7 +1,7 @@
 //! The cluster as the prediction sees it: processes, leader and links. Pure data.
 
 use serde::Deserialize;
-use zonemq_world::faulty::Rules;
+use zonemq_world::faulty::FaultRules;
 
 use crate::fault_injection::fault::Effect;
 
@@ -110,8 +110,8 @@ impl Picture {
     }
 
     /// The combined rules of all links.
-    pub fn links(&self) -> Rules {
-        let mut rules = Rules::default();
+    pub fn links(&self) -> FaultRules {
+        let mut rules = FaultRules::default();
         for effect in &self.effects {
             if let Effect::Link { from, to, rule } = *effect {
                 rules.add_link(from, to, rule);

@@ -118,7 +118,7 @@ async fn messages<W: World>(
     in_path: Option<QueueKey>,
     request: Request<Body>,
 ) -> Response {
-    let request_id = request_id(node.world.chance());
+    let request_id = request_id(node.world.random());
     let (head, body) = request.into_parts();
     let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else {
         return (

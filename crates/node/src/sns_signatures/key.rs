@@ -12,7 +12,7 @@ use rsa::{Pkcs1v15Sign, PrivateKey};
 use sha1::Sha1;
 use zonemq_keys::{Secret, to_hex};
 use zonemq_sqs::shared::SignatureVersion;
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 /// As in SNS.
 const KEY_BITS: usize = 2048;
@@ -45,8 +45,8 @@ pub(super) struct SigningKey {
 
 impl SigningKey {
     /// Generates a key, in DER form. Takes some hundred milliseconds.
-    pub(super) fn make(chance: &impl Chance) -> Result<Vec<u8>, KeyError> {
-        let key = PrivateKey::new(&mut WorldRng(chance), KEY_BITS)?;
+    pub(super) fn make(random: &impl Random) -> Result<Vec<u8>, KeyError> {
+        let key = PrivateKey::new(&mut WorldRng(random), KEY_BITS)?;
         Ok(key.to_pkcs8_der()?.as_bytes().to_vec())
     }
 
@@ -85,7 +85,7 @@ impl SigningKey {
 /// Random numbers of the world, for the `rsa` crate.
 struct WorldRng<'c, C>(&'c C);
 
-impl<C: Chance> TryRng for WorldRng<'_, C> {
+impl<C: Random> TryRng for WorldRng<'_, C> {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {
@@ -104,4 +104,4 @@ impl<C: Chance> TryRng for WorldRng<'_, C> {
     }
 }
 
-impl<C: Chance> TryCryptoRng for WorldRng<'_, C> {}
+impl<C: Random> TryCryptoRng for WorldRng<'_, C> {}

@@ -107,12 +107,12 @@ impl<W: World> NodeState<W> {
         if !self.router.supports_encryption().await {
             return Err(());
         }
-        let chance = self.world.chance().clone();
+        let random = self.world.random().clone();
         let is_there = |state: &State| state.access_keys().secret(KEY_NAME).is_some();
         let new = if self.cluster().read(is_there) {
             Vec::new()
         } else {
-            let make = move || SigningKey::make(&chance);
+            let make = move || SigningKey::make(&random);
             self.world
                 .compute(make)
                 .await

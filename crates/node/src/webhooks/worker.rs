@@ -20,7 +20,7 @@ use zonemq_queue::topics::subscription::DeliveryFormat;
 use zonemq_sns::web::{self, Confirmation};
 use zonemq_sns::{DeliveryPolicy, without_password};
 use zonemq_sqs::shared::Links;
-use zonemq_world::{Chance, Clock, World};
+use zonemq_world::{Clock, Random, World};
 
 use super::concurrency_limit::Load;
 use super::hosts::{Host, Permit};
@@ -203,7 +203,7 @@ impl<W: World> Worker<W> {
     /// Id and time of a message that is not in the log.
     fn stamp(&self) -> (MessageId, Millis) {
         let world = &self.node.world;
-        let id = MessageId(world.chance().next_u128());
+        let id = MessageId(world.random().next_u128());
         (id, Millis(world.clock().now_millis()))
     }
 

@@ -7,7 +7,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Batch, Reply, Request};
 use zonemq_queue::message::ContentPlace;
 use zonemq_queue::messages::identity::Identity;
-use zonemq_world::{Chance, World};
+use zonemq_world::{Random, World};
 
 use crate::batching::batch::{InFlight, PendingBatch, ProposeError, ReplySender, WaitingRequest};
 use crate::batching::coalescing;
@@ -29,7 +29,7 @@ pub(crate) struct Proposer {
 impl Proposer {
     pub(crate) fn start<W: World>(world: &W, stamper: Stamper, applied: Applied) -> Proposer {
         let (waiting, requests) = mpsc::channel(WAITING_REQUESTS);
-        tokio::spawn(run(world.chance().clone(), stamper, applied, requests));
+        tokio::spawn(run(world.random().clone(), stamper, applied, requests));
         Proposer { waiting }
     }
 
@@ -49,7 +49,7 @@ impl Proposer {
 
 /// Proposes one entry after the other until no caller is left.
 async fn run(
-    chance: impl Chance,
+    random: impl Random,
     mut stamper: Stamper,
     applied: Applied,
     mut requests: mpsc::Receiver<WaitingRequest>,
@@ -79,10 +79,10 @@ async fn run(
             } = next_entry;
             let batch = Batch {
                 stamp: stamper.stamp().await,
-                nonce: chance.next_u128(),
+                nonce: random.next_u128(),
                 requests,
             };
-            let draw = identities(&chance, &batch);
+            let draw = identities(&random, &batch);
             let payload = entry::encode_batch(batch, draw);
             // Proposing in this task keeps the entries in order.
             let answered = propose(&stamper.raft, &applied, payload, replies).await;
@@ -92,13 +92,13 @@ async fn run(
 }
 
 /// Draws the identities of all messages in a batch with one system call. The result returns one after the other.
-fn identities<C: Chance>(chance: &C, batch: &Batch) -> impl FnMut() -> Identity + use<C> {
+fn identities<C: Random>(random: &C, batch: &Batch) -> impl FnMut() -> Identity + use<C> {
     let counts = batch
         .requests
         .iter()
         .map(|request| request.command.new_messages());
     let mut numbers = vec![[0; 3]; counts.sum()];
-    chance.fill(numbers.as_flattened_mut());
+    random.fill(numbers.as_flattened_mut());
     let mut numbers = numbers.into_iter();
     move || {
         let [high, low, secret] = numbers.next().expect("each message was counted");

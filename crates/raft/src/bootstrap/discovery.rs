@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_wal::{GroupId, WalFailed};
-use zonemq_world::{Chance, World};
+use zonemq_world::{Random, World};
 
 use crate::bootstrap::cluster_id::OwnClusterId;
 use crate::bootstrap::data_status::{self, DataStatus};
@@ -76,7 +76,7 @@ impl Discovery {
             voters: config.voters.clone(),
             bootstrap: config.bootstrap,
             cluster_id: match config.group {
-                GroupId::CLUSTER => world.chance().next_u128(),
+                GroupId::CLUSTER => world.random().next_u128(),
                 // Only one node ever founds a queue group. With a fixed id, it can continue after losing its disk.
                 _ => 0,
             },

@@ -9,7 +9,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 use super::candidate::{Candidate, Round};
 use super::leader_contact::SilenceTimer;
@@ -26,10 +26,10 @@ pub(crate) struct ElectionTimeout<C> {
     pub(crate) candidate: Candidate,
     pub(crate) guard: VoteGuard,
     pub(crate) silence: SilenceTimer,
-    pub(crate) chance: C,
+    pub(crate) random: C,
 }
 
-impl<C: Chance> ElectionTimeout<C> {
+impl<C: Random> ElectionTimeout<C> {
     /// Watches one leader after the other until Raft ends.
     pub(crate) async fn run(self, mut leadership: watch::Receiver<Leadership>) {
         let mut lost = Lost::default();
@@ -62,7 +62,7 @@ impl<C: Chance> ElectionTimeout<C> {
             lost.forget_before(before.last_heard);
             sleep(match lost.rounds {
                 0 => others_turns(membership.me, leader, &membership.other_voters()),
-                rounds => pause_before(rounds, self.chance.next_u64()),
+                rounds => pause_before(rounds, self.random.next_u64()),
             })
             .await;
             self.guard.until_complete().await;

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use zonemq_wal::GroupId;
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 use crate::membership::members::Membership;
 use crate::raft::Raft;
@@ -50,10 +50,10 @@ pub(crate) struct Elections<C> {
     pub(crate) has_voted: bool,
     pub(crate) applied: Applied,
     pub(crate) node_heartbeats: NodeHeartbeats,
-    pub(crate) chance: C,
+    pub(crate) random: C,
 }
 
-impl<C: Chance> Elections<C> {
+impl<C: Random> Elections<C> {
     /// Starts the tasks, and returns the part that answers vote requests.
     pub(crate) fn start(
         self,
@@ -94,7 +94,7 @@ impl<C: Chance> Elections<C> {
                 contact: voter.contact.subscribe(),
                 scheduling_delay: voter.scheduling_delay.clone(),
             },
-            chance: self.chance,
+            random: self.random,
         };
         tasks.spawn(election_timeout.run(leadership.clone()));
         voter

@@ -78,14 +78,14 @@ pub(crate) fn round_lasts(round: u32) -> Duration {
     FIRST_ROUND * (1 << round.min(MAX_DOUBLINGS))
 }
 
-/// The pause before a round. It is random, so that two candidates that collide do not collide for ever. `chance` is any
+/// The pause before a round. It is random, so that two candidates that collide do not collide for ever. `random` is any
 /// number.
-pub(crate) fn pause_before(round: u32, chance: u64) -> Duration {
+pub(crate) fn pause_before(round: u32, random: u64) -> Duration {
     if round == 0 {
         return Duration::ZERO;
     }
     let longest = round_lasts(round).min(MAX_PAUSE);
-    Duration::from_millis(chance % millis(longest))
+    Duration::from_millis(random % millis(longest))
 }
 
 /// A duration in whole milliseconds.
@@ -132,7 +132,7 @@ mod tests {
     fn the_range_of_random_pauses_grows_with_the_rounds() {
         assert_eq!(pause_before(0, 77), Duration::ZERO);
         for (round, longest) in [(1, 299), (2, 599), (3, 1_199), (9, 1_199)] {
-            let longest_drawn = (0..5_000).map(|chance| pause_before(round, chance)).max();
+            let longest_drawn = (0..5_000).map(|random| pause_before(round, random)).max();
             assert_eq!(longest_drawn, Some(Duration::from_millis(longest)));
         }
     }

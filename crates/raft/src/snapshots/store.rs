@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use zonemq_wal::{GroupId, Progress};
-use zonemq_world::{Chance, Disk, DiskFile, OpenMode, World, is_lack_of_space};
+use zonemq_world::{Disk, DiskFile, OpenMode, Random, World, is_lack_of_space};
 
 use crate::background::{Background, Worker};
 use crate::snapshots::file::{
@@ -210,7 +210,7 @@ impl<W: World> Folder<W> {
     async fn try_to_save(&self, applied: AppliedState) -> io::Result<SnapshotFile> {
         let unfinished = self.directory.join(format!("{}.unfinished", self.name));
         let file = self.create(&unfinished).await?;
-        let id = self.world.chance().next_u64();
+        let id = self.world.random().next_u64();
         let meta = applied.meta();
         let length = match file::write(&file, id, applied).await {
             Ok(length) => length,

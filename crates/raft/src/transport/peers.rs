@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use zonemq_wal::GroupId;
-use zonemq_world::{Address, Chance, World};
+use zonemq_world::{Address, Random, World};
 
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{Exclusion, PeerReport};
@@ -72,7 +72,7 @@ impl Peers {
     pub fn new<W: World>(world: &W, me: &NodeIdentity) -> Peers {
         let told = watch::Sender::default();
         let me = NodeIdentity {
-            incarnation: Some(Incarnation(world.chance().next_u64())),
+            incarnation: Some(Incarnation(world.random().next_u64())),
             ..me.clone()
         };
         let (network, identity) = (world.network().clone(), me.clone());

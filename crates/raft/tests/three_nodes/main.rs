@@ -25,7 +25,7 @@ use zonemq_raft::{
 };
 use zonemq_wal::{Options, Wal};
 use zonemq_world::real::RealWorld;
-use zonemq_world::{Chance, Network, World};
+use zonemq_world::{Network, Random, World};
 
 const GROUP: GroupId = GroupId(0);
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -62,7 +62,7 @@ async fn free_addresses() -> BTreeMap<u64, SocketAddr> {
     let mut addresses = BTreeMap::new();
     let mut held = Vec::new();
     while held.len() < 3 {
-        let any = world.chance().next_u64() % PORTS.len() as u64;
+        let any = world.random().next_u64() % PORTS.len() as u64;
         let port = PORTS.start + u16::try_from(any).unwrap();
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         if let Ok(listener) = world.network().bind(address).await {

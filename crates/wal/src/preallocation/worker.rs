@@ -140,7 +140,7 @@ impl<W: World> Worker<W> {
         let disk = self.world.disk();
         let (header, contents) = match &wanted.contents {
             Contents::Header => {
-                let header = SegmentHeader::new(wanted.id, self.world.chance());
+                let header = SegmentHeader::new(wanted.id, self.world.random());
                 (header, header.encode())
             }
             Contents::Copy {

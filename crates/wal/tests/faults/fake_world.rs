@@ -54,7 +54,7 @@ impl World for FakeWorld {
     type Clock = SystemClock;
     type Disk = FakeDisk;
     type Network = Tcp;
-    type Chance = RandomSource;
+    type Random = RandomSource;
 
     fn clock(&self) -> &SystemClock {
         self.real.clock()
@@ -65,7 +65,7 @@ impl World for FakeWorld {
     fn network(&self) -> &Tcp {
         self.real.network()
     }
-    fn chance(&self) -> &RandomSource {
+    fn random(&self) -> &RandomSource {
         &self.random
     }
 }

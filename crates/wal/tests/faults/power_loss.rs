@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use proptest::prelude::*;
 use zonemq_wal::{GroupId, Options, Record, Wal, WalFailed};
-use zonemq_world::{Chance, World};
+use zonemq_world::{Random, World};
 
 use crate::fake_world::FakeWorld;
 use crate::model::{Groups, apply, held, without_empty};
@@ -73,7 +73,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// Returns the records of a step, given the content of the logs.
-fn records(step: &Step, groups: &Groups, random: &impl Chance) -> Vec<Record> {
+fn records(step: &Step, groups: &Groups, random: &impl Random) -> Vec<Record> {
     let text = || Bytes::from(random.next_u64().to_string());
     // The purged index, and the index of the next entry.
     let bounds = |group: &GroupId| {
@@ -138,7 +138,7 @@ fn records(step: &Step, groups: &Groups, random: &impl Chance) -> Vec<Record> {
 
 /// Runs the log until the power fails. Returns the states that it may have afterwards: after each record from the last
 /// acknowledged one on.
-async fn live(wal: &Wal, start: Groups, steps: &[Step], random: &impl Chance) -> Vec<Groups> {
+async fn live(wal: &Wal, start: Groups, steps: &[Step], random: &impl Random) -> Vec<Groups> {
     let mut states = vec![start];
     let acknowledged = Arc::new(AtomicUsize::new(0));
     for step in steps {
@@ -176,7 +176,7 @@ async fn live(wal: &Wal, start: Groups, steps: &[Step], random: &impl Chance) ->
 
 async fn survive(seed: u64, lives: Vec<(u64, Vec<Step>)>) {
     let mut world = FakeWorld::new(seed);
-    let random = world.chance().clone();
+    let random = world.random().clone();
     let mut possible = vec![Groups::new()];
     for (power_off_after, steps) in lives {
         let (wal, recovered) = match Wal::open(&world, options()).await {

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 /// A small pseudo-random number generator (SplitMix64).
 #[derive(Clone, Debug)]
@@ -14,7 +14,7 @@ impl RandomSource {
     }
 }
 
-impl Chance for RandomSource {
+impl Random for RandomSource {
     fn next_u64(&self) -> u64 {
         let mut state = self.0.lock().unwrap();
         *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);

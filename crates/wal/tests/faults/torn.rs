@@ -3,7 +3,7 @@
 //! happens to survive.
 
 use zonemq_wal::Wal;
-use zonemq_world::Chance;
+use zonemq_world::Random;
 
 use crate::fake_world::{FakeDisk, FakeWorld, SECTOR};
 use crate::model::{held, without_empty};

@@ -6,33 +6,33 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use super::rules::{RuleBook, Rules};
+use super::rules::{FaultRules, SharedFaultRules};
 use crate::{Disk, DiskFile, OpenMode, Urgency};
 
 /// A disk with rules.
 #[derive(Clone, Debug)]
 pub struct FaultyDisk<D> {
     inner: D,
-    book: Option<RuleBook>,
+    book: Option<SharedFaultRules>,
 }
 
 impl<D> FaultyDisk<D> {
-    pub(super) fn new(inner: D, book: Option<RuleBook>) -> Self {
+    pub(super) fn new(inner: D, book: Option<SharedFaultRules>) -> Self {
         FaultyDisk { inner, book }
     }
 }
 
-fn sync_pause(rules: &Rules) -> Duration {
+fn sync_pause(rules: &FaultRules) -> Duration {
     Duration::from_millis(rules.disk.fsync_millis)
 }
 
-async fn before_sync(book: Option<&RuleBook>) {
+async fn before_sync(book: Option<&SharedFaultRules>) {
     if let Some(book) = book.filter(|book| !book.is_calm()) {
         book.pause(sync_pause).await;
     }
 }
 
-fn is_full(book: Option<&RuleBook>) -> bool {
+fn is_full(book: Option<&SharedFaultRules>) -> bool {
     book.is_some_and(|book| !book.is_calm() && book.read(|rules| rules.disk.is_full))
 }
 
@@ -99,7 +99,7 @@ impl<D: Disk> Disk for FaultyDisk<D> {
 #[derive(Debug)]
 pub struct FaultyFile<F> {
     inner: F,
-    book: Option<RuleBook>,
+    book: Option<SharedFaultRules>,
 }
 
 impl<F: DiskFile> DiskFile for FaultyFile<F> {

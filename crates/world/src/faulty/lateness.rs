@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::rules::LinkRule;
-use crate::Chance;
+use crate::Random;
 
 /// TCP's first retransmission timeout. Each further one is twice as long.
 const RETRANSMISSION: Duration = Duration::from_millis(200);
@@ -12,28 +12,28 @@ const RETRANSMISSIONS: u32 = 6;
 
 impl LinkRule {
     /// The total delay of a packet.
-    pub fn lateness(&self, chance: &impl Chance) -> Duration {
-        let delay = self.delay(chance);
-        delay.saturating_add(self.retransmission(chance))
+    pub fn lateness(&self, random: &impl Random) -> Duration {
+        let delay = self.delay(random);
+        delay.saturating_add(self.retransmission(random))
     }
 
     /// The delay of a packet that is not lost.
-    pub fn delay(&self, chance: &impl Chance) -> Duration {
+    pub fn delay(&self, random: &impl Random) -> Duration {
         let late = Duration::from_millis(self.latency_millis);
         if self.jitter_millis == 0 {
             return late;
         }
         let most = Duration::from_millis(self.jitter_millis);
-        late.saturating_add(most.mul_f64(share(chance)))
+        late.saturating_add(most.mul_f64(share(random)))
     }
 
     /// The delay by TCP retransmissions; zero if the packet is not lost.
-    pub fn retransmission(&self, chance: &impl Chance) -> Duration {
+    pub fn retransmission(&self, random: &impl Random) -> Duration {
         let mut late = Duration::ZERO;
         if self.loss > 0.0 {
             let mut pause = RETRANSMISSION;
             for _ in 0..RETRANSMISSIONS {
-                if share(chance) >= self.loss {
+                if share(random) >= self.loss {
                     break;
                 }
                 late += pause;
@@ -56,10 +56,10 @@ impl LinkRule {
 }
 
 /// A random number from 0 to 1, without 1.
-fn share(chance: &impl Chance) -> f64 {
+fn share(random: &impl Random) -> f64 {
     // The number of bits in the fraction of an f64.
     const BITS: u32 = 53;
     #[expect(clippy::cast_precision_loss, reason = "53 bits fit")]
-    let share = (chance.next_u64() >> (u64::BITS - BITS)) as f64 / (1_u64 << BITS) as f64;
+    let share = (random.next_u64() >> (u64::BITS - BITS)) as f64 / (1_u64 << BITS) as f64;
     share
 }

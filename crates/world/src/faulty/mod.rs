@@ -1,7 +1,7 @@
 //! Wraps a world so that faults can be injected: connections between nodes that lose or delay data, and slow or full
 //! disks. Raft and the log know nothing of it.
 //!
-//! Faults are data ([`Rules`]), which are changed through the [`RuleBook`]. The node that has opened a connection knows
+//! Faults are data ([`FaultRules`]), which are changed through the [`SharedFaultRules`]. The node that has opened a connection knows
 //! both ends by the address, so it applies the rules for both directions. Therefore both nodes of a link need its
 //! rules, and the accepting side lets everything pass. Without any rules in force, a read or a write costs one check of
 //! a flag; without a rule book, not even that.
@@ -19,7 +19,9 @@ use std::sync::Arc;
 
 pub use self::disk::{FaultyDisk, FaultyFile};
 pub use self::network::{FaultyListener, FaultyNetwork};
-pub use self::rules::{Breakable, ClientRule, DiskRule, LinkRule, Passage, RuleBook, Rules};
+pub use self::rules::{
+    ClientRule, DiskRule, FaultHooks, FaultRules, LinkRule, Passage, SharedFaultRules,
+};
 pub use self::stream::FaultyStream;
 use crate::{Usage, World};
 
@@ -28,17 +30,23 @@ use crate::{Usage, World};
 pub struct FaultyWorld<W: World> {
     inner: W,
     disk: FaultyDisk<W::Disk>,
-    network: FaultyNetwork<W::Network, W::Chance>,
+    network: FaultyNetwork<W::Network, W::Random>,
 }
 
 impl<W: World> FaultyWorld<W> {
     /// Wraps `inner`. With `None` no fault can ever be injected.
-    pub fn new(inner: W, breakable: Option<Breakable>) -> Self {
-        let breakable = breakable.map(Arc::new);
-        let book = breakable.as_ref().map(|breakable| breakable.book.clone());
+    pub fn new(inner: W, fault_hooks: Option<FaultHooks>) -> Self {
+        let fault_hooks = fault_hooks.map(Arc::new);
+        let book = fault_hooks
+            .as_ref()
+            .map(|fault_hooks| fault_hooks.book.clone());
         FaultyWorld {
             disk: FaultyDisk::new(inner.disk().clone(), book),
-            network: FaultyNetwork::new(inner.network().clone(), inner.chance().clone(), breakable),
+            network: FaultyNetwork::new(
+                inner.network().clone(),
+                inner.random().clone(),
+                fault_hooks,
+            ),
             inner,
         }
     }
@@ -47,8 +55,8 @@ impl<W: World> FaultyWorld<W> {
 impl<W: World> World for FaultyWorld<W> {
     type Clock = W::Clock;
     type Disk = FaultyDisk<W::Disk>;
-    type Network = FaultyNetwork<W::Network, W::Chance>;
-    type Chance = W::Chance;
+    type Network = FaultyNetwork<W::Network, W::Random>;
+    type Random = W::Random;
 
     fn clock(&self) -> &W::Clock {
         self.inner.clock()
@@ -59,8 +67,8 @@ impl<W: World> World for FaultyWorld<W> {
     fn network(&self) -> &Self::Network {
         &self.network
     }
-    fn chance(&self) -> &W::Chance {
-        self.inner.chance()
+    fn random(&self) -> &W::Random {
+        self.inner.random()
     }
     fn trusted_certificates(&self) -> Vec<Vec<u8>> {
         self.inner.trusted_certificates()

@@ -4,29 +4,29 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use super::rules::{Breakable, Passage, Rules};
+use super::rules::{FaultHooks, FaultRules, Passage};
 use super::stream::{Ends, FaultyStream};
-use crate::{Address, Chance, Listener, Network};
+use crate::{Address, Listener, Network, Random};
 
 /// A network with rules.
 #[derive(Clone, Debug)]
 pub struct FaultyNetwork<N, C> {
     inner: N,
-    chance: C,
-    breakable: Option<Arc<Breakable>>,
+    random: C,
+    fault_hooks: Option<Arc<FaultHooks>>,
 }
 
 impl<N, C> FaultyNetwork<N, C> {
-    pub(super) fn new(inner: N, chance: C, breakable: Option<Arc<Breakable>>) -> Self {
+    pub(super) fn new(inner: N, random: C, fault_hooks: Option<Arc<FaultHooks>>) -> Self {
         FaultyNetwork {
             inner,
-            chance,
-            breakable,
+            random,
+            fault_hooks,
         }
     }
 }
 
-impl<N: Network, C: Chance> Network for FaultyNetwork<N, C> {
+impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
     type Stream = FaultyStream<N::Stream, C>;
     type Listener = FaultyListener<N::Listener, C>;
 
@@ -34,7 +34,7 @@ impl<N: Network, C: Chance> Network for FaultyNetwork<N, C> {
         let inner = self.inner.bind(address).await?;
         Ok(FaultyListener {
             inner,
-            _chance: std::marker::PhantomData,
+            _random: std::marker::PhantomData,
         })
     }
 
@@ -43,15 +43,15 @@ impl<N: Network, C: Chance> Network for FaultyNetwork<N, C> {
     }
 
     async fn connect(&self, address: &Address) -> io::Result<Self::Stream> {
-        let known = self.breakable.as_ref().and_then(|breakable| {
-            let peer = breakable.book.node_at(address)?;
-            Some((breakable.book.clone(), breakable.me, peer))
+        let known = self.fault_hooks.as_ref().and_then(|fault_hooks| {
+            let peer = fault_hooks.book.node_at(address)?;
+            Some((fault_hooks.book.clone(), fault_hooks.me, peer))
         });
         let Some((book, me, peer)) = known else {
             return Ok(FaultyStream::plain(self.inner.connect(address).await?));
         };
         if !book.is_calm() {
-            let refuses = |rules: &Rules| {
+            let refuses = |rules: &FaultRules| {
                 let passages = [rules.link(me, peer).passage, rules.link(peer, me).passage];
                 passages.contains(&Passage::Refused)
             };
@@ -62,7 +62,7 @@ impl<N: Network, C: Chance> Network for FaultyNetwork<N, C> {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
             let (there, back) = book.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
-            let late = there.lateness(&self.chance) + back.lateness(&self.chance);
+            let late = there.lateness(&self.random) + back.lateness(&self.random);
             if !late.is_zero() {
                 tokio::time::sleep(late).await;
             }
@@ -72,7 +72,7 @@ impl<N: Network, C: Chance> Network for FaultyNetwork<N, C> {
             book,
             me,
             peer,
-            chance: self.chance.clone(),
+            random: self.random.clone(),
         };
         Ok(FaultyStream::between(inner, ends))
     }
@@ -82,14 +82,14 @@ impl<N: Network, C: Chance> Network for FaultyNetwork<N, C> {
 #[derive(Debug)]
 pub struct FaultyListener<L, C> {
     inner: L,
-    _chance: std::marker::PhantomData<C>,
+    _random: std::marker::PhantomData<C>,
 }
 
 impl<L, C> Listener for FaultyListener<L, C>
 where
     L: Listener,
     L::Stream: Send + 'static,
-    C: Chance,
+    C: Random,
 {
     type Stream = FaultyStream<L::Stream, C>;
 

@@ -134,7 +134,7 @@ impl ClientRule {
 
 /// All faults around one node.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Rules {
+pub struct FaultRules {
     links: BTreeMap<(u64, u64), LinkRule>,
     /// The rule for the node's own disk.
     pub disk: DiskRule,
@@ -142,7 +142,7 @@ pub struct Rules {
     pub clients: ClientRule,
 }
 
-impl Rules {
+impl FaultRules {
     /// The rule for everything that `from` sends to `to`.
     pub fn link(&self, from: u64, to: u64) -> LinkRule {
         self.links.get(&(from, to)).copied().unwrap_or_default()
@@ -164,37 +164,37 @@ impl Rules {
 
 /// The rules in force. Clones share them.
 #[derive(Clone, Debug)]
-pub struct RuleBook(Arc<Book>);
+pub struct SharedFaultRules(Arc<Book>);
 
 #[derive(Debug)]
 struct Book {
     /// Whether there are no rules. Checked before each read and write, so it must cost nothing.
     is_calm: AtomicBool,
-    rules: watch::Sender<Rules>,
+    rules: watch::Sender<FaultRules>,
     /// The addresses of the nodes. Connections to other addresses have no rules.
     nodes: RwLock<BTreeMap<Address, u64>>,
 }
 
 /// What a node needs so that faults can be injected.
 #[derive(Clone, Debug)]
-pub struct Breakable {
+pub struct FaultHooks {
     /// The rules, which may change at any time.
-    pub book: RuleBook,
+    pub book: SharedFaultRules,
     /// The id of this node.
     pub me: u64,
 }
 
-impl Default for RuleBook {
+impl Default for SharedFaultRules {
     fn default() -> Self {
-        RuleBook(Arc::new(Book {
+        SharedFaultRules(Arc::new(Book {
             is_calm: AtomicBool::new(true),
-            rules: watch::Sender::new(Rules::default()),
+            rules: watch::Sender::new(FaultRules::default()),
             nodes: RwLock::default(),
         }))
     }
 }
 
-impl RuleBook {
+impl SharedFaultRules {
     /// Creates a book without rules.
     pub fn new() -> Self {
         Self::default()
@@ -213,8 +213,8 @@ impl RuleBook {
     }
 
     /// Replaces the rules. They apply at once.
-    pub fn set(&self, rules: Rules) {
-        let is_calm = rules == Rules::default();
+    pub fn set(&self, rules: FaultRules) {
+        let is_calm = rules == FaultRules::default();
         self.0.rules.send_replace(rules);
         // A task that still sees the old flag sees the new rules at its next check, which is as if the change had come
         // slightly later.
@@ -227,12 +227,12 @@ impl RuleBook {
     }
 
     /// Reads the current rules.
-    pub fn read<T>(&self, up: impl FnOnce(&Rules) -> T) -> T {
+    pub fn read<T>(&self, up: impl FnOnce(&FaultRules) -> T) -> T {
         up(&self.0.rules.borrow())
     }
 
     /// Waits until a condition is true for the rules.
-    pub async fn wait_until(&self, is_so: impl FnMut(&Rules) -> bool) {
+    pub async fn wait_until(&self, is_so: impl FnMut(&FaultRules) -> bool) {
         // The sender lives as long as this book.
         let _ = self.0.rules.subscribe().wait_for(is_so).await;
     }
@@ -249,7 +249,7 @@ impl RuleBook {
     }
 
     /// Sleeps for the duration that `pause` returns, or until the rules allow a shorter one.
-    pub async fn pause(&self, pause: impl Fn(&Rules) -> Duration) {
+    pub async fn pause(&self, pause: impl Fn(&FaultRules) -> Duration) {
         let wanted = self.read(&pause);
         if wanted.is_zero() {
             return;

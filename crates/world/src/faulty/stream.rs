@@ -11,9 +11,9 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
-use super::rules::{LinkRule, Passage, RuleBook};
+use super::rules::{LinkRule, Passage, SharedFaultRules};
 use super::transit::{Transit, Wait};
-use crate::Chance;
+use crate::Random;
 
 /// As much as the socket buffers of a system. More data blocks the writer.
 const TRANSIT_BYTES: usize = 4 << 20;
@@ -31,10 +31,10 @@ pub struct FaultyStream<S: Send + 'static, C> {
 /// The two ends of a connection.
 #[derive(Debug)]
 pub(super) struct Ends<C> {
-    pub(super) book: RuleBook,
+    pub(super) book: SharedFaultRules,
     pub(super) me: u64,
     pub(super) peer: u64,
-    pub(super) chance: C,
+    pub(super) random: C,
 }
 
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl<S: Send + 'static, C> FaultyStream<S, C> {
     }
 }
 
-impl<C: Chance> Link<C> {
+impl<C: Random> Link<C> {
     /// Whether reads and writes can bypass the queues.
     fn is_calm(&self) -> bool {
         self.ends.book.is_calm()
@@ -150,7 +150,7 @@ impl<C: Chance> Link<C> {
                 Poll::Ready(Ok(())) => {
                     let count = buffer.filled().len();
                     space.truncate(count);
-                    self.arriving.add(space, &back, &self.ends.chance);
+                    self.arriving.add(space, &back, &self.ends.random);
                 }
             }
             if back.passage == Passage::Swallowed {
@@ -210,7 +210,7 @@ impl<C: Chance> Link<C> {
         }
         let count = bytes.len().min(WRITE_BYTES);
         self.leaving
-            .add(bytes[..count].to_vec(), &there, &self.ends.chance);
+            .add(bytes[..count].to_vec(), &there, &self.ends.random);
         if there.passage == Passage::Swallowed {
             self.leaving.swallow();
         }
@@ -242,7 +242,7 @@ fn gone() -> io::Error {
 impl<S, C> AsyncRead for FaultyStream<S, C>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    C: Chance,
+    C: Random,
 {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -261,7 +261,7 @@ where
 impl<S, C> AsyncWrite for FaultyStream<S, C>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    C: Chance,
+    C: Random,
 {
     fn poll_write(
         self: Pin<&mut Self>,

@@ -9,13 +9,13 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 use super::*;
-use crate::{Address, Chance, Listener, Network};
+use crate::{Address, Listener, Network, Random};
 
 /// A source of random numbers that always returns the same one.
 #[derive(Clone, Debug)]
 struct Always(u64);
 
-impl Chance for Always {
+impl Random for Always {
     fn next_u64(&self) -> u64 {
         self.0
     }
@@ -57,7 +57,7 @@ const LONG: Duration = Duration::from_mins(1);
 /// Node 1 of two, which connects to node 2: the test.
 struct Dialler {
     network: FaultyNetwork<ToTest, Always>,
-    book: RuleBook,
+    book: SharedFaultRules,
     connections: mpsc::UnboundedReceiver<DuplexStream>,
 }
 
@@ -67,14 +67,14 @@ fn address() -> Address {
 
 fn dialler() -> Dialler {
     let (accepted, connections) = mpsc::unbounded_channel();
-    let book = RuleBook::new();
-    let breakable = Breakable {
+    let book = SharedFaultRules::new();
+    let fault_hooks = FaultHooks {
         book: book.clone(),
         me: 1,
     };
     book.locate(2, address());
     Dialler {
-        network: FaultyNetwork::new(ToTest(accepted), Always(0), Some(Arc::new(breakable))),
+        network: FaultyNetwork::new(ToTest(accepted), Always(0), Some(Arc::new(fault_hooks))),
         book,
         connections,
     }
@@ -87,7 +87,7 @@ impl Dialler {
     }
 
     fn rule(&self, from: u64, to: u64, rule: LinkRule) {
-        let mut rules = Rules::default();
+        let mut rules = FaultRules::default();
         rules.add_link(from, to, rule);
         self.book.set(rules);
     }
@@ -97,7 +97,7 @@ impl Dialler {
     }
 
     fn heal(&self) {
-        self.book.set(Rules::default());
+        self.book.set(FaultRules::default());
     }
 }
 
@@ -155,7 +155,7 @@ async fn held_replies_arrive_when_the_link_is_restored() {
     let book = dialler.book.clone();
     tokio::spawn(async move {
         tokio::time::sleep(Duration::from_secs(5)).await;
-        book.set(Rules::default());
+        book.set(FaultRules::default());
     });
     let began = Instant::now();
     assert_eq!(read(&mut near).await.unwrap(), b"back");
@@ -268,15 +268,15 @@ async fn a_cut_link_hides_the_end_of_a_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn syncs_are_delayed_while_the_rule_applies() {
-    let book = RuleBook::new();
-    let mut rules = Rules::default();
+    let book = SharedFaultRules::new();
+    let mut rules = FaultRules::default();
     rules.disk.fsync_millis = 60_000;
     book.set(rules);
     let began = Instant::now();
-    let pause = |rules: &Rules| Duration::from_millis(rules.disk.fsync_millis);
+    let pause = |rules: &FaultRules| Duration::from_millis(rules.disk.fsync_millis);
     let healed = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        book.set(Rules::default());
+        book.set(FaultRules::default());
     };
     tokio::join!(book.pause(pause), healed);
     assert_eq!(began.elapsed().as_secs(), 1);
@@ -284,7 +284,7 @@ async fn syncs_are_delayed_while_the_rule_applies() {
 
 #[test]
 fn rules_are_combined_and_the_strictest_wins() {
-    let mut rules = Rules::default();
+    let mut rules = FaultRules::default();
     rules.add_link(1, 2, LinkRule::passing(Passage::Held));
     rules.add_link(
         1,

@@ -7,8 +7,8 @@ use std::task::Context;
 
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use super::rules::{LinkRule, RuleBook};
-use crate::Chance;
+use super::rules::{LinkRule, SharedFaultRules};
+use crate::Random;
 
 /// Data in order, with the time at which each part arrives.
 #[derive(Debug, Default)]
@@ -46,12 +46,12 @@ impl Transit {
     }
 
     /// Adds data.
-    pub(super) fn add(&mut self, bytes: Vec<u8>, rule: &LinkRule, chance: &impl Chance) {
+    pub(super) fn add(&mut self, bytes: Vec<u8>, rule: &LinkRule, random: &impl Random) {
         if self.is_dumb {
             return;
         }
         let now = Instant::now();
-        let mut due = now + rule.lateness(chance);
+        let mut due = now + rule.lateness(random);
         // Packets may overtake each other, but TCP delivers them in order.
         if let Some(last) = self.last_due {
             due = due.max(last);
@@ -109,7 +109,7 @@ impl fmt::Debug for Wait {
 
 impl Wait {
     /// Watches for changes from now on. Called before the rules are read, so that no change is missed.
-    pub(super) fn arm(&mut self, book: &RuleBook) {
+    pub(super) fn arm(&mut self, book: &SharedFaultRules) {
         if self.change.is_none() {
             self.change = Some(Box::pin(book.next_change()));
         }

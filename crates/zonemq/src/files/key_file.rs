@@ -9,7 +9,7 @@ use rustix::process::geteuid;
 use tracing::warn;
 use zonemq_keys::ClusterKey;
 use zonemq_world::real::RealWorld;
-use zonemq_world::{Chance, World};
+use zonemq_world::{Random, World};
 
 use crate::failure::Failure;
 use crate::files::text_file;
@@ -27,7 +27,7 @@ pub(crate) fn new_key() -> ClusterKey {
     let world = RealWorld::new();
     let mut random = [0; 32];
     for part in random.as_chunks_mut::<8>().0 {
-        *part = world.chance().next_u64().to_le_bytes();
+        *part = world.random().next_u64().to_le_bytes();
     }
     ClusterKey::new(random)
 }

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use zonemq_signature::UnixSeconds;
 use zonemq_workload::Credentials;
-use zonemq_world::{Chance, Clock, World, real::RealWorld};
+use zonemq_world::{Clock, Random, World, real::RealWorld};
 
 pub(crate) use self::folder::DataFolder;
 use crate::failure::Failure;
@@ -133,7 +133,7 @@ impl Cluster {
             })
             .collect();
         Ok(Cluster {
-            name: format!("{:016x}", RealWorld::new().chance().next_u64()),
+            name: format!("{:016x}", RealWorld::new().random().next_u64()),
             formed: false,
             service: service.clone(),
             audience: Audience::default(),
@@ -258,7 +258,7 @@ fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
     let world = RealWorld::new();
     let room = u64::from(PICKED_PORTS.end - PICKED_PORTS.start);
     for _ in 0..TRIES {
-        let offset = world.chance().next_u64() % room;
+        let offset = world.random().next_u64() % room;
         let first = PICKED_PORTS.start + u16::try_from(offset).unwrap_or_default();
         let ports = ports_from(first, count)?;
         let free = |port: u16| TcpListener::bind(SocketAddr::new(HOST, port)).is_ok();

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use zonemq_node::advice_if_lost;
 use zonemq_node::prediction::names;
 use zonemq_world::real::RealWorld;
-use zonemq_world::{Chance, World};
+use zonemq_world::{Random, World};
 
 use crate::client::operator_request::{OperatorArgs, ask_at};
 use crate::failure::Failure;
@@ -303,7 +303,7 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
     let (api, peer) = free_port(&cluster)?;
     let asked = json!({
         "action": "join",
-        "disk": format!("{:032x}", RealWorld::new().chance().next_u128()),
+        "disk": format!("{:032x}", RealWorld::new().random().next_u128()),
         "zone": zone,
         "api": api.to_string(),
         "peer": peer.to_string(),

@@ -11,7 +11,7 @@ use tracing::warn;
 use zonemq_bench::Endpoint;
 use zonemq_node::LinkKey;
 use zonemq_world::real::RealWorld;
-use zonemq_world::{Address, Chance, World};
+use zonemq_world::{Address, Random, World};
 
 use crate::client::operator_request::ask_nodes;
 use crate::failure::Failure;
@@ -161,7 +161,7 @@ fn new(args: &NodeArgs) -> Result<Joining, Failure> {
         )));
     }
     Ok(Joining {
-        disk: format!("{:032x}", RealWorld::new().chance().next_u128()),
+        disk: format!("{:032x}", RealWorld::new().random().next_u128()),
         joined: None,
     })
 }

@@ -25,7 +25,7 @@ use zonemq_node::{
     FaultBoard, KmsKeys, LinkKey, Member, Node, NodeConfig, NodeFailure, PlainHttp, Progress,
     Recorder, Rules, StartError, TopicSignatures, ZoneRisk, zone_risk,
 };
-use zonemq_world::faulty::{Breakable, FaultyWorld, RuleBook};
+use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
 use zonemq_world::{Clock, World};
 
@@ -90,7 +90,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut parent_ended = Box::pin(parent_ended(args.stop_with.clone()));
 
-    let book = args.enable_faults.then(RuleBook::new);
+    let book = args.enable_faults.then(SharedFaultRules::new);
     let world = with_faults(world, &args, book.as_ref());
     let progress = Progress::default();
     let clock = world.clock().clone();
@@ -290,20 +290,23 @@ fn config(
 fn with_faults(
     world: RealWorld,
     args: &NodeArgs,
-    book: Option<&RuleBook>,
+    book: Option<&SharedFaultRules>,
 ) -> FaultyWorld<RealWorld> {
-    let breakable = book.map(|book| {
+    let fault_hooks = book.map(|book| {
         for member in &args.members {
             book.locate(member.id, member.peer.clone());
         }
         let book = book.clone();
-        Breakable { book, me: args.id }
+        FaultHooks { book, me: args.id }
     });
-    FaultyWorld::new(world, breakable)
+    FaultyWorld::new(world, fault_hooks)
 }
 
 /// The active faults, which can include some from the start.
-fn fault_board(args: &NodeArgs, book: Option<RuleBook>) -> Result<Option<FaultBoard>, Failure> {
+fn fault_board(
+    args: &NodeArgs,
+    book: Option<SharedFaultRules>,
+) -> Result<Option<FaultBoard>, Failure> {
     let Some(book) = book else { return Ok(None) };
     let board = FaultBoard::new(args.id, book);
     let active = args.active_faults.as_deref().unwrap_or("[]");

@@ -31,9 +31,9 @@ impl SimDisk {
         if written.is_empty() {
             return None;
         }
-        let (name, number) = written[self.chance.draw(|rng| rng.random_range(0..written.len()))];
+        let (name, number) = written[self.random.draw(|rng| rng.random_range(0..written.len()))];
         let file = state.files.get_mut(&number)?;
-        let at = self.chance.draw(|rng| file.flip_bit(rng))?;
+        let at = self.random.draw(|rng| file.flip_bit(rng))?;
         self.coverage.add("disk: bits flipped", 1);
         Some(format!("{}, byte {at}", name.display()))
     }

@@ -21,7 +21,7 @@ use zonemq_world::{Disk, OpenMode, Urgency};
 pub(crate) use self::damage::PastDisk;
 use self::file::FileState;
 pub(crate) use self::open_file::SimFile;
-use super::SimChance;
+use super::SimRandom;
 use crate::coverage::Coverage;
 
 /// What a disk writes as a whole or not at all.
@@ -82,7 +82,7 @@ impl DiskFaults {
 #[derive(Clone, Debug)]
 pub(crate) struct SimDisk {
     state: Arc<Mutex<DiskState>>,
-    chance: SimChance,
+    random: SimRandom,
     coverage: Coverage,
 }
 
@@ -188,10 +188,10 @@ fn is_log(directory: &Path) -> bool {
 }
 
 impl SimDisk {
-    pub(crate) fn new(chance: SimChance, coverage: &Coverage) -> SimDisk {
+    pub(crate) fn new(random: SimRandom, coverage: &Coverage) -> SimDisk {
         SimDisk {
             state: Arc::default(),
-            chance,
+            random,
             coverage: coverage.clone(),
         }
     }
@@ -236,7 +236,7 @@ impl SimDisk {
         for file in state.files.values_mut() {
             let outcome = file.lose_power(|| match loss {
                 PowerLoss::LosesUnsynced => false,
-                PowerLoss::TearsUnsynced => self.chance.draw(|rng| rng.random_bool(0.5)),
+                PowerLoss::TearsUnsynced => self.random.draw(|rng| rng.random_bool(0.5)),
             });
             dropped += outcome.lost_bytes;
             torn += outcome.torn_writes;
@@ -245,7 +245,7 @@ impl SimDisk {
         let kept = match loss {
             PowerLoss::LosesUnsynced => 0,
             PowerLoss::TearsUnsynced => self
-                .chance
+                .random
                 .draw(|rng| rng.random_range(0..=renamings.len())),
         };
         let forgotten = renamings.len() - kept;

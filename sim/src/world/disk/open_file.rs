@@ -43,7 +43,7 @@ impl DiskFile for SimFile {
     }
 
     fn read_cached(&self, offset: u64, length: usize) -> Option<Vec<u8>> {
-        let is_cached = self.disk.chance.draw(|rng| rng.random_bool(0.5));
+        let is_cached = self.disk.random.draw(|rng| rng.random_bool(0.5));
         let mut state = self.disk.locked();
         if !is_cached || state.faults.reads_fail {
             return None;
@@ -63,7 +63,7 @@ impl DiskFile for SimFile {
         let file = self.of(&mut state)?;
         if misdirects {
             let room = (file.len() / SECTOR_BYTES).max(1);
-            let sector = self.disk.chance.draw(|rng| rng.random_range(0..room));
+            let sector = self.disk.random.draw(|rng| rng.random_range(0..room));
             self.disk.coverage.add("disk: writes misdirected", 1);
             file.write(sector * SECTOR_BYTES, bytes);
         } else {

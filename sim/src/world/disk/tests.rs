@@ -4,13 +4,13 @@ use zonemq_world::{Disk, DiskFile, OpenMode};
 
 use super::{PowerLoss, SimDisk};
 use crate::coverage::Coverage;
-use crate::world::SimChance;
+use crate::world::SimRandom;
 
 const FOLDER: &str = "/data";
 const FILE: &str = "/data/file";
 
 async fn disk(coverage: &Coverage) -> SimDisk {
-    let disk = SimDisk::new(SimChance::new(1, "disk"), coverage);
+    let disk = SimDisk::new(SimRandom::new(1, "disk"), coverage);
     disk.create_dir_all(Path::new(FOLDER)).await.unwrap();
     disk
 }

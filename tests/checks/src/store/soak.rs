@@ -80,7 +80,7 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     for client in 0..CLIENTS {
         let (load, backlog) = (load.clone(), args.backlog);
-        let mut chance = Chance(args.seed.wrapping_add(client as u64 + 1));
+        let mut random = Random(args.seed.wrapping_add(client as u64 + 1));
         tasks.spawn(async move {
             let slack = (backlog / 20).max(BATCH);
             let mut turn = client;
@@ -90,13 +90,13 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
                 let sends = if waiting + slack < backlog {
                     true
                 } else {
-                    waiting <= backlog + slack && chance.below(2) == 0
+                    waiting <= backlog + slack && random.below(2) == 0
                 };
                 let done = if sends {
-                    load.send_batch(turn, 1 + chance.below(BATCH))
+                    load.send_batch(turn, 1 + random.below(BATCH))
                         .await
                         .map(drop)
-                } else if chance.below(FORGETFUL) == 0 {
+                } else if random.below(FORGETFUL) == 0 {
                     load.receive(turn).await.map(drop)
                 } else {
                     load.receive_and_delete(turn).await.map(drop)
@@ -112,7 +112,7 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
 
 /// Kills a node, starts it again, and so on with another; how often.
 async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
-    let mut chance = Chance(args.seed);
+    let mut random = Random(args.seed);
     let mut kills = 0;
     loop {
         let pause = Duration::from_secs_f64(args.kill_every);
@@ -121,7 +121,7 @@ async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
             return kills;
         }
         tokio::time::sleep(pause).await;
-        let node = format!("n{}", 1 + chance.below(3));
+        let node = format!("n{}", 1 + random.below(3));
         cluster.fault("kill", &node);
         kills += 1;
         tokio::time::sleep(DEAD_FOR).await;
@@ -176,9 +176,9 @@ fn tell_growth(
 }
 
 /// Choices that follow from a seed (SplitMix64).
-struct Chance(u64);
+struct Random(u64);
 
-impl Chance {
+impl Random {
     /// One of so many.
     fn below(&mut self, count: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -9,7 +9,7 @@ use std::fs;
 use anyhow::{Context, anyhow};
 use zonemq_bench::{BenchError, Ended, Endpoint, Results, plot};
 use zonemq_workload::Credentials;
-use zonemq_world::{Chance, World, real::RealWorld};
+use zonemq_world::{Random, World, real::RealWorld};
 
 pub(crate) use args::BenchArgs;
 
@@ -27,7 +27,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), Failure> {
         (Vec::new(), None)
     };
     // A unique name, so that parallel runs do not share queues.
-    let run = format!("{:08x}", RealWorld::new().chance().next_u64() >> 32);
+    let run = format!("{:08x}", RealWorld::new().random().next_u64() >> 32);
     let mut options = args.options(local, run);
     options.trust = tls::trust(&options.endpoints, args.ca.as_deref())?;
     if let Some(Credentials { key, region, .. }) = credentials {

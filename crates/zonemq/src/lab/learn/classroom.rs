@@ -8,7 +8,7 @@ use reqwest::Client as Asker;
 use zonemq_lessons::{COURSE, Check, Lesson, NodeView, Notes, Outcome, Through};
 use zonemq_workload::{Contacts, LessonClient, Names, Stopwatch};
 use zonemq_world::real::{RealWorld, Tcp};
-use zonemq_world::{Chance, World};
+use zonemq_world::{Random, World};
 
 use crate::client::status::{self, ClusterStatus};
 use crate::failure::Failure;
@@ -41,7 +41,7 @@ impl Classroom {
         let names = Names {
             account: cluster.service.account.clone(),
             region: cluster.service.region.clone(),
-            prefix: format!("learn-{:08x}-", world.chance().next_u64() >> 32),
+            prefix: format!("learn-{:08x}-", world.random().next_u64() >> 32),
         };
         let stopwatch = Stopwatch::new(move || began.elapsed());
         let credentials = cluster.credentials(&folder)?;

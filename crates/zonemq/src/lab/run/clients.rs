@@ -60,7 +60,7 @@ impl Clients {
                 // Each client starts with the node in its zone.
                 first: number,
                 credentials: credentials.clone(),
-                chance: Seeded::new(seed, &name),
+                random: Seeded::new(seed, &name),
                 name,
                 names: names.clone(),
                 kept: None,

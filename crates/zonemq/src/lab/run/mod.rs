@@ -26,7 +26,7 @@ use zonemq_history::{Verdict as Judged, judge};
 use zonemq_report::{Timeline, Verdict, Violation};
 use zonemq_scenario::{BUNDLED, Scenario, ScenarioError, plan};
 use zonemq_workload::{Names, Recorder, Seeded, Stopwatch};
-use zonemq_world::{Chance, World, real::RealWorld};
+use zonemq_world::{Random, World, real::RealWorld};
 
 pub(crate) use self::args::{DEFAULT_SEED, Engine, RunArgs};
 use self::clients::Clients;
@@ -252,7 +252,7 @@ fn names(test_cluster: &TestCluster) -> Names {
     let prefix = if test_cluster.is_temporary() {
         String::new()
     } else {
-        format!("run-{:08x}-", RealWorld::new().chance().next_u64() >> 32)
+        format!("run-{:08x}-", RealWorld::new().random().next_u64() >> 32)
     };
     Names {
         account: test_cluster.cluster.service.account.clone(),

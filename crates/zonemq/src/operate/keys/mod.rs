@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use zonemq_keys::{AccessKey, PassFor, Passes, Sealer, Secret};
 use zonemq_world::real::RealWorld;
-use zonemq_world::{Chance, World};
+use zonemq_world::{Random, World};
 
 use crate::client::operator_request::{OperatorArgs, ask_at, now};
 use crate::failure::Failure;
@@ -127,7 +127,7 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
 
 fn new_key() -> AccessKey {
     let world = RealWorld::new();
-    let random = || world.chance().next_u128();
+    let random = || world.random().next_u128();
     let mut secret = format!("{:032x}{:032x}", random(), random());
     secret.truncate(SECRET_DIGITS);
     AccessKey {
@@ -159,7 +159,7 @@ async fn warn_if_keys_are_unused(operator: &OperatorArgs) {
 async fn add(args: &CreateArgs, key: &AccessKey) -> Result<(), Failure> {
     let policy = args.grants.policy(&args.account)?;
     let mut nonce = [0; 12];
-    nonce.copy_from_slice(&RealWorld::new().chance().next_u128().to_le_bytes()[..12]);
+    nonce.copy_from_slice(&RealWorld::new().random().next_u128().to_le_bytes()[..12]);
     // Only the nodes can decrypt it.
     let secret = key.secret.expose().as_bytes();
     let sealed = Sealer::of_cluster(&args.operator.key()?).seal(&key.id, secret, nonce);
