@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use rand::Rng;
-use zonemq_node::Rules;
+use zonemq_node::RulesVersion;
 
 use crate::world::SimRandom;
 
@@ -18,7 +18,7 @@ pub(crate) struct Installed {
 }
 
 impl Installed {
-    fn new(Rules(knows): Rules) -> Installed {
+    fn new(RulesVersion(knows): RulesVersion) -> Installed {
         Installed {
             knows: Arc::new(knows.into()),
             most: Arc::new(knows.into()),
@@ -27,26 +27,26 @@ impl Installed {
 
     /// Installs a build on a new machine.
     pub(crate) fn newest() -> Installed {
-        Installed::new(Rules::NEWEST)
+        Installed::new(RulesVersion::NEWEST)
     }
 
-    pub(crate) fn knows(&self) -> Rules {
-        Rules(self.knows.load(Ordering::Relaxed))
+    pub(crate) fn knows(&self) -> RulesVersion {
+        RulesVersion(self.knows.load(Ordering::Relaxed))
     }
 
     /// Whether the host has an older build than before.
     pub(crate) fn is_downgraded(&self) -> bool {
-        self.knows() < Rules(self.most.load(Ordering::Relaxed))
+        self.knows() < RulesVersion(self.most.load(Ordering::Relaxed))
     }
 
-    fn replace(&self, Rules(knows): Rules) {
+    fn replace(&self, RulesVersion(knows): RulesVersion) {
         self.knows.store(knows, Ordering::Relaxed);
         self.most.fetch_max(knows, Ordering::Relaxed);
     }
 
     /// Installs the newest build.
     pub(crate) fn upgrade(&self) {
-        self.replace(Rules::NEWEST);
+        self.replace(RulesVersion::NEWEST);
     }
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum Builds {
     /// All nodes always have the newest build.
     Newest,
     /// Nodes start with this old build.
-    Mixed(Rules, SimRandom),
+    Mixed(RulesVersion, SimRandom),
 }
 
 impl Builds {
@@ -65,10 +65,11 @@ impl Builds {
     pub(crate) fn draw(seed: u64, has_queue_groups: bool) -> Builds {
         let random = SimRandom::new(seed, "builds");
         if random.draw(|rng| rng.random_bool(0.5)) {
-            let old = random.draw(|rng| rng.random_range(Rules::FIRST.0..Rules::NEWEST.0));
-            let mut old = Rules(old);
+            let old =
+                random.draw(|rng| rng.random_range(RulesVersion::FIRST.0..RulesVersion::NEWEST.0));
+            let mut old = RulesVersion(old);
             if has_queue_groups && random.draw(|rng| rng.random_bool(0.7)) {
-                old = Rules(Rules::NEWEST.0 - 1);
+                old = RulesVersion(RulesVersion::NEWEST.0 - 1);
             }
             Builds::Mixed(old, random)
         } else {
@@ -79,7 +80,7 @@ impl Builds {
     /// The first build of a host.
     pub(crate) fn first(&self) -> Installed {
         Installed::new(match self {
-            Builds::Newest => Rules::NEWEST,
+            Builds::Newest => RulesVersion::NEWEST,
             Builds::Mixed(old, _) => *old,
         })
     }
@@ -89,16 +90,16 @@ impl Builds {
         let Builds::Mixed(old, random) = self else {
             return;
         };
-        let share = if installed.knows() == Rules::NEWEST {
+        let share = if installed.knows() == RulesVersion::NEWEST {
             0.2
         } else {
             0.7
         };
         if random.draw(|rng| rng.random_bool(share)) {
-            installed.replace(if installed.knows() == Rules::NEWEST {
+            installed.replace(if installed.knows() == RulesVersion::NEWEST {
                 *old
             } else {
-                Rules::NEWEST
+                RulesVersion::NEWEST
             });
         }
     }

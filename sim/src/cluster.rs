@@ -185,9 +185,9 @@ impl Cluster {
     }
 
     /// The number of nodes at the start.
-    pub(crate) fn founders(&self) -> usize {
-        let founders = self.hosts.iter().filter(|host| host.joining.is_none());
-        founders.count()
+    pub(crate) fn initial_nodes(&self) -> usize {
+        let initial_nodes = self.hosts.iter().filter(|host| host.joining.is_none());
+        initial_nodes.count()
     }
 
     /// The hosts for clients.

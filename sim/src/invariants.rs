@@ -197,8 +197,8 @@ impl Invariants {
     fn check_voters(&mut self, cluster: &Cluster, group: &Group, status: GroupStatus) {
         for voter in group.members().all_voters() {
             // The first nodes vote before there is data.
-            let is_founder = voter <= cluster.founders() as u64;
-            if is_founder || self.voters.contains(&voter) || status.committed_index <= 100 {
+            let is_bootstrap_node = voter <= cluster.initial_nodes() as u64;
+            if is_bootstrap_node || self.voters.contains(&voter) || status.committed_index <= 100 {
                 continue;
             }
             let mut hosts = cluster.hosts_of(&[voter]).into_iter();
@@ -219,7 +219,7 @@ impl Invariants {
     /// A queue group that moves never has fewer voters than at its founding.
     fn check_copies(&mut self, cluster: &Cluster, group: &Group) {
         let fewest = group.members().voters.iter().map(BTreeSet::len).min();
-        if let Some(fewest) = fewest.filter(|it| *it < cluster.founders().min(3)) {
+        if let Some(fewest) = fewest.filter(|it| *it < cluster.initial_nodes().min(3)) {
             self.report_of(group.id(), &format!("members: only {fewest} nodes vote"));
         }
     }

@@ -17,10 +17,10 @@ impl Cluster {
     /// Describes a queue group that has not come to rest: its wanted voters, and no other nodes, must have applied
     /// all entries of its leader. A move to an `excused` node never ends.
     pub(crate) fn unsettled_queue_group(&self, excused: &BTreeSet<HostIndex>) -> Option<String> {
-        let is_founding = self
+        let is_bootstrapping = self
             .group(self.leader()?)?
-            .read(|it| it.members().is_founding());
-        if is_founding {
+            .read(|it| it.members().is_bootstrapping());
+        if is_bootstrapping {
             return excused
                 .is_empty()
                 .then(|| "the queue groups are not founded".to_owned());

@@ -8,7 +8,7 @@ use anyhow::Context;
 use turmoil::Sim;
 use zonemq_history::event::{Event, What};
 use zonemq_history::{Verdict as Judged, judge};
-use zonemq_node::Rules;
+use zonemq_node::RulesVersion;
 use zonemq_raft::GroupId;
 use zonemq_report::{Fault, Node, Violation};
 use zonemq_scenario::Scenario;
@@ -143,7 +143,7 @@ pub(crate) fn run(
         invariants: Invariants::default(),
         observer: observer.cloned(),
         time_jumps: (0..=queue_groups).map(GroupId).map(TimeJumps::of).collect(),
-        rules: Rules::FIRST,
+        rules: RulesVersion::FIRST,
         steps: 0,
     };
     let (verdict, summary) = run.drive(busy)?;
@@ -151,7 +151,7 @@ pub(crate) fn run(
         let (what, count) = (syncs::counter(&host.name), host.world.disk().syncs());
         run.cluster.coverage.add(&what, count);
     }
-    let raised = run.rules > Rules::FIRST;
+    let raised = run.rules > RulesVersion::FIRST;
     run.cluster
         .coverage
         .add("cluster: rules raised", u64::from(raised));
@@ -196,7 +196,7 @@ struct Run {
     observer: Option<Observer>,
     time_jumps: Vec<TimeJumps>,
     /// The newest rules version in force.
-    rules: Rules,
+    rules: RulesVersion,
     steps: u64,
 }
 
@@ -332,7 +332,7 @@ impl Run {
     fn excused(&self) -> BTreeSet<HostIndex> {
         let mut excused = self.injector.gone();
         // A node that refuses its data prevents new rules versions, and new nodes cannot join with old ones.
-        if !self.injector.refused().is_empty() && !self.rules.know_members() {
+        if !self.injector.refused().is_empty() && !self.rules.supports_members() {
             excused.extend(self.cluster.without_id());
         }
         excused

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use zonemq_node::{
     Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey,
-    Member, Node, NodeConfig, PlainHttp, Progress, Rules, StartError, TopicSignatures,
+    Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion, StartError, TopicSignatures,
 };
 use zonemq_raft::Group;
 use zonemq_scenario::Store;
@@ -201,7 +201,7 @@ pub(crate) fn node_config(
         compare_every: 100,
         build: Build {
             release: "simulated".to_owned(),
-            knows: Rules::NEWEST,
+            knows: RulesVersion::NEWEST,
         },
         raise_rules_after: Some(Duration::from_secs(3)),
         snapshot_log_bytes: store.snapshot_log_bytes,

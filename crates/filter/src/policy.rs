@@ -7,11 +7,11 @@ use crate::rule::Rule;
 use crate::search::{self, Missing};
 
 /// AWS's limit. The product, over all keys that must match together, of the number of rules and the depth of the key.
-const MOST_COMBINATIONS: usize = 150;
+const MAX_COMBINATIONS: usize = 150;
 /// AWS's limit for top-level keys. The limit on combinations allows at most seven nested keys, since each counts at
 /// least twice.
-const MOST_KEYS: usize = 5;
-const MOST_KEYS_BELOW: usize = 7;
+const MAX_KEYS: usize = 5;
+const MAX_NESTED_KEYS: usize = 7;
 /// The match types. An `$or` whose objects use them is an ordinary key, not a choice between keys.
 const NAMES_OF_RULES: [&str; 8] = [
     "anything-but",
@@ -61,14 +61,14 @@ impl FilterPolicy {
         let combinations = Place { scope, above: None }.combinations(&members)?;
         let mut sum = 0_usize;
         for keys in &combinations {
-            if keys.iter().filter(|key| key.depth == 1).count() > MOST_KEYS {
+            if keys.iter().filter(|key| key.depth == 1).count() > MAX_KEYS {
                 return Err(PolicyError::TooManyKeys);
             }
             let rules = |key: &Key| key.rules.iter().map(Rule::weight).sum::<usize>();
             let factors = keys.iter().map(|key| rules(key) * key.depth);
             sum = sum.saturating_add(factors.fold(1, usize::saturating_mul));
         }
-        if sum > MOST_COMBINATIONS {
+        if sum > MAX_COMBINATIONS {
             return Err(PolicyError::TooComplex);
         }
         Ok(FilterPolicy { combinations })
@@ -114,14 +114,14 @@ impl Place<'_> {
     fn combinations(self, members: &[Member]) -> Result<Vec<Vec<Key>>, PolicyError> {
         // Checked before the following step, which copies all keys for each member.
         match self.above {
-            None if members.len() > MOST_KEYS => return Err(PolicyError::TooManyKeys),
-            Some(_) if members.len() > MOST_KEYS_BELOW => return Err(PolicyError::TooComplex),
+            None if members.len() > MAX_KEYS => return Err(PolicyError::TooManyKeys),
+            Some(_) if members.len() > MAX_NESTED_KEYS => return Err(PolicyError::TooComplex),
             _ => {}
         }
         let mut all: Vec<Vec<Key>> = vec![Vec::new()];
         for (name, written) in members {
             let ways = self.ways(name, written)?;
-            if all.len() * ways.len() > MOST_COMBINATIONS {
+            if all.len() * ways.len() > MAX_COMBINATIONS {
                 return Err(PolicyError::TooComplex);
             }
             let with = |keys: &Vec<Key>| {

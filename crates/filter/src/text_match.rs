@@ -3,7 +3,7 @@
 use crate::error::PolicyError;
 
 /// AWS's limit for one pattern.
-const MOST_WILDCARDS: usize = 3;
+const MAX_WILDCARDS: usize = 3;
 
 /// Strings with a common property.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,7 +34,7 @@ impl TextMatch {
                 _ => last.push(character),
             }
         }
-        if parts.len() > MOST_WILDCARDS {
+        if parts.len() > MAX_WILDCARDS {
             return Err(PolicyError::TooComplex);
         }
         let mut parts = parts.into_iter();

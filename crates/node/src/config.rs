@@ -119,7 +119,7 @@ pub enum Authentication {
     /// Only signed requests are accepted.
     On,
     /// As recorded when the cluster was created.
-    AsFounded {
+    AsBootstrapped {
         /// Whether a cluster that is created now requires signatures.
         asks: bool,
     },
@@ -199,7 +199,7 @@ pub struct NodeConfig {
     /// Creates a new cluster if the folder is empty. Set on exactly one node of a new cluster.
     pub bootstrap: bool,
     /// Gives the cluster this many queue groups for ever, unless it has some. With 0, this node does not ask for any,
-    /// and takes part in those that exist. At most [`MOST_QUEUE_GROUPS`](crate::MOST_QUEUE_GROUPS).
+    /// and takes part in those that exist. At most [`MAX_QUEUE_GROUPS`](crate::MAX_QUEUE_GROUPS).
     pub queue_groups: u32,
     /// How long a request may wait for a leader and a majority before it fails with 503.
     pub request_timeout: Duration,

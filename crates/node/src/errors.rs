@@ -83,7 +83,7 @@ pub enum NodeFailure {
         "this node was started with --bootstrap and an empty folder, and founded a cluster that was there already: n{0} \
          is a member. Start this node with an empty folder and without --bootstrap"
     )]
-    FoundedTwice(u64),
+    BootstrappedTwice(u64),
     /// The data folder was removed or replaced.
     #[error("{0}")]
     Removed(String),

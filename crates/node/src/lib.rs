@@ -67,9 +67,9 @@ pub use tls::certificate::{Certificate, CertificateError, ShownCertificate, Vali
 pub use webhooks::tls::{Authorities, InvalidAuthorities};
 pub use zonemq_keys::KmsKeys;
 pub use zonemq_policy::{InvalidSubnet, Subnet};
-pub use zonemq_queue::cluster::rules::{Build, Rules};
+pub use zonemq_queue::cluster::rules::{Build, RulesVersion};
 pub use zonemq_queue::command::Cooldown;
-pub use zonemq_queue::directory::MOST_QUEUE_GROUPS;
+pub use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 pub use zonemq_raft::LinkKey;
 pub use zonemq_recording::Recorder;
 pub use zonemq_wal::{OpenError, Progress};

@@ -289,7 +289,7 @@ impl Node {
                     NodeFailure::DuplicateNode(elsewhere)
                 }
                 (Ended::Excluded(Exclusion::BootstrappedTwice(peer)), _) => {
-                    NodeFailure::FoundedTwice(peer)
+                    NodeFailure::BootstrappedTwice(peer)
                 }
                 // Raft noticed the missing files first.
                 (Ended::Failed(_), Some(removed)) => NodeFailure::from(&removed),

@@ -3,14 +3,14 @@
 use time::{Date, Month, UtcDateTime};
 
 /// Larger numbers are rejected, so that calculations cannot overflow.
-const MOST_SECONDS: f64 = 1e15;
+const MAX_SECONDS: f64 = 1e15;
 
 /// Parses `2026-01-02T03:04:05Z`, its shorter forms, `20260102T030405Z` or a number of seconds. Returns seconds since
 /// 1970.
 pub(crate) fn seconds(text: &str) -> Option<f64> {
     if text.bytes().all(|byte| byte.is_ascii_digit()) {
         let seconds = text.parse::<f64>().ok();
-        return seconds.filter(|seconds| *seconds < MOST_SECONDS);
+        return seconds.filter(|seconds| *seconds < MAX_SECONDS);
     }
     let (date, time) = text.split_once('T').unwrap_or((text, ""));
     let days = days(date)?;

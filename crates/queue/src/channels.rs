@@ -15,9 +15,9 @@
 
 mod inspect;
 pub(crate) mod item;
-mod mentions;
 mod protocol;
 mod receiving;
+mod references;
 mod requests;
 mod sending;
 pub(crate) mod snapshot;
@@ -32,7 +32,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::directory::Directory;
-use crate::ids::{GroupNumber, MessageKey, MoveTaskId, QueueId, QueueKey};
+use crate::ids::{GroupId, MessageKey, MoveTaskId, QueueId, QueueKey};
 use crate::queues::attributes::{AttributeChanges, Change};
 use crate::time::Millis;
 
@@ -46,12 +46,12 @@ const CHANNEL_BYTES: usize = 64 << 20;
 /// The channels of one group, in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Channels {
-    group: GroupNumber,
+    group: GroupId,
     directory: Directory,
     /// By receiving group.
-    outgoing: BTreeMap<GroupNumber, Outgoing>,
+    outgoing: BTreeMap<GroupId, Outgoing>,
     /// By sending group.
-    incoming: BTreeMap<GroupNumber, Incoming>,
+    incoming: BTreeMap<GroupId, Incoming>,
     /// Dead-letter queues of other groups that have refused a letter. No more letters leave for them.
     missing: PagedSet<QueueKey>,
     /// For queues that were purged while channels had items: their first key after the purge. Earlier messages never
@@ -111,7 +111,7 @@ impl Incoming {
 
 impl Channels {
     /// The group of a queue, unless it is this one.
-    pub(crate) fn other_group_of(&self, queue: &QueueKey) -> Option<GroupNumber> {
+    pub(crate) fn other_group_of(&self, queue: &QueueKey) -> Option<GroupId> {
         let group = self.directory.group_of_queue(queue);
         // Messages for an HTTP endpoint wait in the group of their topic.
         (group != self.group && !queue.is_outbox()).then_some(group)
@@ -128,7 +128,7 @@ impl Channels {
     }
 
     /// Appends an item, whether or not the channel is full. Returns the number after it.
-    fn append(&mut self, to: GroupNumber, item: Arc<Item>) -> u64 {
+    fn append(&mut self, to: GroupId, item: Arc<Item>) -> u64 {
         if let Some(task) = item.move_task() {
             *self.moving.entry(task).or_default() += 1;
         }
@@ -140,7 +140,7 @@ impl Channels {
     }
 
     /// Removes the first item, if its number is less than `end`.
-    fn remove_before(&mut self, to: GroupNumber, end: u64) -> Option<(u64, Arc<Item>)> {
+    fn remove_before(&mut self, to: GroupId, end: u64) -> Option<(u64, Arc<Item>)> {
         let channel = self.outgoing.get_mut(&to)?;
         let number = channel.first();
         if number >= end && !is_injected(Bug::ChannelSkips) {
@@ -157,7 +157,7 @@ impl Channels {
         Some((number, item))
     }
 
-    pub(crate) fn is_full(&self, to: GroupNumber) -> bool {
+    pub(crate) fn is_full(&self, to: GroupId) -> bool {
         self.outgoing.get(&to).is_some_and(Outgoing::is_full)
     }
 
@@ -166,7 +166,7 @@ impl Channels {
     }
 
     /// Whether letters may leave for this dead-letter queue of another group.
-    pub(crate) fn takes_dead_letters(&self, to: GroupNumber, queue: &QueueKey) -> bool {
+    pub(crate) fn takes_dead_letters(&self, to: GroupId, queue: &QueueKey) -> bool {
         !self.is_full(to) && !self.missing.contains(queue)
     }
 

@@ -13,11 +13,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::channels::{Delivery, GroupCommand};
 use crate::cluster::access_keys::AccessKeyCommand;
-use crate::cluster::asked_by::AskedBy;
 use crate::cluster::members::MemberCommand;
-use crate::cluster::rules::{Build, Rules};
+use crate::cluster::requester::Requester;
+use crate::cluster::rules::{Build, RulesVersion};
 use crate::directory::Directory;
-use crate::ids::{GroupNumber, MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, TopicKey};
+use crate::ids::{GroupId, MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, TopicKey};
 use crate::message::{ContentPlace, LoggedMessage, NewMessage};
 use crate::messages::identity::Identity;
 use crate::messages::receipt_handle::ReceiptHandle;
@@ -67,7 +67,7 @@ pub struct Request {
     /// The caller, for [management commands](Command::changes_queues). The state does not use it. It is sent and
     /// stored beside the request, not in it.
     #[serde(skip)]
-    pub asked_by: Option<Box<AskedBy>>,
+    pub requester: Option<Box<Requester>>,
     /// The command itself.
     pub command: Command,
 }
@@ -200,7 +200,7 @@ pub enum Command {
     /// support them.
     RaiseRules {
         /// Ignored unless they are the successor of the current rules.
-        to: Rules,
+        to: RulesVersion,
     },
     /// A command about topics. Since rules 4.
     Topic(Box<TopicCommand>),
@@ -276,7 +276,7 @@ impl Command {
     }
 
     /// The one group that can execute the command, if its content decides that.
-    pub fn group(&self, directory: &Directory) -> Option<GroupNumber> {
+    pub fn group(&self, directory: &Directory) -> Option<GroupId> {
         match self {
             Command::Publish { topic, .. } => Some(directory.group_of_topic(topic)),
             Command::Topic(command) => match &**command {
@@ -455,7 +455,7 @@ pub enum Event {
     ClockAdvanced,
     /// An item was appended to the channel to another group.
     Appended {
-        to: GroupNumber,
+        to: GroupId,
         /// The number after it.
         end: u64,
     },

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{GroupNumber, QueueKey, TopicKey};
+use crate::ids::{GroupId, QueueKey, TopicKey};
 use crate::state::hash::StableHasher;
 
 /// The limit for queue groups: two for each node of the largest cluster.
-pub const MOST_QUEUE_GROUPS: u32 = 64;
+pub const MAX_QUEUE_GROUPS: u32 = 64;
 
 /// Assigns names to groups. It never changes once it is in force, so each group keeps a copy in its own state, and all
 /// replicas agree on it at every entry. By default, the cluster's own group holds everything.
@@ -19,21 +19,21 @@ pub struct Directory {
     /// Queues and topics are spread over the groups from 1 to this number.
     pub(crate) queue_groups: u32,
     /// Hashes of the names that were in use when the cluster got queue groups. They stay in the cluster's own group.
-    pub(crate) residents: Arc<BTreeSet<u64>>,
+    pub(crate) pinned_names: Arc<BTreeSet<u64>>,
 }
 
 impl Directory {
     /// The directory of a cluster that had no queues or topics before.
     pub fn new(queue_groups: u32) -> Directory {
-        let residents = Arc::default();
+        let pinned_names = Arc::default();
         Directory {
             queue_groups,
-            residents,
+            pinned_names,
         }
     }
 
     /// The directory of a cluster whose own group keeps these.
-    pub(crate) fn with_residents<'k>(
+    pub(crate) fn with_pinned_names<'k>(
         queue_groups: u32,
         queues: impl Iterator<Item = &'k QueueKey>,
         topics: impl Iterator<Item = &'k TopicKey>,
@@ -42,7 +42,7 @@ impl Directory {
         let topics = topics.map(|it| hash(&it.account, &it.region, &it.name));
         Directory {
             queue_groups,
-            residents: Arc::new(queues.chain(topics).collect()),
+            pinned_names: Arc::new(queues.chain(topics).collect()),
         }
     }
 
@@ -52,32 +52,32 @@ impl Directory {
     }
 
     /// The group that holds a queue, or would hold it.
-    pub fn group_of_queue(&self, queue: &QueueKey) -> GroupNumber {
+    pub fn group_of_queue(&self, queue: &QueueKey) -> GroupId {
         self.group_of(&queue.account, &queue.region, &queue.name)
     }
 
     /// The group that holds a topic with its subscriptions, or would hold it.
-    pub fn group_of_topic(&self, topic: &TopicKey) -> GroupNumber {
+    pub fn group_of_topic(&self, topic: &TopicKey) -> GroupId {
         self.group_of(&topic.account, &topic.region, &topic.name)
     }
 
     /// The groups that hold queues and topics.
-    pub fn groups(&self) -> impl Iterator<Item = GroupNumber> + use<> {
-        let first = u32::from(self.is_in_force() && self.residents.is_empty());
-        (first..=self.queue_groups).map(GroupNumber)
+    pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
+        let first = u32::from(self.is_in_force() && self.pinned_names.is_empty());
+        (first..=self.queue_groups).map(GroupId)
     }
 
-    fn group_of(&self, account: &str, region: &str, name: &str) -> GroupNumber {
+    fn group_of(&self, account: &str, region: &str, name: &str) -> GroupId {
         if !self.is_in_force() {
-            return GroupNumber::CLUSTER;
+            return GroupId::CLUSTER;
         }
         let hash = hash(account, region, name);
-        if self.residents.contains(&hash) {
-            return GroupNumber::CLUSTER;
+        if self.pinned_names.contains(&hash) {
+            return GroupId::CLUSTER;
         }
         // The high bits of this hash are the well mixed ones. The result is less than a `u32`.
         let index = (((hash >> 32) * u64::from(self.queue_groups)) >> 32) as u32;
-        GroupNumber(1 + index)
+        GroupId(1 + index)
     }
 }
 

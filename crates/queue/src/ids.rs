@@ -148,11 +148,11 @@ pub struct QueueId(pub u64);
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub struct GroupNumber(pub u32);
+pub struct GroupId(pub u32);
 
-impl GroupNumber {
+impl GroupId {
     /// The group with the data of the cluster itself.
-    pub const CLUSTER: GroupNumber = GroupNumber(0);
+    pub const CLUSTER: GroupId = GroupId(0);
 }
 
 /// A message move task. Ids are assigned in the order in which tasks are started.

@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::collections::key_set::KeySet;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
@@ -127,7 +127,7 @@ impl Messages {
         now: Millis,
         attributes: &QueueAttributes,
         upkeep: &mut Upkeep,
-        rules: Rules,
+        rules: RulesVersion,
     ) {
         while let Some(key) = self.expired(now, attributes.message_retention_period)
             && upkeep.take_step()
@@ -230,7 +230,7 @@ impl Messages {
         &self,
         now: Millis,
         attributes: &QueueAttributes,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> bool {
         let is_due = |moment: Option<Millis>| moment.is_some_and(|until| until <= now);
         is_due(self.next_delay_ends_at(attributes.delay))
@@ -266,7 +266,7 @@ impl Messages {
         delay: Seconds,
         LoggedMessage { identity, content }: LoggedMessage,
         group: Option<&str>,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> SequenceNumber {
         let message = StoredMessage::new(now, identity, content, group.map(Arc::from));
         self.insert(now, self.delay_of(now, delay, rules), message)
@@ -313,14 +313,14 @@ impl Messages {
         match delay {
             // Shown directly, since adding it to the delayed messages first would make sending half as slow again.
             // Under all rules, the position of a new message follows from its key.
-            Delay::None => self.show(key, Rules::FIRST),
+            Delay::None => self.show(key, RulesVersion::FIRST),
             Delay::Until(until) => drop(self.delayed.insert((until, key))),
             Delay::OfQueue => drop(self.waiting.insert(key)),
         }
     }
 
     /// Makes a hidden message visible.
-    fn show(&mut self, key: MessageKey, rules: Rules) {
+    fn show(&mut self, key: MessageKey, rules: RulesVersion) {
         let Some(message) = self.by_key.get_mut(key) else {
             unreachable!("a hidden message is in the queue");
         };

@@ -20,7 +20,7 @@ use crate::channels::Channels;
 use crate::cluster::access_keys::AccessKeys;
 use crate::cluster::legacy_policies::{LegacyPolicies, PolicyOf};
 use crate::cluster::members::Members;
-use crate::cluster::rules::{Cluster, Rules};
+use crate::cluster::rules::{Cluster, RulesVersion};
 use crate::command::{Applied, Batch, Command, CommandError, Event, Outcome, Reply, Sending};
 use crate::ids::{MessageId, QueueKey};
 use crate::message::{ContentPlace, LoggedMessage};
@@ -321,15 +321,15 @@ impl State {
     }
 
     /// Switches to the next rules. If they evaluate policies differently, the existing ones are marked.
-    pub(crate) fn raise_rules(&mut self, to: Rules) -> Outcome<ContentPlace> {
+    pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentPlace> {
         let before = self.cluster.rules;
         self.cluster.raise(to);
-        let begin_to = |know: fn(Rules) -> bool| !know(before) && know(self.cluster.rules);
+        let begin_to = |know: fn(RulesVersion) -> bool| !know(before) && know(self.cluster.rules);
         let existing = || LegacyPolicies::of(&self.catalog, &self.topics, &self.access_keys);
-        if begin_to(Rules::know_all_condition_keys) {
+        if begin_to(RulesVersion::supports_all_condition_keys) {
             self.legacy_policies = existing();
         }
-        if begin_to(Rules::know_partitions) {
+        if begin_to(RulesVersion::supports_partitions) {
             self.policies_without_partitions = existing();
         }
         Outcome::Done

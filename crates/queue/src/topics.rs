@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::collections::paged_map::PagedMap;
 use crate::command::CommandError;
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
@@ -28,18 +28,18 @@ use crate::state::garbage::Garbage;
 use crate::time::Seconds;
 use crate::topics::command::{Subscriber, TopicAttributes, TopicDetails, TopicError, TopicOutcome};
 use crate::topics::contract::Contract;
-use crate::topics::endpoint::WebServer;
+use crate::topics::endpoint::HttpEndpoint;
 use crate::topics::subscription::Subscription;
 
 pub(crate) use fifo_topic::{Admission, TopicOrder};
 use resubscribe::Ended;
 
 /// The limit of AWS for an account.
-const MOST_TOPICS: usize = 100_000;
+const MAX_TOPICS: usize = 100_000;
 /// The limit for one topic: a publish reaches all subscriptions in one step, which delays heartbeats.
-const MOST_SUBSCRIPTIONS: u64 = 1_000;
+const MAX_SUBSCRIPTIONS: u64 = 1_000;
 /// The limit for all topics together, since the leader connects to each of them.
-const MOST_WEB_SERVERS: usize = 1_000;
+const MAX_HTTP_ENDPOINTS: usize = 1_000;
 /// Two days, as in AWS.
 const CONFIRMED_WITHIN: Seconds = Seconds(172_800);
 /// The limit for an access policy.
@@ -62,7 +62,7 @@ pub struct Topics {
     /// Dead-letter queues of subscriptions.
     dead_letter_queues: PagedMap<(TopicKey, SubscriptionId), QueueKey>,
     /// HTTP endpoints of subscriptions.
-    web_servers: PagedMap<(TopicKey, SubscriptionId), Arc<WebServer>>,
+    http_endpoints: PagedMap<(TopicKey, SubscriptionId), Arc<HttpEndpoint>>,
     /// Sequence numbers and deduplication of FIFO topics, once a message was published.
     orders: PagedMap<TopicKey, Arc<TopicOrder>>,
     /// Ended subscriptions of HTTP endpoints, which can be restored for a while.
@@ -89,7 +89,7 @@ pub(crate) enum TopicsPart {
     /// After its subscription.
     DeadLetterQueue(TopicKey, SubscriptionId, QueueKey),
     /// After its subscription.
-    WebServer(TopicKey, SubscriptionId, Arc<WebServer>),
+    HttpEndpoint(TopicKey, SubscriptionId, Arc<HttpEndpoint>),
     /// The next sequence number of a FIFO topic.
     Order(TopicKey, u64),
     /// After the sequence number of its topic.
@@ -116,7 +116,7 @@ impl TopicsPart {
                     .map_or(0, |filter| filter.text().len());
                 1024 + filter
             }
-            TopicsPart::WebServer(_, _, server) => {
+            TopicsPart::HttpEndpoint(_, _, server) => {
                 let policy = server.delivery_policy.as_ref().map_or(0, String::len);
                 512 + server.url.len() + policy
             }
@@ -126,14 +126,14 @@ impl TopicsPart {
             TopicsPart::Ended(ended) => {
                 let Subscriber {
                     subscription,
-                    web_server,
+                    http_endpoint,
                     ..
                 } = &ended.subscriber;
                 let filter = subscription.filter.as_ref().map_or(0, |it| it.text().len());
-                let policy = web_server
+                let policy = http_endpoint
                     .as_ref()
                     .and_then(|it| it.delivery_policy.as_ref());
-                let url = web_server.as_ref().map_or(0, |it| it.url.len());
+                let url = http_endpoint.as_ref().map_or(0, |it| it.url.len());
                 2_048 + filter + url + policy.map_or(0, String::len)
             }
         }
@@ -146,7 +146,7 @@ impl Topics {
         let topics = self.by_key.into_iter();
         let subscriptions = self.subscriptions.into_iter();
         let dead_letter_queues = self.dead_letter_queues.into_iter();
-        let web_servers = self.web_servers.into_iter();
+        let http_endpoints = self.http_endpoints.into_iter();
         let called_at = self.called_at.into_iter();
         let orders = self.orders.into_iter().flat_map(|(topic, order)| {
             let (next, accepted) = Arc::unwrap_or_clone(order).into_parts();
@@ -159,7 +159,7 @@ impl Topics {
             .map(|(key, topic)| TopicsPart::Topic(key, topic))
             .chain(subscriptions.map(|((of, id), it)| TopicsPart::Subscription(of, id, it)))
             .chain(dead_letter_queues.map(|((of, id), it)| TopicsPart::DeadLetterQueue(of, id, it)))
-            .chain(web_servers.map(|((of, id), it)| TopicsPart::WebServer(of, id, it)))
+            .chain(http_endpoints.map(|((of, id), it)| TopicsPart::HttpEndpoint(of, id, it)))
             .chain(orders)
             .chain(self.ended.into_iter().map(|(_, it)| TopicsPart::Ended(it)))
             .chain(called_at.map(|((of, id), it)| TopicsPart::CalledAt(of, id, it)))
@@ -179,10 +179,10 @@ impl Topics {
                 self.subscriptions.get(&key)?;
                 self.dead_letter_queues.insert(key, queue).is_none()
             }
-            TopicsPart::WebServer(topic, id, server) => {
+            TopicsPart::HttpEndpoint(topic, id, server) => {
                 let key = (topic, id);
                 self.subscriptions.get(&key)?;
-                self.web_servers.insert(key, server).is_none()
+                self.http_endpoints.insert(key, server).is_none()
             }
             TopicsPart::Order(topic, next) => {
                 self.by_key.get(&topic)?;
@@ -197,7 +197,7 @@ impl Topics {
             }
             TopicsPart::CalledAt(topic, id, endpoint) => {
                 let key = (topic, id);
-                if self.web_servers.get(&key).is_none() {
+                if self.http_endpoints.get(&key).is_none() {
                     self.ended.get(&key)?;
                 }
                 self.called_at.insert(key, endpoint).is_none()
@@ -254,7 +254,7 @@ impl Topics {
                 (true, false) => Err(TopicError::HasOtherTags),
             };
         }
-        if self.by_key.len() >= MOST_TOPICS {
+        if self.by_key.len() >= MAX_TOPICS {
             return Err(TopicError::TooManyTopics);
         }
         if tags.len() > TAG_LIMIT {
@@ -365,7 +365,7 @@ impl Topics {
         &mut self,
         key: &TopicKey,
         contract: Option<&str>,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> Result<(), TopicError> {
         let before = self.find(key)?.contract().and_then(Contract::parse);
         let contract = contract.map(|text| {

@@ -7,7 +7,7 @@ mod model;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{MessageKey, QueueId, QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{Content, NewMessage};
@@ -106,7 +106,7 @@ struct Story {
 impl Story {
     fn begin() -> Story {
         let mut story = Story {
-            logged: Logged::by(Rules::NEWEST),
+            logged: Logged::by(RulesVersion::NEWEST),
             model: Model::new(1_000_000),
             stamp: Millis(1_000_000),
             sequence: 0,
@@ -135,7 +135,7 @@ impl Story {
                     sequence: self.sequence,
                 },
                 finished_below: 0,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };
@@ -360,7 +360,7 @@ proptest! {
         for step in &steps {
             story.take(step);
         }
-        let mut replica = Logged::by(Rules::NEWEST);
+        let mut replica = Logged::by(RulesVersion::NEWEST);
         for batch in &story.batches {
             replica.apply(batch);
         }

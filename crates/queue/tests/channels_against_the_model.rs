@@ -10,9 +10,9 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Cooldown, Outcome, Reply};
-use zonemq_queue::ids::{GroupNumber, MoveTaskId};
+use zonemq_queue::ids::{GroupId, MoveTaskId};
 use zonemq_queue::message::{Content, NewMessage};
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::time::{Millis, Seconds};
@@ -81,13 +81,13 @@ struct Cluster {
     requests: u64,
     published: Vec<Bytes>,
     deliveries: Vec<Delivery>,
-    answers: Vec<(GroupNumber, Acknowledgement)>,
+    answers: Vec<(GroupId, Acknowledgement)>,
 }
 
 impl Cluster {
     fn new(queue_groups: u32, is_fifo: bool) -> Cluster {
         let mut cluster = Cluster {
-            groups: Groups::new(Rules::NEWEST, queue_groups),
+            groups: Groups::new(RulesVersion::NEWEST, queue_groups),
             ending: if is_fifo { ".fifo" } else { "" },
             now: Millis(0),
             requests: 0,
@@ -135,7 +135,7 @@ impl Cluster {
         self.execute_in(self.groups.home_of(&command), command)
     }
 
-    fn execute_in(&mut self, group: GroupNumber, command: Command) -> Reply {
+    fn execute_in(&mut self, group: GroupId, command: Command) -> Reply {
         self.requests += 1;
         let id = (self.requests, self.requests);
         match self.groups.apply(group, self.now, id, command).0? {
@@ -231,7 +231,7 @@ impl Cluster {
         deliveries.collect()
     }
 
-    fn deliver(&mut self, delivery: Delivery) -> (GroupNumber, Acknowledgement) {
+    fn deliver(&mut self, delivery: Delivery) -> (GroupId, Acknowledgement) {
         let from = delivery.from;
         match self.execute(Command::Deliver(Box::new(delivery))) {
             Ok(Outcome::Delivered(answer)) => (from, *answer),
@@ -239,7 +239,7 @@ impl Cluster {
         }
     }
 
-    fn acknowledge(&mut self, (sender, answer): (GroupNumber, Acknowledgement)) {
+    fn acknowledge(&mut self, (sender, answer): (GroupId, Acknowledgement)) {
         let command = Command::Group(Box::new(GroupCommand::Acknowledge(answer)));
         self.execute_in(sender, command).unwrap();
     }
@@ -435,8 +435,8 @@ fn a_group_raises_its_rules_to_those_of_a_delivery() {
     many.publish("new".into(), 0).unwrap();
     let delivery = many.waiting().pop().unwrap();
     let receiver = delivery.to;
-    many.groups = Groups::new(Rules(3), QUEUE_GROUPS);
+    many.groups = Groups::new(RulesVersion(3), QUEUE_GROUPS);
     many.deliver(delivery);
     let state = &many.groups.by_number[&receiver].state;
-    assert_eq!(state.cluster().rules, Rules::NEWEST);
+    assert_eq!(state.cluster().rules, RulesVersion::NEWEST);
 }

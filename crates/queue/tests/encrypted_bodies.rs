@@ -5,7 +5,7 @@ mod log;
 
 use std::collections::BTreeMap;
 
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, SessionId, TopicKey};
 use zonemq_queue::message::{Content, NewMessage, SentMessage};
@@ -99,7 +99,7 @@ struct Story {
 impl Story {
     fn begin() -> Story {
         let mut story = Story {
-            logged: Logged::by(Rules::NEWEST),
+            logged: Logged::by(RulesVersion::NEWEST),
             now: Millis(0),
             sequence: 0,
         };
@@ -128,7 +128,7 @@ impl Story {
             requests: vec![Request {
                 id,
                 finished_below: self.sequence,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };

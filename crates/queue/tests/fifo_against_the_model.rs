@@ -6,7 +6,7 @@ mod log;
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{Content, NewMessage, ReceivedMessage, SentMessage};
@@ -17,9 +17,9 @@ use zonemq_queue::time::{Millis, Seconds};
 use log::Logged;
 
 const VISIBILITY_SECONDS: u64 = 10;
-const MOST_RECEIVES: u32 = 3;
+const MAX_RECEIVES: u32 = 3;
 /// The last rules under which the delay of a message is fixed when it is sent.
-const BEFORE_NEW_DELAYS: Rules = Rules(7);
+const BEFORE_NEW_DELAYS: RulesVersion = RulesVersion(7);
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -157,7 +157,7 @@ impl Model {
                 if locked.contains(&group) {
                     continue;
                 }
-                if message.receive_count >= MOST_RECEIVES {
+                if message.receive_count >= MAX_RECEIVES {
                     buried.insert(message.body.clone());
                     continue;
                 }
@@ -234,7 +234,7 @@ struct Story {
 }
 
 impl Story {
-    fn begin(rules: Rules) -> Story {
+    fn begin(rules: RulesVersion) -> Story {
         let mut story = Story {
             logged: Logged::by(rules),
             model: Model {
@@ -257,7 +257,7 @@ impl Story {
         };
         let policy = RedrivePolicy {
             dead_letter_queue: named("graves.fifo"),
-            max_receive_count: MOST_RECEIVES,
+            max_receive_count: MAX_RECEIVES,
         };
         story
             .ask(create(named("graves.fifo"), None))
@@ -278,7 +278,7 @@ impl Story {
                     sequence: self.sequence,
                 },
                 finished_below: self.sequence,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };
@@ -444,7 +444,7 @@ proptest! {
 
     #[test]
     fn a_fifo_queue_answers_as_the_model_does(
-        rules in prop_oneof![3 => Just(Rules::NEWEST), 1 => Just(BEFORE_NEW_DELAYS)],
+        rules in prop_oneof![3 => Just(RulesVersion::NEWEST), 1 => Just(BEFORE_NEW_DELAYS)],
         steps in prop::collection::vec(step(), 1..100),
     ) {
         let mut story = Story::begin(rules);

@@ -8,9 +8,9 @@ use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{
     MemberCommand, MemberError, NodeAddresses, NodeRole, Placement,
 };
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Reply, Request};
-use zonemq_queue::ids::{GroupNumber, QueueKey, RequestId, SessionId, TopicKey};
+use zonemq_queue::ids::{GroupId, QueueKey, RequestId, SessionId, TopicKey};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::TopicCommand;
 
@@ -27,8 +27,8 @@ impl Cluster {
             peer: "a:2".to_owned(),
         };
         let nodes = (1..=3).map(|id| (id, place.clone())).collect();
-        let mut cluster = Cluster(Logged::by(Rules::NEWEST), 0);
-        cluster.member(MemberCommand::Found { nodes }).unwrap();
+        let mut cluster = Cluster(Logged::by(RulesVersion::NEWEST), 0);
+        cluster.member(MemberCommand::Bootstrap { nodes }).unwrap();
         cluster
     }
 
@@ -38,7 +38,7 @@ impl Cluster {
         let request = Request {
             id: RequestId { session, sequence },
             finished_below: sequence,
-            asked_by: None,
+            requester: None,
             command,
         };
         let batch = Batch {
@@ -119,7 +119,7 @@ fn names_in_use_stay_in_the_clusters_own_group_and_it_refuses_all_others() {
     cluster.begin_directory();
 
     let directory = cluster.0.state.directory().clone();
-    assert!(directory.groups().eq([0, 1, 2].map(GroupNumber)));
+    assert!(directory.groups().eq([0, 1, 2].map(GroupId)));
     for name in ["orders", "orders-dlq", "deleted"] {
         cluster.create(name).unwrap();
     }
@@ -145,14 +145,7 @@ fn the_own_group_of_a_new_cluster_holds_no_queues_and_is_not_new_any_more() {
     assert!(cluster.0.state.is_new(), "there is no placement");
     cluster.place(vec![vec![1]; 2]).unwrap();
     cluster.begin_directory();
-    assert!(
-        cluster
-            .0
-            .state
-            .directory()
-            .groups()
-            .eq([1, 2].map(GroupNumber))
-    );
+    assert!(cluster.0.state.directory().groups().eq([1, 2].map(GroupId)));
     assert!(!cluster.0.state.is_new());
 }
 
@@ -164,19 +157,19 @@ fn voters_stay_while_groups_are_founded_and_the_number_of_groups_for_ever() {
         assert_eq!(cluster.place(placement), invalid);
     }
     cluster.place(vec![vec![1, 2, 3]; 2]).unwrap();
-    let founding = Err(MemberError::Founding.into());
-    assert_eq!(cluster.place(vec![vec![2, 3, 1]; 2]), founding);
+    let bootstrapping = Err(MemberError::Bootstrapping.into());
+    assert_eq!(cluster.place(vec![vec![2, 3, 1]; 2]), bootstrapping);
     let (revision, wanted) = (
         cluster.0.state.members().revision(),
         vec![(1, Some(NodeRole::Drained))],
     );
     assert_eq!(
         cluster.member(MemberCommand::Change { revision, wanted }),
-        founding
+        bootstrapping
     );
 
     cluster.begin_directory();
     assert_eq!(cluster.place(vec![vec![1, 2, 3]; 3]), invalid);
     cluster.place(vec![vec![2, 3, 1]; 2]).unwrap();
-    assert!(!cluster.0.state.members().is_founding());
+    assert!(!cluster.0.state.members().is_bootstrapping());
 }

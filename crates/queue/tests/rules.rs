@@ -19,9 +19,9 @@ use std::fmt::{Display, Write};
 
 use datadriven::{TestCase, walk};
 use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Event, Outcome, Reply};
-use zonemq_queue::ids::{GroupNumber, MoveTaskId, QueueKey};
+use zonemq_queue::ids::{GroupId, MoveTaskId, QueueKey};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::{Millis, Seconds};
@@ -42,7 +42,7 @@ struct Script {
     groups: Groups,
     now: Millis,
     /// How far the clocks of groups are ahead.
-    skews: BTreeMap<GroupNumber, Seconds>,
+    skews: BTreeMap<GroupId, Seconds>,
     deliveries: Vec<Delivery>,
     answers: Vec<Acknowledgement>,
     requests: u64,
@@ -53,7 +53,7 @@ struct Script {
 impl Script {
     fn new() -> Self {
         Script {
-            groups: Groups::new(Rules::NEWEST, 0),
+            groups: Groups::new(RulesVersion::NEWEST, 0),
             now: Millis(0),
             skews: BTreeMap::new(),
             deliveries: Vec::new(),
@@ -70,12 +70,15 @@ impl Script {
             // Only as the first step. The cluster stays at these rules.
             "by-rules" => {
                 let rules = number(step, "number").expect("a number");
-                self.groups = Groups::new(Rules(u16::try_from(rules).expect("a u16")), 0);
+                self.groups = Groups::new(RulesVersion(u16::try_from(rules).expect("a u16")), 0);
                 format!("rules {rules}")
             }
             // Only as the first step. The input has names, whose groups are shown.
             "in-groups" => {
-                self.groups = Groups::new(Rules::NEWEST, number(step, "number").expect("a number"));
+                self.groups = Groups::new(
+                    RulesVersion::NEWEST,
+                    number(step, "number").expect("a number"),
+                );
                 let group = |name| format!("{name} is in group {}", self.group_of(&named(name)).0);
                 step.input.lines().map(group).collect::<Vec<_>>().join("\n")
             }
@@ -100,7 +103,7 @@ impl Script {
                 let command = self.command(step);
                 match text(step, "checked-by") {
                     Some(name) => {
-                        self.print_reply(self.state_of(&named(&name)).check_mentions(&command))
+                        self.print_reply(self.state_of(&named(&name)).check_references(&command))
                     }
                     None => self.apply(command),
                 }
@@ -112,7 +115,7 @@ impl Script {
         told
     }
 
-    fn group_of(&self, queue: &QueueKey) -> GroupNumber {
+    fn group_of(&self, queue: &QueueKey) -> GroupId {
         self.groups.directory.group_of_queue(queue)
     }
 
@@ -297,12 +300,12 @@ impl Script {
         self.apply_in(self.groups.home_of(&command), command)
     }
 
-    fn apply_in(&mut self, group: GroupNumber, command: Command) -> String {
+    fn apply_in(&mut self, group: GroupId, command: Command) -> String {
         self.requests += 1;
         self.apply_request(group, (self.requests, 0), command)
     }
 
-    fn apply_request(&mut self, group: GroupNumber, id: (u64, u64), command: Command) -> String {
+    fn apply_request(&mut self, group: GroupId, id: (u64, u64), command: Command) -> String {
         let stamp = self.now + self.skews.get(&group).copied().unwrap_or(Seconds(0));
         let (reply, events) = self.groups.apply(group, stamp, id, command);
         let mut told = self.print_reply(reply);

@@ -4,7 +4,7 @@ mod log;
 
 use std::collections::BTreeMap;
 
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{Content, NewMessage, SentMessage};
@@ -49,7 +49,7 @@ struct Story {
 impl Story {
     fn new(queue: &str, changes: AttributeChanges) -> Story {
         let mut story = Story {
-            logged: Logged::by(Rules::NEWEST),
+            logged: Logged::by(RulesVersion::NEWEST),
             now: Millis(0),
             sequence: 0,
             queue: named(queue),
@@ -76,7 +76,7 @@ impl Story {
                     sequence: self.sequence,
                 },
                 finished_below: self.sequence,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_wal::{GroupId, Progress};
 
 use crate::types::NodeId;
@@ -28,7 +28,7 @@ pub struct GroupConfig {
     /// The states of all replicas are compared every so many entries.
     pub compare_every: u64,
     /// The newest rules that this build knows.
-    pub knows: Rules,
+    pub knows: RulesVersion,
     /// Counts the bytes that were read while the group is opened.
     pub progress: Progress,
 }

@@ -7,7 +7,7 @@ use http::header::HOST;
 use http::{HeaderMap, Request, Uri};
 
 /// More combinations than proxies produce in practice.
-pub(crate) const MOST_COMBINATIONS: usize = 24;
+pub(crate) const MAX_COMBINATIONS: usize = 24;
 
 /// A host and a path that the client may have used.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(crate) fn called<B>(request: &Request<B>, public_url: Option<&str>) -> Vec<C
         })
     });
     let others = combined.filter(|called| *called != arrived);
-    others.take(MOST_COMBINATIONS).collect()
+    others.take(MAX_COMBINATIONS).collect()
 }
 
 /// The known names of the service, each with and without its port.
@@ -134,7 +134,7 @@ mod tests {
             ("x-forwarded-proto", &long),
         ];
         let forms = called_at("/", &headers, Some("https://public.example:1/sqs"));
-        assert_eq!(forms.len(), MOST_COMBINATIONS);
+        assert_eq!(forms.len(), MAX_COMBINATIONS);
         assert_eq!(called_at("/", &[], None), []);
     }
 

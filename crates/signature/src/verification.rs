@@ -22,7 +22,7 @@ const VALID_SECONDS: u64 = 15 * 60;
 const CONTENT_HASH: HeaderName = HeaderName::from_static("x-amz-content-sha256");
 pub(crate) const SIGNED_AT: HeaderName = HeaderName::from_static("x-amz-date");
 /// Longer than any valid combination of access key, region and service.
-const MOST_SCOPE_BYTES: usize = 512;
+const MAX_SCOPE_BYTES: usize = 512;
 
 /// The signature of a request and the identity that it claims, which must not be trusted before [`Claim::check`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -301,7 +301,7 @@ impl Parts {
         if headers.get_all(HOST).iter().count() > 1 {
             return Err(incomplete("The request has more than one host."));
         }
-        if credential.len() > MOST_SCOPE_BYTES {
+        if credential.len() > MAX_SCOPE_BYTES {
             return Err(incomplete("The credential is too long."));
         }
         // Access keys may contain slashes.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Method, Request, Response, StatusCode};
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_sqs::shared::{called_by, parameters, write_text};
 use zonemq_sqs::{Defaults, Denial, Identity, OutcomeCode};
@@ -93,7 +93,7 @@ pub fn decode(
     Ok(Call {
         operation,
         is_unsigned: *identity == Identity::Anonymous,
-        asked_by: command.changes_queues().then_some(caller.asked_by),
+        requester: command.changes_queues().then_some(caller.requester),
         command: Some(command),
         answer,
     })
@@ -121,7 +121,7 @@ pub struct Call {
     operation: Operation,
     is_unsigned: bool,
     command: Option<Command>,
-    asked_by: Option<AskedBy>,
+    requester: Option<Requester>,
     answer: ResponseEncoder,
 }
 
@@ -137,8 +137,8 @@ impl Call {
     }
 
     /// Moves the caller's identity out. Present for management commands only.
-    pub fn take_asked_by(&mut self) -> Option<AskedBy> {
-        self.asked_by.take()
+    pub fn take_requester(&mut self) -> Option<Requester> {
+        self.requester.take()
     }
 
     /// The response for this reply of the state.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 /// SNS's limit on retries.
-const MOST_RETRIES: u32 = 100;
+const MAX_RETRIES: u32 = 100;
 const LONGEST_DELAY_SECONDS: u64 = 3_600;
 /// The maximum total time of all retries.
 const LONGEST: Duration = Duration::from_hours(1);
@@ -115,7 +115,7 @@ impl DeliveryPolicy {
         let number = |name: &str| retries[name].as_u64();
         let count = |name: &str| {
             let count = number(name).map(|count| u32::try_from(count).unwrap_or(u32::MAX));
-            count.map(|count| count.min(MOST_RETRIES))
+            count.map(|count| count.min(MAX_RETRIES))
         };
         let delay = |name: &str| {
             let delay = number(name).map(|delay| delay.min(LONGEST_DELAY_SECONDS));

@@ -184,7 +184,7 @@ fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
         TopicError::TokenIsOfOtherTopic => Error::invalid("Topic"),
         TopicError::ContractIsInvalid { why } => Error::invalid(format!("Contract Reason: {why}")),
         TopicError::ContractIsBroken { why } => Error::invalid(format!("Message Reason: {why}")),
-        TopicError::NoWebServer => Error::invalid(
+        TopicError::NoHttpEndpoint => Error::invalid(
             "DeliveryPolicy: only subscriptions of web servers can have this attribute",
         ),
         TopicError::DeadLetterQueueOfOtherType => {

@@ -14,7 +14,7 @@ use crate::error::{Error, Kind};
 use crate::message::publications;
 use crate::parameters::Parameters;
 
-const MOST_ENTRIES: usize = 10;
+const MAX_ENTRIES: usize = 10;
 const ID_CHARACTERS: usize = 80;
 
 fn topic(input: &Parameters, caller: &CalledBy) -> Result<TopicKey, Error> {
@@ -86,7 +86,7 @@ pub(crate) fn batch(
             "The batch request doesn't contain any entries.",
         );
     }
-    if entries.len() > MOST_ENTRIES {
+    if entries.len() > MAX_ENTRIES {
         return refuse(
             Kind::TooManyEntriesInBatchRequest,
             "The batch request contains more entries than permissible.",

@@ -40,10 +40,10 @@ pub(crate) fn subscribe(
     let subscriber =
         subscriber.map_err(|wrong| Error::invalid(format!("Attributes Reason: {wrong}")))?;
     let (of, called_at) = (topic.clone(), caller.endpoint.clone());
-    let is_web_server = matches!(subscriber.endpoint, Endpoint::Http(_));
+    let is_http_endpoint = matches!(subscriber.endpoint, Endpoint::Http(_));
     let subscriber = Box::new(subscriber);
-    let command = if is_web_server && called_at.len() <= URL_BYTES {
-        TopicCommand::SubscribeWebServer {
+    let command = if is_http_endpoint && called_at.len() <= URL_BYTES {
+        TopicCommand::SubscribeHttpEndpoint {
             topic: of,
             subscriber,
             called_at,
@@ -305,7 +305,7 @@ pub(crate) fn describe(
 
 /// The protocol and the endpoint of a subscriber.
 fn endpoint_of(subscriber: &Subscriber) -> (&'static str, String) {
-    match &subscriber.web_server {
+    match &subscriber.http_endpoint {
         Some(server) => (server.scheme().as_str(), without_password(&server.url)),
         None => ("sqs", arn_of_queue(&subscriber.subscription.queue)),
     }
@@ -359,7 +359,7 @@ fn attributes(subscriber: &Subscriber) -> Vec<(&'static str, String)> {
         let policy = json!({"deadLetterTargetArn": arn_of_queue(queue)});
         attributes.push(("RedrivePolicy", policy.to_string()));
     }
-    let policy = subscriber.web_server.as_ref();
+    let policy = subscriber.http_endpoint.as_ref();
     if let Some(policy) = policy.and_then(|server| server.delivery_policy.clone()) {
         attributes.push(("DeliveryPolicy", policy));
     }

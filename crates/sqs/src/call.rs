@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::{Request, Response};
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::ReceivedMessage;
@@ -71,7 +71,7 @@ pub fn decode_for(
         operation,
         names_region: caller.names_region,
         unsigned_url: is_unsigned.then(|| format!("{}{}", caller.endpoint(), caller.path)),
-        asked_by: asks_for_a_change.then(|| caller.asked_by()),
+        requester: asks_for_a_change.then(|| caller.requester()),
         command,
         completion,
     })
@@ -87,7 +87,7 @@ pub struct Call {
     /// The URL of an unsigned request, which AWS repeats when it denies access.
     unsigned_url: Option<String>,
     command: Option<Command>,
-    asked_by: Option<AskedBy>,
+    requester: Option<Requester>,
     completion: Completion,
 }
 
@@ -114,8 +114,8 @@ impl Call {
     }
 
     /// Moves the caller's identity out. Present for management commands only.
-    pub fn take_asked_by(&mut self) -> Option<AskedBy> {
-        self.asked_by.take()
+    pub fn take_requester(&mut self) -> Option<Requester> {
+        self.requester.take()
     }
 
     /// Lets a send compute the MD5 sum of its body together with concurrent ones, which is faster.

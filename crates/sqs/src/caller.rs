@@ -5,7 +5,7 @@ use bytes::Bytes;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, Request};
 use memchr::{memchr2, memmem};
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
+use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::Cooldown;
 use zonemq_queue::ids::QueueKey;
 
@@ -33,7 +33,7 @@ pub enum Identity {
         /// The region that the request was signed for.
         region: String,
         /// Whether the operator's key or a client's access key signed it.
-        who: Proven,
+        who: VerifiedIdentity,
     },
 }
 
@@ -116,13 +116,13 @@ impl<'r> Caller<'r> {
     }
 
     /// The caller's identity, for the audit trail of changes.
-    pub(crate) fn asked_by(&self) -> AskedBy {
+    pub(crate) fn requester(&self) -> Requester {
         let is_possible = |key: &&str| key.len() <= limits::ACCESS_KEY_BYTES;
-        AskedBy {
+        Requester {
             account: self.account.to_owned(),
             principal: self.access_key.filter(is_possible).map(str::to_owned),
             transport: transport(self.request),
-            ..AskedBy::default()
+            ..Requester::default()
         }
     }
 

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Request, Response};
-use zonemq_queue::cluster::asked_by::Proven;
+use zonemq_queue::cluster::requester::VerifiedIdentity;
 use zonemq_queue::ids::partition_of;
 
 use crate::caller::{Identity, unverified};
@@ -55,8 +55,8 @@ impl CallerIdentity {
                 who,
             } => {
                 let name = match who {
-                    Proven::User(name) => Cow::from(format!("user/{name}")),
-                    Proven::Root | Proven::Anonymous => Cow::from("root"),
+                    VerifiedIdentity::User(name) => Cow::from(format!("user/{name}")),
+                    VerifiedIdentity::Root | VerifiedIdentity::Anonymous => Cow::from("root"),
                 };
                 (
                     account.as_str(),
@@ -114,7 +114,7 @@ mod tests {
             account: "222222222222".to_owned(),
             access_key: "AKIA1".to_owned(),
             region: "us-east-1".to_owned(),
-            who: Proven::User("shop".to_owned()),
+            who: VerifiedIdentity::User("shop".to_owned()),
         });
         let response = signed.unwrap().into_response("r-1");
         let xml = std::str::from_utf8(response.body()).unwrap();

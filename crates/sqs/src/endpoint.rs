@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use bytes::Bytes;
 use http::Request;
 use http::header::{HOST, HeaderName};
-use zonemq_queue::cluster::asked_by::Transport;
+use zonemq_queue::cluster::requester::Transport;
 
 use crate::defaults::Defaults;
 

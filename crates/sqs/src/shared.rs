@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use http::Request;
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 
 use crate::caller::{Caller, Identity};
 use crate::defaults::Defaults;
@@ -30,7 +30,7 @@ pub struct CalledBy {
     /// The base URL of the service as the caller sees it, without a trailing slash.
     pub endpoint: String,
     /// The caller's identity, for the audit trail of changes.
-    pub asked_by: AskedBy,
+    pub requester: Requester,
     /// Whether access policies apply. They do if the server requires signatures.
     pub policies_apply: bool,
     /// Whether a subscription may name its queue by a URL, as emulators allow.
@@ -46,7 +46,7 @@ pub fn called_by(request: &Request<Bytes>, defaults: &Defaults, identity: &Ident
         account: caller.account.to_owned(),
         region: caller.region.to_owned(),
         endpoint: caller.endpoint().to_string(),
-        asked_by: caller.asked_by(),
+        requester: caller.requester(),
         policies_apply: caller.policies_apply,
         reads_emulator_urls: caller.reads_emulator_urls,
         trace_header: caller.trace_header.map(str::to_owned),

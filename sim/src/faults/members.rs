@@ -20,9 +20,9 @@ impl Injector {
         active.hosts.retain(|index| !is_leaving(index));
         active.hosts.truncate(1);
         // One of the first nodes must stay, because clients only know these.
-        let founders = cluster.founders();
-        let leave = (0..founders).filter(|index| is_leaving(&HostIndex(*index)));
-        let is_last = leave.count() + 1 >= founders;
+        let initial_nodes = cluster.initial_nodes();
+        let leave = (0..initial_nodes).filter(|index| is_leaving(&HostIndex(*index)));
+        let is_last = leave.count() + 1 >= initial_nodes;
         if is_last || !has_room(cluster) {
             active.hosts.clear();
         }
@@ -100,5 +100,5 @@ impl Injector {
 }
 
 fn has_room(cluster: &Cluster) -> bool {
-    cluster.hosts.len() < cluster.founders() + MAX_NEW_NODES
+    cluster.hosts.len() < cluster.initial_nodes() + MAX_NEW_NODES
 }

@@ -2,7 +2,7 @@
 
 use rand::Rng;
 use rand::seq::SliceRandom;
-use zonemq_node::Rules;
+use zonemq_node::RulesVersion;
 use zonemq_world::World;
 
 use super::injector::Injector;
@@ -35,7 +35,7 @@ impl Injector {
     fn upgrade(&mut self, cluster: &mut Cluster) {
         cluster.builds = Builds::Newest;
         for index in cluster.indexes() {
-            if cluster.host(index).build.knows() < Rules::NEWEST {
+            if cluster.host(index).build.knows() < RulesVersion::NEWEST {
                 cluster.crash(index, Crash::Process);
                 cluster.host(index).build.upgrade();
                 let what = format!("{} is upgraded", cluster.host(index).name);

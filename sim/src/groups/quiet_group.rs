@@ -19,7 +19,7 @@ const SEGMENT_BYTES: usize = 64 << 10;
 /// How many segments the busy group fills.
 const WRITTEN_SEGMENTS: usize = 80;
 /// The live messages fit into one segment. The others are the latest ones, and those that wait for a snapshot.
-const MOST_SEGMENTS: usize = 24;
+const MAX_SEGMENTS: usize = 24;
 
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
@@ -62,7 +62,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             .iter()
             .map(|(_, it)| it.len())
             .sum();
-        if bytes > MOST_SEGMENTS * SEGMENT_BYTES {
+        if bytes > MAX_SEGMENTS * SEGMENT_BYTES {
             violations.push(format!(
                 "size of the log: {} stores {bytes} bytes for {} small messages",
                 host.name,

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use tokio::time::timeout;
 use zonemq_keys::{AccessKey, ClusterKey, Secret};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven, Transport};
+use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
@@ -86,7 +86,7 @@ struct ValidKey {
     /// Creation time: an earlier key may have had the same id.
     version: Millis,
     sealed_secret: Vec<u8>,
-    who: Proven,
+    who: VerifiedIdentity,
 }
 
 impl Authenticator {
@@ -108,7 +108,7 @@ impl Authenticator {
     /// Whether unsigned requests are rejected.
     pub(crate) fn requires_signatures(&self, group: &Group) -> bool {
         match self.mode {
-            Authentication::AsFounded { asks } => group.read(|state: &State| {
+            Authentication::AsBootstrapped { asks } => group.read(|state: &State| {
                 state.access_keys().requires_signatures() || (asks && state.is_new())
             }),
             Authentication::Off | Authentication::Advise => false,
@@ -125,7 +125,7 @@ impl Authenticator {
         now: impl FnOnce() -> Now,
     ) -> Result<CallerClaim, Denied> {
         let group = router.groups.cluster();
-        if matches!(self.mode, Authentication::AsFounded { .. })
+        if matches!(self.mode, Authentication::AsBootstrapped { .. })
             && group.read(State::is_new)
             && group.status().copy != CopyState::Complete
         {
@@ -184,7 +184,7 @@ impl Authenticator {
 
     /// Records in a new cluster that it requires signatures. This must precede its first queue, topic or queue group.
     pub(crate) async fn record_requirement(&self, router: &Router) -> Result<(), String> {
-        if self.mode != (Authentication::AsFounded { asks: true }) {
+        if self.mode != (Authentication::AsBootstrapped { asks: true }) {
             return Ok(());
         }
         let group = router.groups.cluster();
@@ -280,7 +280,7 @@ impl Authenticator {
             account: self.account.clone(),
             access_key: root.id.clone(),
             region: self.region.clone(),
-            who: Proven::Root,
+            who: VerifiedIdentity::Root,
         })
     }
 
@@ -303,7 +303,7 @@ impl Authenticator {
                 account: self.account.clone(),
                 version: Millis(0),
                 sealed_secret: Vec::new(),
-                who: Proven::Root,
+                who: VerifiedIdentity::Root,
             });
         }
         let group = router.groups.cluster();
@@ -323,7 +323,7 @@ impl Authenticator {
                 account: stored.account,
                 version: stored.created_at,
                 sealed_secret: stored.sealed_secret,
-                who: Proven::User(stored.user),
+                who: VerifiedIdentity::User(stored.user),
             }),
             KeyStatus::Inactive => Err(unknown_key()),
         }
@@ -414,10 +414,10 @@ pub(crate) fn verified_caller(
     identity: Identity,
     transport: Transport,
     defaults: &Defaults,
-) -> Option<AskedBy> {
+) -> Option<Requester> {
     let (account, principal, who) = match identity {
         Identity::Unverified => return None,
-        Identity::Anonymous => (defaults.account.clone(), None, Proven::Anonymous),
+        Identity::Anonymous => (defaults.account.clone(), None, VerifiedIdentity::Anonymous),
         Identity::Signed {
             account,
             access_key,
@@ -425,12 +425,12 @@ pub(crate) fn verified_caller(
             ..
         } => (account, Some(access_key), who),
     };
-    Some(AskedBy {
+    Some(Requester {
         account,
         principal,
-        proven: Some(who),
+        verified: Some(who),
         transport,
-        ..AskedBy::default()
+        ..Requester::default()
     })
 }
 

@@ -16,8 +16,8 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven, Transport};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
@@ -130,20 +130,20 @@ async fn explain<W: World>(
 /// `None` if the queue does not exist.
 pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> Option<String> {
     let queue = question.queue();
-    let by = AskedBy {
+    let by = Requester {
         account: question.account,
         principal: None,
         address: question.address,
-        proven: Some(match question.user {
-            Some(user) => Proven::User(user),
-            None => Proven::Anonymous,
+        verified: Some(match question.user {
+            Some(user) => VerifiedIdentity::User(user),
+            None => VerifiedIdentity::Anonymous,
         }),
         transport: if question.tls {
             Transport::Tls
         } else {
             Transport::Plain
         },
-        ..AskedBy::default()
+        ..Requester::default()
     };
     let now = replica.group.time().now();
     replica.read_with_keys(|states| {
@@ -285,7 +285,10 @@ async fn check_policy<W: World>(node: &NodeState<W>, policy: &str) -> Result<(),
         error_response(StatusCode::BAD_REQUEST, &format!("the policy: {error}"))
     })?;
     if needs_next_rules(Kind::Identity, policy)
-        && !node.router.rules_support(Rules::know_partitions).await
+        && !node
+            .router
+            .rules_support(RulesVersion::supports_partitions)
+            .await
     {
         return Err(error_response(
             StatusCode::SERVICE_UNAVAILABLE,

@@ -6,7 +6,7 @@ use std::task::Poll;
 
 use axum::http::Response;
 use bytes::Bytes;
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
+use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
@@ -33,7 +33,7 @@ pub(crate) async fn answer<W: World>(
     node: &NodeState<W>,
     caller: IpAddr,
     mut call: Call,
-    by: Option<Box<AskedBy>>,
+    by: Option<Box<Requester>>,
     request_id: &str,
 ) -> Result<Response<Bytes>, Box<Missed>> {
     if matches!(call, Call::Topics(_)) && !node.router.supports_topics().await {
@@ -53,18 +53,20 @@ pub(crate) async fn answer<W: World>(
     {
         return Ok(call.unavailable(&why, request_id));
     }
-    let policies_apply = by.as_ref().is_some_and(|by| by.proven.is_some());
+    let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
     if let Err(why) = service_call::adapt_to_rules(&mut command, router, policies_apply).await {
         return Ok(call.unavailable(why, request_id));
     }
-    let mut asked_by = by.or_else(|| call.take_asked_by().map(Box::new));
-    if let Some(by) = &mut asked_by {
+    let mut requester = by.or_else(|| call.take_requester().map(Box::new));
+    if let Some(by) = &mut requester {
         by.address = Some(caller);
     }
-    let reply = router.execute_borrowed(&command, asked_by.as_deref()).await;
+    let reply = router
+        .execute_borrowed(&command, requester.as_deref())
+        .await;
     if let Ok(Err(error)) = &reply
         && let Some(queue) = command.queue()
-        && may_mean_no_queue(error, asked_by.as_deref())
+        && may_mean_no_queue(error, requester.as_deref())
     {
         let (queue, error) = (queue.clone(), error.clone());
         return Err(Box::new(Missed { queue, call, error }));
@@ -97,10 +99,12 @@ pub(crate) async fn answer<W: World>(
 }
 
 /// Anonymous callers are denied access whether or not the queue exists.
-fn may_mean_no_queue(error: &CommandError, by: Option<&AskedBy>) -> bool {
+fn may_mean_no_queue(error: &CommandError, by: Option<&Requester>) -> bool {
     match error {
         CommandError::QueueDoesNotExist => true,
-        CommandError::AccessDenied(_) => by.is_some_and(|by| by.proven == Some(Proven::Anonymous)),
+        CommandError::AccessDenied(_) => {
+            by.is_some_and(|by| by.verified == Some(VerifiedIdentity::Anonymous))
+        }
         _ => false,
     }
 }

@@ -6,7 +6,7 @@ use axum::http::header::ORIGIN;
 use axum::http::{Request, Response, StatusCode};
 use bytes::Bytes;
 use hyper::body::Incoming;
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::MessageId;
 use zonemq_recording::{What, micros};
@@ -29,7 +29,7 @@ const UNKNOWN: &str = "unknown";
 /// A valid request.
 struct Decoded {
     call: Call,
-    by: Option<Box<AskedBy>>,
+    by: Option<Box<Requester>>,
     /// Present if the request may mean another queue than the one that it names.
     kept: Option<Box<KeptRequest>>,
 }

@@ -15,7 +15,7 @@ use axum::http::{Request, Response};
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use tokio::time::timeout;
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
@@ -75,7 +75,7 @@ pub(super) async fn answer<W: World>(
     node: &NodeState<W>,
     caller: IpAddr,
     mut call: Call,
-    by: Option<Box<AskedBy>>,
+    by: Option<Box<Requester>>,
     kept: &KeptRequest,
     request_id: &str,
 ) -> Response<Bytes> {

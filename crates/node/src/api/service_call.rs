@@ -2,8 +2,8 @@
 
 use axum::http::{Request, Response};
 use bytes::Bytes;
-use zonemq_queue::cluster::asked_by::AskedBy;
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::requester::Requester;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::{Publication, TopicCommand};
@@ -65,14 +65,18 @@ pub(crate) async fn adapt_to_rules(
 ) -> Result<(), &'static str> {
     if policies_apply
         && NewPolicy::of(command).is_some_and(NewPolicy::needs_next_rules)
-        && !router.rules_support(Rules::know_partitions).await
+        && !router
+            .rules_support(RulesVersion::supports_partitions)
+            .await
     {
         return Err(NEEDS_NEXT_RULES);
     }
     match command {
         Command::Topic(about)
             if about.sets_extended_filter()
-                && !router.rules_support(Rules::know_extended_filters).await =>
+                && !router
+                    .rules_support(RulesVersion::supports_extended_filters)
+                    .await =>
         {
             return Err(
                 "Filter policies can have wildcards and nested match types ten minutes after all nodes run a release \
@@ -95,7 +99,7 @@ pub(crate) async fn adapt_to_rules(
         Command::Topic(about) if !supports_subscription_links(router) => {
             let earlier = match about.as_ref() {
                 // As in earlier releases, its links lead to the node that delivers messages.
-                TopicCommand::SubscribeWebServer {
+                TopicCommand::SubscribeHttpEndpoint {
                     topic, subscriber, ..
                 } => Some(TopicCommand::SubscribeWith {
                     topic: topic.clone(),
@@ -130,13 +134,13 @@ fn supports_subscription_links(router: &Router) -> bool {
         .groups
         .cluster()
         .read(rules)
-        .know_subscription_links()
+        .supports_subscription_links()
 }
 
 fn subscribes_https(command: &TopicCommand) -> bool {
     match command {
         TopicCommand::SubscribeWith { subscriber, .. }
-        | TopicCommand::SubscribeWebServer { subscriber, .. } => match &subscriber.endpoint {
+        | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => match &subscriber.endpoint {
             Endpoint::Http(url) => Scheme::of(url) == Some(Scheme::Https),
             Endpoint::Queue(_) => false,
         },
@@ -170,10 +174,10 @@ impl Call {
         }
     }
 
-    pub(crate) fn take_asked_by(&mut self) -> Option<AskedBy> {
+    pub(crate) fn take_requester(&mut self) -> Option<Requester> {
         match self {
-            Call::Queues(call) => call.take_asked_by(),
-            Call::Topics(call) => call.take_asked_by(),
+            Call::Queues(call) => call.take_requester(),
+            Call::Topics(call) => call.take_requester(),
             Call::Identity(_) => None,
         }
     }

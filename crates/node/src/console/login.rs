@@ -7,7 +7,7 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::header::SET_COOKIE;
 use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
-use zonemq_queue::cluster::asked_by::Transport;
+use zonemq_queue::cluster::requester::Transport;
 use zonemq_world::World;
 
 use crate::access::local_request::is_this_machine;

@@ -4,7 +4,7 @@
 use std::sync::{Arc, OnceLock};
 
 use zonemq_keys::MasterKey;
-use zonemq_queue::cluster::rules::{Cluster, Rules};
+use zonemq_queue::cluster::rules::{Cluster, RulesVersion};
 use zonemq_queue::command::{Command, MasterKeyError, Outcome, Reply};
 use zonemq_queue::message::Content;
 use zonemq_queue::messages::encrypted_body::EncryptedBody;
@@ -51,7 +51,7 @@ impl Encryption {
     }
 
     /// Whether bodies should be encrypted under these rules, and this node does not know the cluster's key yet.
-    pub(crate) fn lacks_key(&self, rules: Rules) -> bool {
+    pub(crate) fn lacks_key(&self, rules: RulesVersion) -> bool {
         self.mode == BodyEncryption::On
             && rules.deduplicate_by_body()
             && self.keyring.can_create_key()

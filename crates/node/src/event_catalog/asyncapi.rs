@@ -76,7 +76,7 @@ fn id(kind: &str, region: &str, account: &str, name: &str) -> String {
 }
 
 fn id_of(subscriber: &Subscriber) -> String {
-    match &subscriber.web_server {
+    match &subscriber.http_endpoint {
         Some(_) => format!("http.{}", subscriber.id),
         None => id_of_queue(&subscriber.subscription.queue),
     }
@@ -128,7 +128,7 @@ fn message(topic: &TopicDetails) -> Value {
 /// The subscription as an operation that receives messages.
 fn operation(subscriber: &Subscriber, topic: &str) -> Value {
     let subscription = &subscriber.subscription;
-    let (protocol, endpoint) = match &subscriber.web_server {
+    let (protocol, endpoint) = match &subscriber.http_endpoint {
         Some(server) => (
             server.scheme().as_str(),
             json!({"url": without_password(&server.url)}),

@@ -71,7 +71,7 @@ impl SubscriberInfo {
     fn of(subscriber: Subscriber, waiting: u64) -> SubscriberInfo {
         let pending = !subscriber.is_confirmed();
         let subscription = subscriber.subscription;
-        let server = subscriber.web_server.as_ref();
+        let server = subscriber.http_endpoint.as_ref();
         SubscriberInfo {
             id: subscriber.id.to_string(),
             protocol: server.map_or("sqs", |server| server.scheme().as_str()),
@@ -121,7 +121,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
         let contract = topic.attributes.get("Contract");
         let subscribers = topic.subscribers.into_iter().map(|subscriber| {
             let queue = &subscriber.subscription.queue;
-            let waiting = match subscriber.web_server {
+            let waiting = match subscriber.http_endpoint {
                 Some(_) => state.messages_in(queue),
                 None => 0,
             };

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
-use zonemq_queue::directory::MOST_QUEUE_GROUPS;
-use zonemq_queue::ids::GroupNumber;
+use zonemq_queue::directory::MAX_QUEUE_GROUPS;
+use zonemq_queue::ids::GroupId;
 
 /// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
 /// The channels from one group, by receiving group. Clones share them.
 #[derive(Clone, Debug)]
-pub(crate) struct Arrivals(Arc<BTreeMap<GroupNumber, Channel>>);
+pub(crate) struct Arrivals(Arc<BTreeMap<GroupId, Channel>>);
 
 #[derive(Debug, Default)]
 struct Channel {
@@ -34,18 +34,18 @@ struct Progress {
 impl Default for Arrivals {
     /// For all groups that a cluster can have.
     fn default() -> Arrivals {
-        Arrivals::new((0..=MOST_QUEUE_GROUPS).map(GroupNumber))
+        Arrivals::new((0..=MAX_QUEUE_GROUPS).map(GroupId))
     }
 }
 
 impl Arrivals {
-    fn new(receivers: impl Iterator<Item = GroupNumber>) -> Arrivals {
+    fn new(receivers: impl Iterator<Item = GroupId>) -> Arrivals {
         let channels = receivers.map(|group| (group, Channel::default()));
         Arrivals(Arc::new(channels.collect()))
     }
 
     /// Waits until the items before these numbers have arrived, except in channels that are stalled.
-    pub(super) async fn wait_for(&self, ends: &BTreeMap<GroupNumber, u64>) {
+    pub(super) async fn wait_for(&self, ends: &BTreeMap<GroupId, u64>) {
         let channels = ends
             .iter()
             .filter_map(|(to, end)| Some((self.0.get(to)?, *end)));
@@ -64,14 +64,14 @@ impl Arrivals {
         let _ = timeout(LONGEST_WAIT, all).await;
     }
 
-    pub(super) fn note_appended(&self, to: GroupNumber) {
+    pub(super) fn note_appended(&self, to: GroupId) {
         if let Some(channel) = self.0.get(&to) {
             channel.appended.notify_one();
         }
     }
 
     /// For an empty channel, which is not stalled. Returns at once if something was appended since the last call.
-    pub(super) async fn until_appended(&self, to: GroupNumber) {
+    pub(super) async fn until_appended(&self, to: GroupId) {
         self.change(to, |now| now.is_stalled = false);
         match self.0.get(&to) {
             Some(channel) => channel.appended.notified().await,
@@ -80,7 +80,7 @@ impl Arrivals {
     }
 
     /// A channel that gets further is not stalled any more.
-    pub(super) fn note_arrived(&self, to: GroupNumber, end: u64) {
+    pub(super) fn note_arrived(&self, to: GroupId, end: u64) {
         self.change(to, |now| {
             if end > now.end {
                 let is_stalled = false;
@@ -89,11 +89,11 @@ impl Arrivals {
         });
     }
 
-    pub(super) fn note_stalled(&self, to: GroupNumber) {
+    pub(super) fn note_stalled(&self, to: GroupId) {
         self.change(to, |now| now.is_stalled = true);
     }
 
-    fn change(&self, to: GroupNumber, change: impl FnOnce(&mut Progress)) {
+    fn change(&self, to: GroupId, change: impl FnOnce(&mut Progress)) {
         if let Some(channel) = self.0.get(&to) {
             channel.progress.send_modify(change);
         }
@@ -106,10 +106,10 @@ mod tests {
 
     use super::*;
 
-    const ONE: GroupNumber = GroupNumber(1);
-    const TWO: GroupNumber = GroupNumber(2);
+    const ONE: GroupId = GroupId(1);
+    const TWO: GroupId = GroupId(2);
 
-    async fn wait_time(arrivals: &Arrivals, ends: &[(GroupNumber, u64)]) -> Duration {
+    async fn wait_time(arrivals: &Arrivals, ends: &[(GroupId, u64)]) -> Duration {
         let start = Instant::now();
         arrivals.wait_for(&ends.iter().copied().collect()).await;
         start.elapsed()

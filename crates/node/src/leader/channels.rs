@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::command::{Command, CommandError, Outcome};
-use zonemq_queue::ids::{GroupNumber, QueueKey};
+use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::message::ContentPlace;
 use zonemq_raft::ProposeError;
 use zonemq_world::World;
@@ -78,7 +78,7 @@ async fn find_missing_queues(router: &Router, service: &LeaderService) {
 struct Channel<'n> {
     router: &'n Router,
     from: &'n LeaderService,
-    to: GroupNumber,
+    to: GroupId,
 }
 
 /// The latest answer without refusals, which is not in the log yet.

@@ -1,7 +1,7 @@
 //! Requests of a router to the leader, and the replies. These types define the format on the link between nodes.
 
 use serde::{Deserialize, Serialize};
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::time::Seconds;
@@ -15,15 +15,15 @@ pub(crate) enum LeaderRequest {
     /// to all later requests in memory.
     Wait(Box<WaitingReceiver>),
     /// Execute a command, and record its caller. Since rules 2.
-    ExecuteFor(Box<AskedBy>, Box<Request>),
+    ExecuteFor(Box<Requester>, Box<Request>),
     /// Check what a command requires of the queues of this group, without executing it. Only in clusters with queue
     /// groups.
-    Check(Option<Box<AskedBy>>, Box<Command>),
+    Check(Option<Box<Requester>>, Box<Command>),
     /// Wait until the leader's node has applied this entry of the cluster's own group, and its group goes by that.
     /// Leaders of earlier releases do not know it: with one group, it is sent for `/admin/reset` only.
     CatchUp(u64),
     /// Execute a command that [spans groups](Command::spans_groups), for a router that has taken care of the others.
-    ExecutePart(Option<Box<AskedBy>>, Box<Request>),
+    ExecutePart(Option<Box<Requester>>, Box<Request>),
 }
 
 /// A waiting receiver.

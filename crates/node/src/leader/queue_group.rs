@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::GroupNumber;
+use zonemq_queue::ids::GroupId;
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, ProposeError};
 
@@ -57,7 +57,7 @@ impl QueueGroup {
             if !directory.is_in_force() {
                 return Err(ProposeError::NotLeader { leader: None });
             }
-            let group = GroupNumber(service.group.id().0);
+            let group = GroupId(service.group.id().0);
             let command = GroupCommand::SetDirectory { group, directory };
             service.maintain(command).await?;
         }

@@ -74,7 +74,7 @@ impl Ticket {
             },
             // This ticket is open, so there is a first one.
             finished_below: numbers.open.front().copied().unwrap_or(self.sequence),
-            asked_by: None,
+            requester: None,
             command,
         })
     }

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
-use zonemq_queue::cluster::rules::{Build, Cluster, Rules};
+use zonemq_queue::cluster::rules::{Build, Cluster, RulesVersion};
 use zonemq_queue::command::Command;
 use zonemq_queue::time::Millis;
 use zonemq_raft::Role;
@@ -56,13 +56,18 @@ impl RulesUpgrade {
     fn next<W: World>(&self, node: &NodeState<W>) -> Option<Command> {
         let group = node.cluster();
         let now = group.time().now();
-        let (cluster, is_new, are_known, founding) = group.read(|state| {
+        let (cluster, is_new, are_known, cluster_id) = group.read(|state| {
             let are_known = state.members().are_known();
-            let founding = state.access_keys().cluster_id();
-            (state.cluster().clone(), state.is_new(), are_known, founding)
+            let cluster_id = state.access_keys().cluster_id();
+            (
+                state.cluster().clone(),
+                state.is_new(),
+                are_known,
+                cluster_id,
+            )
         });
-        if let Some(founding) = founding {
-            node.router.peers.know_cluster_id(founding);
+        if let Some(cluster_id) = cluster_id {
+            node.router.peers.know_cluster_id(cluster_id);
         }
         let registered = cluster.nodes.get(&self.me);
         if registered.is_none_or(|registered| registered.build != self.build) {
@@ -76,7 +81,7 @@ impl RulesUpgrade {
         let are_registered = replicas.iter().all(|node| cluster.nodes.contains_key(node));
         // Bodies are encrypted from the first message on.
         let keyring = node.encryption.keyring_without_key(&cluster);
-        let must_record_members = cluster.rules.know_members() && !are_known;
+        let must_record_members = cluster.rules.supports_members() && !are_known;
         let has_initial_data = keyring.is_none() && !must_record_members;
         let is_settled = raised.is_none() && (are_registered || !is_new) && has_initial_data;
         self.settled
@@ -87,12 +92,12 @@ impl RulesUpgrade {
             return Some(Command::AccessKey(Box::new(command)));
         }
         // Before any node can join: new nodes read it from the state.
-        if cluster.rules.know_members()
-            && founding.is_none()
+        if cluster.rules.supports_members()
+            && cluster_id.is_none()
             && leads
-            && let Some(founding) = node.router.peers.cluster_id()
+            && let Some(cluster_id) = node.router.peers.cluster_id()
         {
-            let command = AccessKeyCommand::set_cluster_id(founding);
+            let command = AccessKeyCommand::set_cluster_id(cluster_id);
             return Some(Command::AccessKey(Box::new(command)));
         }
         if must_record_members && leads {
@@ -114,7 +119,7 @@ impl RulesUpgrade {
         replicas: &BTreeSet<u64>,
         is_new: bool,
         now: Millis,
-    ) -> Option<Rules> {
+    ) -> Option<RulesVersion> {
         let holding_back = cluster.holding_back(replicas).count();
         let is_minority = || holding_back * 2 < replicas.len();
         if holding_back > 0 && !(is_injected(Bug::RaisedByMajority) && is_minority()) {
@@ -138,13 +143,13 @@ mod tests {
         let registered = |(node, knows)| {
             let build = Build {
                 release: "1".to_owned(),
-                knows: Rules(knows),
+                knows: RulesVersion(knows),
             };
             let since = Millis(1_000 * node);
             (node, Registered { build, since })
         };
         Cluster {
-            rules: Rules(1),
+            rules: RulesVersion(1),
             nodes: (1..).zip(knows).map(registered).collect(),
         }
     }
@@ -163,8 +168,8 @@ mod tests {
             upgrade.raised(cluster, &BTreeSet::from([1, 2, 3]), is_new, Millis(now))
         };
         assert_eq!(raised(&after, &all, false, 602_999), None);
-        assert_eq!(raised(&after, &all, false, 603_000), Some(Rules(2)));
-        assert_eq!(raised(&after, &all, true, 3_000), Some(Rules(2)));
+        assert_eq!(raised(&after, &all, false, 603_000), Some(RulesVersion(2)));
+        assert_eq!(raised(&after, &all, true, 3_000), Some(RulesVersion(2)));
         assert_eq!(raised(&upgrade(None), &all, false, u64::MAX), None);
         let old = cluster([2, 1, 3]);
         assert_eq!(raised(&after, &old, true, u64::MAX), None);

@@ -9,7 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until};
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::{Readiness, State};
@@ -92,7 +92,7 @@ impl LeaderService {
         if !is_part && request.command.spans_groups() && self.has_directory().await? {
             return Ok(LeaderReply::Done(Err(CommandError::NeedsDirectory)));
         }
-        let policies_apply = by.as_ref().is_some_and(|by| by.proven.is_some());
+        let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
         if let Some(by) = by {
             if let Err(mut refusal) = self.allows(&by, &request.command) {
                 // Another group has the policy that may allow it.
@@ -105,7 +105,7 @@ impl LeaderService {
                 return Ok(LeaderReply::Done(Err(refusal)));
             }
             let changes = request.command.changes_queues();
-            request.asked_by = changes.then(|| Box::new(by.for_the_log()));
+            request.requester = changes.then(|| Box::new(by.for_the_log()));
         }
         if (policies_apply || matches!(request.command, Command::AccessKey(_)))
             && let Some(policy) = NewPolicy::of(&request.command)
@@ -176,7 +176,7 @@ impl LeaderService {
     }
 
     /// Rejects commands that policies do not allow, as far as this node knows them.
-    pub(crate) fn allows(&self, by: &AskedBy, command: &Command) -> Result<(), CommandError> {
+    pub(crate) fn allows(&self, by: &Requester, command: &Command) -> Result<(), CommandError> {
         let now = self.group.time().now();
         self.read_with_keys(|states| self.authorizer.check(states, by, command, now))
     }
@@ -203,12 +203,12 @@ impl LeaderService {
     /// Only a confirmed leader knows all queues and policies of its group.
     async fn check(
         &self,
-        by: Option<Box<AskedBy>>,
+        by: Option<Box<Requester>>,
         command: Box<Command>,
     ) -> Result<LeaderReply, ProposeError> {
         self.confirm_leadership().await?;
         let allowed = by.map_or(Ok(()), |by| self.allows(&by, &command));
-        let checked = || self.group.read(|state| state.check_mentions(&command));
+        let checked = || self.group.read(|state| state.check_references(&command));
         Ok(LeaderReply::Done(allowed.and_then(|()| checked())))
     }
 

@@ -249,7 +249,7 @@ async fn change<W: World>(
     bootstrap_barrier.wait(node.cluster()).await;
     if !node
         .cluster()
-        .read(|state| state.cluster().rules.know_members())
+        .read(|state| state.cluster().rules.supports_members())
     {
         return error_response(
             StatusCode::SERVICE_UNAVAILABLE,

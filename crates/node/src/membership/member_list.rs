@@ -120,7 +120,7 @@ impl MemberList {
 pub(crate) fn initial_members(members: &[Member]) -> MemberCommand {
     let nodes = members.iter();
     let nodes = nodes.map(|member| (member.id, place_of(member)));
-    MemberCommand::Found {
+    MemberCommand::Bootstrap {
         nodes: nodes.collect(),
     }
 }

@@ -72,7 +72,7 @@ impl Reconciler {
             node.update_members(&members);
             self.applied = latest;
         }
-        if !rules.know_members() {
+        if !rules.supports_members() {
             return Round::Idle;
         }
         let me = node.config.id;

@@ -22,7 +22,7 @@ use crate::node_state::NodeState;
 /// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 /// The longest pause while the clients of a new cluster wait for its queue groups.
-const FOUNDING_PAUSE: Duration = Duration::from_millis(50);
+const BOOTSTRAP_PAUSE: Duration = Duration::from_millis(50);
 
 /// Runs until the node stops.
 pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
@@ -42,8 +42,8 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
             }
         }
         sleep(pause).await;
-        let is_urgent = members.is_founding() || node.router.awaits_queue_groups();
-        pause = (pause * 2).min(if is_urgent { FOUNDING_PAUSE } else { longest });
+        let is_urgent = members.is_bootstrapping() || node.router.awaits_queue_groups();
+        pause = (pause * 2).min(if is_urgent { BOOTSTRAP_PAUSE } else { longest });
     }
 }
 
@@ -76,10 +76,10 @@ async fn next<W: World>(
         first_placement(node, members, warnings).await?
     } else if node.cluster().led_term().is_none() {
         return None;
-    } else if members.is_founding() {
+    } else if members.is_bootstrapping() {
         let mut groups = node.groups.queue_groups().iter();
-        let are_founded = groups.all(|route| route.last_report().is_some());
-        return are_founded.then(|| Command::Group(Box::new(GroupCommand::BeginDirectory)));
+        let are_bootstrapped = groups.all(|route| route.last_report().is_some());
+        return are_bootstrapped.then(|| Command::Group(Box::new(GroupCommand::BeginDirectory)));
     } else {
         let is_ready = |id| node.reports.is_ready_for_replicas(id);
         let placement = placed(members.placement(), members, is_ready);
@@ -101,7 +101,7 @@ async fn first_placement<W: World>(
 ) -> Option<Placement> {
     let groups = node.config.queue_groups as usize;
     let rules = node.cluster().read(|state| state.cluster().rules);
-    if groups == 0 || !rules.know_queue_groups() || !members.are_known() {
+    if groups == 0 || !rules.supports_queue_groups() || !members.are_known() {
         return None;
     }
     let all = node.member_list.current();

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::interval;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::command::Event;
-use zonemq_queue::ids::GroupNumber;
+use zonemq_queue::ids;
 use zonemq_raft::{Ended, Group, GroupError, GroupId, Host, Leadership, is_replica};
 use zonemq_wal::RecoveredGroup;
 use zonemq_world::World;
@@ -82,7 +82,7 @@ struct Keeper<W: World> {
 
 impl<W: World> Keeper<W> {
     fn route(&self) -> &Route {
-        self.node.groups.route(GroupNumber(self.id.0))
+        self.node.groups.route(ids::GroupId(self.id.0))
     }
 
     async fn run(self, mut log: RecoveredGroup) -> Ended {
@@ -139,7 +139,7 @@ impl<W: World> Keeper<W> {
             self.until_wanted(log.purged.is_some()).await;
         }
         let mut config = node.config.of_group(self.id);
-        (config.bootstrap, config.voters) = match self.founding_voters().await {
+        (config.bootstrap, config.voters) = match self.initial_voters().await {
             Some(voters) => (true, voters.into_iter().collect()),
             None => (false, node.member_list.replicas(&node.cluster().members())),
         };
@@ -152,12 +152,13 @@ impl<W: World> Keeper<W> {
 
     /// The voters, if this node is to found the group. Only a current copy of the cluster's own group can tell: a node
     /// with an emptied disk passes through the time of the founding again.
-    async fn founding_voters(&self) -> Option<Vec<u64>> {
+    async fn initial_voters(&self) -> Option<Vec<u64>> {
         let node = &self.node;
         let voters = |members: &Members| {
             let voters = wanted_voters(members, self.id);
-            let is_founder = members.is_founding() && voters.first() == Some(&node.config.id);
-            is_founder.then(|| voters.to_vec())
+            let is_bootstrap_node =
+                members.is_bootstrapping() && voters.first() == Some(&node.config.id);
+            is_bootstrap_node.then(|| voters.to_vec())
         };
         let voters = || node.cluster().read(|state| voters(state.members()));
         voters()?;

@@ -1,9 +1,9 @@
 //! Requests that concern all groups: lists, and changes of the cluster's own group that the others must know.
 
 use futures_util::future::{join_all, try_join_all};
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
-use zonemq_queue::ids::GroupNumber;
+use zonemq_queue::ids::GroupId;
 
 use super::router::{Router, Unavailable};
 use crate::leader::service::LeaderService;
@@ -15,9 +15,9 @@ impl Router {
         &self,
         command: &Command,
         limit: u16,
-        asked_by: Option<&AskedBy>,
+        requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        let ask = |route| self.execute_part(route, command, asked_by);
+        let ask = |route| self.execute_part(route, command, requester);
         let pages = try_join_all(self.groups.routes_to_queues().map(ask)).await?;
         let merged = pages.into_iter().reduce(|all, page| {
             let mut all = all?;
@@ -36,7 +36,7 @@ impl Router {
             return Ok(());
         }
         let index = self
-            .catch_up(self.groups.route(GroupNumber::CLUSTER), 0)
+            .catch_up(self.groups.route(GroupId::CLUSTER), 0)
             .await?;
         let each = self
             .groups
@@ -50,7 +50,7 @@ impl Router {
 
     /// Waits until this node's replica of a group has applied all that was committed before.
     pub(crate) async fn until_current(&self, service: &LeaderService) -> Result<(), Unavailable> {
-        let route = self.groups.route(GroupNumber(service.group.id().0));
+        let route = self.groups.route(GroupId(service.group.id().0));
         let index = self.catch_up(route, 0).await?;
         let applied =
             tokio::time::timeout(self.request_timeout, service.group.until_applied(index));

@@ -97,7 +97,7 @@ async fn answer(groups: &Groups, group: GroupId, request: &[u8]) -> ForwardReply
 
 #[cfg(test)]
 mod tests {
-    use zonemq_queue::cluster::asked_by::AskedBy;
+    use zonemq_queue::cluster::requester::Requester;
     use zonemq_queue::command::{Command, Request};
     use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
     use zonemq_queue::time::Seconds;
@@ -114,7 +114,7 @@ mod tests {
                     sequence: 4,
                 },
                 finished_below: 2,
-                asked_by: None,
+                requester: None,
                 command: Command::AdvanceClock { millis: 9 },
             })
         };
@@ -127,9 +127,9 @@ mod tests {
             wait_time: Some(Seconds(20)),
             waited_millis: 5,
         });
-        let by = Box::new(AskedBy {
+        let by = Box::new(Requester {
             account: "0".to_owned(),
-            ..AskedBy::default()
+            ..Requester::default()
         });
         let asked: [(LeaderRequest, &[u8]); 3] = [
             (LeaderRequest::Execute(request()), &[0, 3, 4, 2, 11, 9]),

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::watch;
 use zonemq_queue::cluster::members::Members;
-use zonemq_queue::directory::{Directory, MOST_QUEUE_GROUPS};
-use zonemq_queue::ids::{GroupNumber, QueueKey, TopicKey};
+use zonemq_queue::directory::{Directory, MAX_QUEUE_GROUPS};
+use zonemq_queue::ids::{self, QueueKey, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, Leadership};
 
@@ -41,7 +41,7 @@ impl Groups {
         );
         own.set_replica(Some(cluster.clone()));
         let (mut routes, mut leaders) = (vec![own], Vec::new());
-        for id in (1..=MOST_QUEUE_GROUPS).map(GroupId) {
+        for id in (1..=MAX_QUEUE_GROUPS).map(GroupId) {
             let (leader, leadership) = watch::channel(Leadership::default());
             routes.push(Route::new(
                 id,
@@ -88,7 +88,7 @@ impl Groups {
 
     /// Waits until the directory is in force.
     pub(crate) async fn until_directory(&self) -> &Directory {
-        let is_in_force = |it: &Arc<Members>| !it.placement().is_empty() && !it.is_founding();
+        let is_in_force = |it: &Arc<Members>| !it.placement().is_empty() && !it.is_bootstrapping();
         // The sender lives as long as `self`.
         let _ = self.placed.subscribe().wait_for(is_in_force).await;
         self.directory()
@@ -100,7 +100,7 @@ impl Groups {
     }
 
     /// The way to a group of the directory.
-    pub(crate) fn route(&self, group: GroupNumber) -> &Route {
+    pub(crate) fn route(&self, group: ids::GroupId) -> &Route {
         &self.routes[group.0 as usize]
     }
 

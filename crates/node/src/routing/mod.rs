@@ -3,6 +3,6 @@
 mod all_groups;
 pub(crate) mod forwarding;
 pub(crate) mod groups;
-mod mentions;
+mod references;
 pub(crate) mod route;
 pub(crate) mod router;

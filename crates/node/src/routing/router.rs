@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::cluster::asked_by::AskedBy;
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::requester::Requester;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
-use zonemq_queue::ids::{GroupNumber, QueueKey};
+use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::Seconds;
 use zonemq_raft::{LogThrottle, Peers};
@@ -27,7 +27,7 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 /// Pause between retries, unless leadership changes.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long the first queues of a new cluster wait for its queue groups. Then they are created in its own group.
-const FOUNDING_WAIT: Duration = Duration::from_secs(5);
+const BOOTSTRAP_WAIT: Duration = Duration::from_secs(5);
 
 /// There was no reply before the deadline. The request may still take effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,9 +68,9 @@ pub(crate) struct Router {
 
 /// A request to the leader, before it gets its form for one attempt.
 enum RoutedRequest<'c> {
-    Execute(&'c Command, Option<&'c AskedBy>, Ticket),
-    ExecutePart(&'c Command, Option<&'c AskedBy>, Ticket),
-    Check(&'c Command, Option<&'c AskedBy>),
+    Execute(&'c Command, Option<&'c Requester>, Ticket),
+    ExecutePart(&'c Command, Option<&'c Requester>, Ticket),
+    Check(&'c Command, Option<&'c Requester>),
     CatchUp(u64),
     Wait {
         queue: &'c QueueKey,
@@ -83,20 +83,20 @@ impl RoutedRequest<'_> {
     /// The request of one attempt. A command has the same id each time.
     fn request(&self) -> LeaderRequest {
         match self {
-            RoutedRequest::Execute(command, asked_by, ticket) => {
+            RoutedRequest::Execute(command, requester, ticket) => {
                 let request = ticket.request((*command).clone());
-                match asked_by {
+                match requester {
                     Some(by) => LeaderRequest::ExecuteFor(Box::new((*by).clone()), request),
                     None => LeaderRequest::Execute(request),
                 }
             }
-            RoutedRequest::ExecutePart(command, asked_by, ticket) => {
+            RoutedRequest::ExecutePart(command, requester, ticket) => {
                 let request = ticket.request((*command).clone());
-                LeaderRequest::ExecutePart(asked_by.cloned().map(Box::new), request)
+                LeaderRequest::ExecutePart(requester.cloned().map(Box::new), request)
             }
             RoutedRequest::CatchUp(index) => LeaderRequest::CatchUp(*index),
-            RoutedRequest::Check(command, asked_by) => LeaderRequest::Check(
-                asked_by.cloned().map(Box::new),
+            RoutedRequest::Check(command, requester) => LeaderRequest::Check(
+                requester.cloned().map(Box::new),
                 Box::new((*command).clone()),
             ),
             RoutedRequest::Wait {
@@ -134,35 +134,35 @@ impl Router {
     pub(crate) async fn execute(
         &self,
         command: Command,
-        asked_by: Option<Box<AskedBy>>,
+        requester: Option<Box<Requester>>,
     ) -> Result<Reply, Unavailable> {
-        self.execute_borrowed(&command, asked_by.as_deref()).await
+        self.execute_borrowed(&command, requester.as_deref()).await
     }
 
     /// The same for a caller that needs the command afterwards.
     pub(crate) async fn execute_borrowed(
         &self,
         command: &Command,
-        asked_by: Option<&AskedBy>,
+        requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        let asked_by = asked_by.filter(|by| {
-            (by.proven.is_some() || command.changes_queues()) && self.records_callers()
+        let requester = requester.filter(|by| {
+            (by.verified.is_some() || command.changes_queues()) && self.records_callers()
         });
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
             && self.awaits_queue_groups()
         {
-            let _ = Box::pin(timeout(FOUNDING_WAIT, self.groups.until_directory())).await;
+            let _ = Box::pin(timeout(BOOTSTRAP_WAIT, self.groups.until_directory())).await;
         }
         loop {
             let directory = self.groups.directory();
             let home = command.group(directory);
-            let home = self.groups.route(home.unwrap_or(GroupNumber::CLUSTER));
+            let home = self.groups.route(home.unwrap_or(GroupId::CLUSTER));
             let reply = if directory.is_in_force() && command.spans_groups() {
-                Box::pin(self.execute_across(home, command, asked_by)).await?
+                Box::pin(self.execute_across(home, command, requester)).await?
             } else if directory.is_in_force() && command.confirmation_token().is_some() {
-                Box::pin(self.confirm_anywhere(home, command, asked_by)).await?
+                Box::pin(self.confirm_anywhere(home, command, requester)).await?
             } else {
-                self.execute_in(home, command, asked_by).await?
+                self.execute_in(home, command, requester).await?
             };
             if directory.is_in_force() || !matches!(reply, Err(CommandError::NeedsDirectory)) {
                 return Ok(reply);
@@ -174,7 +174,7 @@ impl Router {
     /// Whether this is a new cluster that is about to get queue groups.
     pub(crate) fn awaits_queue_groups(&self) -> bool {
         self.groups.cluster().read(|state| {
-            state.is_new() && (self.wants_queue_groups || state.members().is_founding())
+            state.is_new() && (self.wants_queue_groups || state.members().is_bootstrapping())
         })
     }
 
@@ -183,14 +183,14 @@ impl Router {
         &self,
         home: &Route,
         command: &Command,
-        asked_by: Option<&AskedBy>,
+        requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         if let Some(limit) = command.limit_across_groups() {
-            return self.list(command, limit, asked_by).await;
+            return self.list(command, limit, requester).await;
         }
-        match self.objection(home, command, asked_by).await? {
+        match self.check_references(home, command, requester).await? {
             Some(error) => Ok(Err(error)),
-            None => self.execute_part(home, command, asked_by).await,
+            None => self.execute_part(home, command, requester).await,
         }
     }
 
@@ -199,9 +199,9 @@ impl Router {
         &self,
         route: &Route,
         command: &Command,
-        asked_by: Option<&AskedBy>,
+        requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        let routed = RoutedRequest::ExecutePart(command, asked_by, route.session.begin());
+        let routed = RoutedRequest::ExecutePart(command, requester, route.session.begin());
         self.until_done(route, &routed).await
     }
 
@@ -210,10 +210,10 @@ impl Router {
         &self,
         route: &Route,
         command: &Command,
-        asked_by: Option<&AskedBy>,
+        requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let since = Instant::now();
-        let mut waits = should_wait_first(route, command, asked_by);
+        let mut waits = should_wait_first(route, command, requester);
         if waits {
             self.groups.of_cluster().admission.admitted().await;
         }
@@ -226,7 +226,7 @@ impl Router {
                     wait_time: *wait_time,
                     since,
                 },
-                command => RoutedRequest::Execute(command, asked_by, route.session.begin()),
+                command => RoutedRequest::Execute(command, requester, route.session.begin()),
             };
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
@@ -237,14 +237,14 @@ impl Router {
         }
     }
 
-    /// Has the leader of a group [check a command](State::check_mentions) and the permissions of its caller.
+    /// Has the leader of a group [check a command](State::check_references) and the permissions of its caller.
     pub(super) async fn check(
         &self,
         route: &Route,
         command: &Command,
-        asked_by: Option<&AskedBy>,
+        requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        self.until_done(route, &RoutedRequest::Check(command, asked_by))
+        self.until_done(route, &RoutedRequest::Check(command, requester))
             .await
     }
 
@@ -273,21 +273,21 @@ impl Router {
 
     /// Whether the current rules support topics. In a new cluster, waits until the rules are settled.
     pub(crate) async fn supports_topics(&self) -> bool {
-        self.rules_support(Rules::know_topics).await
+        self.rules_support(RulesVersion::supports_topics).await
     }
 
     /// Whether the current rules support access keys. In a new cluster, waits as well.
     pub(crate) async fn supports_access_keys(&self) -> bool {
-        self.rules_support(Rules::know_access_keys).await
+        self.rules_support(RulesVersion::supports_access_keys).await
     }
 
     /// Whether the current rules support encryption and shared secrets.
     pub(crate) async fn supports_encryption(&self) -> bool {
-        self.rules_support(Rules::know_encryption).await
+        self.rules_support(RulesVersion::supports_encryption).await
     }
 
     /// Whether the current rules pass this test. In a new cluster, waits until they are settled.
-    pub(crate) async fn rules_support(&self, enough: fn(Rules) -> bool) -> bool {
+    pub(crate) async fn rules_support(&self, enough: fn(RulesVersion) -> bool) -> bool {
         let group = self.groups.cluster();
         let is_supported = || group.read(|state| enough(state.cluster().rules));
         if !is_supported() {
@@ -422,7 +422,7 @@ impl Router {
 
 /// Whether a receiver should wait before its first attempt: it allows waiting, and no message is known here.
 /// Unauthorized receivers are rejected without waiting.
-fn should_wait_first(route: &Route, command: &Command, asked_by: Option<&AskedBy>) -> bool {
+fn should_wait_first(route: &Route, command: &Command, requester: Option<&Requester>) -> bool {
     let Command::ReceiveMessages {
         queue,
         wait_time: Some(Seconds(1..)),
@@ -436,6 +436,6 @@ fn should_wait_first(route: &Route, command: &Command, asked_by: Option<&AskedBy
         matches!(
             replica.readiness(queue),
             Readiness::Empty | Readiness::At(_)
-        ) && asked_by.is_none_or(|by| replica.allows(by, command).is_ok())
+        ) && requester.is_none_or(|by| replica.allows(by, command).is_ok())
     })
 }

@@ -8,7 +8,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{Request, request};
 use bytes::Bytes;
 use serde_json::{Value, json};
-use zonemq_queue::cluster::asked_by::{Proven, Transport};
+use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
 use zonemq_queue::command::Cooldown;
 use zonemq_queue::ids::TopicKey;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
@@ -307,7 +307,7 @@ async fn call<W: World>(
             account: defaults.account.clone(),
             access_key: "queue-file".to_owned(),
             region: defaults.region.clone(),
-            who: Proven::Root,
+            who: VerifiedIdentity::Root,
         }
     } else {
         Identity::Unverified

@@ -7,7 +7,7 @@ use rustls::ServerConfig;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
-use zonemq_queue::cluster::asked_by::Transport;
+use zonemq_queue::cluster::requester::Transport;
 
 use super::certificate::{ShownCertificate, cryptography};
 use crate::http::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT};

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use axum::http::Extensions;
-use zonemq_queue::cluster::asked_by::Transport;
+use zonemq_queue::cluster::requester::Transport;
 
 use crate::config::PlainHttp;
 

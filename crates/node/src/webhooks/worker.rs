@@ -15,7 +15,7 @@ use zonemq_queue::message::{Content, MessageAttributes, NewMessage};
 use zonemq_queue::state::State;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::Subscriber;
-use zonemq_queue::topics::endpoint::WebServer;
+use zonemq_queue::topics::endpoint::HttpEndpoint;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 use zonemq_sns::web::{self, Confirmation};
 use zonemq_sns::{DeliveryPolicy, without_password};
@@ -54,7 +54,7 @@ pub(super) struct Worker<W: World> {
 /// The current settings of a subscription.
 struct DeliverySettings {
     subscriber: Subscriber,
-    server: Arc<WebServer>,
+    server: Arc<HttpEndpoint>,
     policy: DeliveryPolicy,
 }
 
@@ -164,7 +164,7 @@ impl<W: World> Worker<W> {
     fn settings(&self) -> Option<DeliverySettings> {
         self.service.group.read(|state| {
             let subscriber = state.topics().subscriber(&self.topic, self.subscription)?;
-            let server = subscriber.web_server.clone()?;
+            let server = subscriber.http_endpoint.clone()?;
             let own = server.delivery_policy.as_deref();
             Some(DeliverySettings {
                 policy: DeliveryPolicy::of(self.topic_policy(state), own),
@@ -186,7 +186,7 @@ impl<W: World> Worker<W> {
 
     /// Informs a server once that its subscription has ended. The current leader does.
     pub(super) async fn notify_end(self, ended: Subscriber) {
-        let Some(server) = &ended.web_server else {
+        let Some(server) = &ended.http_endpoint else {
             return;
         };
         let (id, now) = self.stamp();
@@ -210,7 +210,7 @@ impl<W: World> Worker<W> {
     /// Retries as the policy says, until the server accepts it.
     async fn notify(
         &self,
-        server: &WebServer,
+        server: &HttpEndpoint,
         policy: &DeliveryPolicy,
         confirmation: &Confirmation,
         what: &str,
@@ -360,7 +360,7 @@ impl<W: World> Worker<W> {
     /// whether the message can be deleted.
     async fn send_to_dead_letter_queue(
         &self,
-        server: &WebServer,
+        server: &HttpEndpoint,
         queue: &QueueKey,
         dead_letter: NewMessage,
     ) -> Result<bool, Unavailable> {
@@ -385,7 +385,7 @@ impl<W: World> Worker<W> {
         }
     }
 
-    async fn post(&self, server: &WebServer, request: Request<Bytes>) -> Result<(), Refusal> {
+    async fn post(&self, server: &HttpEndpoint, request: Request<Bytes>) -> Result<(), Refusal> {
         let refused = |kind| move |why| Refusal { why, kind };
         let found = Server::find(&self.node, &server.url).await;
         let found = found.map_err(|error| refused(RefusalKind::ForNow)(error.to_string()))?;
@@ -403,7 +403,7 @@ impl<W: World> Worker<W> {
         )))
     }
 
-    fn log_failure(&self, server: &WebServer, what: &str, why: &str) {
+    fn log_failure(&self, server: &HttpEndpoint, what: &str, why: &str) {
         let (url, topic) = (without_password(&server.url), &self.topic.name);
         let sentence = format!("{url}, subscribed to {topic}, {what}: {why}");
         if self.node.router.failures.admits(&sentence) {

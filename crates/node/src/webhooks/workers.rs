@@ -85,7 +85,7 @@ fn update_workers<W: World>(
     }
     let mut before = std::mem::take(workers);
     for (service, subscriber) in subscribers {
-        let Some(server) = &subscriber.web_server else {
+        let Some(server) = &subscriber.http_endpoint else {
             continue;
         };
         let key = (subscriber.topic.clone(), subscriber.id);
@@ -111,7 +111,7 @@ fn update_workers<W: World>(
         let ended = |state: &State| state.topics().ended(&topic, id);
         let ended = led(node).find_map(|service| Some((service.group.read(ended)?, service)));
         if let Some((ended, service)) = ended
-            && let Some(server) = &ended.web_server
+            && let Some(server) = &ended.http_endpoint
         {
             let worker = Worker::new(node.clone(), service, hosts.of(&server.url), &ended);
             tasks.spawn(worker.notify_end(ended));

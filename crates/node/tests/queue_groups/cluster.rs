@@ -10,7 +10,8 @@ use tempfile::TempDir;
 use zonemq_keys::ClusterKey;
 use zonemq_node::{
     Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey,
-    Member, Node, NodeConfig, PlainHttp, Progress, Recorder, Rules, StartError, TopicSignatures,
+    Member, Node, NodeConfig, PlainHttp, Progress, Recorder, RulesVersion, StartError,
+    TopicSignatures,
 };
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::QueueKey;
@@ -39,7 +40,7 @@ impl Cluster {
             match Cluster::on_free_ports().await {
                 // Another test has taken a port in the meantime.
                 Err(StartError::Listen { .. }) => {}
-                started => return started.expect("new nodes").until_founded().await,
+                started => return started.expect("new nodes").until_bootstrapped().await,
             }
         }
     }
@@ -61,7 +62,7 @@ impl Cluster {
         })
     }
 
-    async fn until_founded(self) -> Cluster {
+    async fn until_bootstrapped(self) -> Cluster {
         for node in &self.nodes {
             let group = node.groups().swap_remove(0);
             group
@@ -81,7 +82,7 @@ impl Cluster {
     /// The token of the only subscription of an HTTP endpoint to a topic.
     pub(crate) async fn token_of(&self, topic: &str) -> String {
         let group = self.nodes[0].groups().swap_remove(group_of(topic));
-        let server = || group.read(|state| state.topics().webhooks().next()?.web_server);
+        let server = || group.read(|state| state.topics().webhooks().next()?.http_endpoint);
         group.wait_for(|_| server().is_some()).await;
         server().unwrap().token.to_string()
     }
@@ -212,13 +213,13 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         compare_every: 100,
         build: Build {
             release: "test".to_owned(),
-            knows: Rules::NEWEST,
+            knows: RulesVersion::NEWEST,
         },
         raise_rules_after: None,
         request_timeout: Duration::from_secs(10),
         account: ACCOUNT.to_owned(),
         region: REGION.to_owned(),
-        authentication: Authentication::AsFounded { asks: true },
+        authentication: Authentication::AsBootstrapped { asks: true },
         cluster_keys: vec![cluster_key()],
         body_encryption: BodyEncryption::On,
         clock_command: ClockCommand::FromHere,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::item::Item;
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::directory::Directory;
-use crate::ids::{GroupNumber, QueueKey};
+use crate::ids::{GroupId, QueueKey};
 use crate::message::Content;
 
 /// A command that nodes propose to keep a queue group and its channels going. New variants go at the end.
@@ -16,7 +16,7 @@ pub enum GroupCommand {
     /// Tells a group which names it holds, before its first queue. Ignored after the first time.
     SetDirectory {
         /// The group itself.
-        group: GroupNumber,
+        group: GroupId,
         /// The same in all groups.
         directory: Directory,
     },
@@ -48,11 +48,11 @@ impl GroupCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivery<C = Content> {
     /// The sending group.
-    pub from: GroupNumber,
+    pub from: GroupId,
     /// The receiving group.
-    pub to: GroupNumber,
+    pub to: GroupId,
     /// The rules of the sending group. The receiving group raises its own to them first.
-    pub rules: Rules,
+    pub rules: RulesVersion,
     /// The number of the first item. All earlier ones were taken, or their refusal is in the log of the sending group.
     pub first: u64,
     /// An item has no content if no node can read it. It is then refused.
@@ -97,7 +97,7 @@ impl<C> Delivery<C> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Acknowledgement {
     /// The receiving group.
-    pub by: GroupNumber,
+    pub by: GroupId,
     /// The number after the last item of the delivery.
     pub end: u64,
     /// In order. All else was taken.

@@ -7,7 +7,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use super::protocol::GroupCommand;
 use crate::command::{Command, Event, Outcome, Sending};
 use crate::directory::Directory;
-use crate::ids::{GroupNumber, QueueKey};
+use crate::ids::{GroupId, QueueKey};
 use crate::message::ContentPlace;
 use crate::state::{Context, State};
 
@@ -37,12 +37,12 @@ impl State {
 
     /// Names in use stay here. So do those of recently deleted queues, which cannot be created again yet.
     fn begin_directory(&mut self) {
-        let Some(queue_groups) = self.members.finish_founding() else {
+        let Some(queue_groups) = self.members.finish_bootstrap() else {
             return;
         };
         let queues = self.catalog.names_in_use().filter(|it| !it.is_outbox());
         let topics = self.topics.iter().map(|(topic, _)| topic);
-        self.channels.directory = Directory::with_residents(queue_groups, queues, topics);
+        self.channels.directory = Directory::with_pinned_names(queue_groups, queues, topics);
     }
 
     /// The directory, as far as this group has been told.
@@ -84,7 +84,7 @@ impl Sending<ContentPlace> {
             Event::Appended { to, end } => Some((*to, *end)),
             _ => None,
         });
-        let ends: BTreeMap<GroupNumber, u64> = ends.collect();
+        let ends: BTreeMap<GroupId, u64> = ends.collect();
         let is_internal = matches!(command, Command::MoveMessages { .. } | Command::Group(_));
         if ends.is_empty() || is_internal {
             return outcome;

@@ -10,7 +10,7 @@ use super::item::{Item, Kind, Transfer};
 use super::protocol::{Acknowledgement, Delivery, Refusal};
 use crate::collections::paged_map::PagedMap;
 use crate::command::Event;
-use crate::ids::{GroupNumber, QueueKey};
+use crate::ids::{GroupId, QueueKey};
 use crate::message::ContentPlace;
 use crate::state::{Context, State};
 use crate::topics::fan_out::FanOut;
@@ -20,7 +20,7 @@ const DELIVERY_BYTES: usize = 1 << 20;
 
 impl State {
     /// Appends an item to a channel, whether or not it is full.
-    pub(crate) fn send_item(&mut self, to: GroupNumber, kind: Kind, context: &mut Context<'_>) {
+    pub(crate) fn send_item(&mut self, to: GroupId, kind: Kind, context: &mut Context<'_>) {
         let appended_at = self.clock.wall();
         let end = self
             .channels
@@ -30,7 +30,7 @@ impl State {
 
     /// What the leader sends to a group next; `None` if nothing waits. The items before `taken` are left out: the
     /// leader knows that none of them was refused, although they are not acknowledged yet.
-    pub fn next_delivery(&self, to: GroupNumber, taken: u64) -> Option<Delivery<ContentPlace>> {
+    pub fn next_delivery(&self, to: GroupId, taken: u64) -> Option<Delivery<ContentPlace>> {
         let channel = self.channels.outgoing.get(&to)?;
         let first = channel.first().max(taken);
         let (mut bytes, mut items) = (0, Vec::new());
@@ -51,7 +51,7 @@ impl State {
     }
 
     /// The number of items that a group has acknowledged.
-    pub fn acknowledged_by(&self, group: GroupNumber) -> u64 {
+    pub fn acknowledged_by(&self, group: GroupId) -> u64 {
         self.channels
             .outgoing
             .get(&group)

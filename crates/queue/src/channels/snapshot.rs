@@ -5,23 +5,23 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Channels, Incoming, Item, Outgoing};
-use crate::ids::{GroupNumber, MessageKey, QueueId, QueueKey};
+use crate::ids::{GroupId, MessageKey, QueueId, QueueKey};
 use crate::message::ContentPlace;
 
-const RESIDENTS_IN_A_PART: usize = 1_000;
+const PINNED_NAMES_PER_PART: usize = 1_000;
 
 /// A part of a snapshot, smaller than a chunk. New variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ChannelsPart {
     /// The group itself, and the number of queue groups.
-    Directory(GroupNumber, u32),
+    Directory(GroupId, u32),
     /// Some residents of the directory.
-    Residents(Vec<u64>),
+    PinnedNames(Vec<u64>),
     /// With the number of its first item.
-    Outgoing(GroupNumber, u64),
+    Outgoing(GroupId, u64),
     /// The next item of a channel.
-    Item(GroupNumber, Arc<Item>),
-    Incoming(GroupNumber, Incoming),
+    Item(GroupId, Arc<Item>),
+    Incoming(GroupId, Incoming),
     Missing(QueueKey),
     PurgedBelow(QueueId, MessageKey),
 }
@@ -33,7 +33,7 @@ impl ChannelsPart {
             ChannelsPart::Directory(..)
             | ChannelsPart::Outgoing(..)
             | ChannelsPart::PurgedBelow(..) => 32,
-            ChannelsPart::Residents(hashes) => 16 + 9 * hashes.len(),
+            ChannelsPart::PinnedNames(hashes) => 16 + 9 * hashes.len(),
             ChannelsPart::Item(_, item) => item.encoded_bytes(),
             ChannelsPart::Incoming(_, channel) => channel.encoded_bytes(),
             ChannelsPart::Missing(queue) => 8 + queue.encoded_bytes(),
@@ -53,9 +53,11 @@ impl Channels {
     pub(crate) fn into_parts(self) -> impl Iterator<Item = ChannelsPart> + Send {
         let directory = ChannelsPart::Directory(self.group, self.directory.queue_groups);
         let directory = self.are_used().then_some(directory);
-        let residents: Vec<u64> = self.directory.residents.iter().copied().collect();
-        let residents = residents.chunks(RESIDENTS_IN_A_PART).map(<[u64]>::to_vec);
-        let residents: Vec<ChannelsPart> = residents.map(ChannelsPart::Residents).collect();
+        let pinned_names: Vec<u64> = self.directory.pinned_names.iter().copied().collect();
+        let pinned_names = pinned_names
+            .chunks(PINNED_NAMES_PER_PART)
+            .map(<[u64]>::to_vec);
+        let pinned_names: Vec<ChannelsPart> = pinned_names.map(ChannelsPart::PinnedNames).collect();
         let outgoing = self.outgoing.into_iter().flat_map(|(to, channel)| {
             let head = ChannelsPart::Outgoing(to, channel.first());
             let items = channel.items.into_iter();
@@ -65,7 +67,7 @@ impl Channels {
         let purged = self.purged_below.into_iter();
         directory
             .into_iter()
-            .chain(residents)
+            .chain(pinned_names)
             .chain(outgoing)
             .chain(incoming.map(|(from, channel)| ChannelsPart::Incoming(from, channel)))
             .chain(self.missing.into_iter().map(ChannelsPart::Missing))
@@ -78,8 +80,8 @@ impl Channels {
             ChannelsPart::Directory(group, queue_groups) => {
                 (self.group, self.directory.queue_groups) = (group, queue_groups);
             }
-            ChannelsPart::Residents(hashes) => {
-                Arc::make_mut(&mut self.directory.residents).extend(hashes);
+            ChannelsPart::PinnedNames(hashes) => {
+                Arc::make_mut(&mut self.directory.pinned_names).extend(hashes);
             }
             ChannelsPart::Outgoing(to, first) => {
                 self.outgoing.insert(to, Outgoing::beginning_at(first));

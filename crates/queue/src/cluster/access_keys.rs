@@ -12,11 +12,11 @@ use crate::message::ContentPlace;
 use crate::time::Millis;
 
 /// More than a large organisation needs.
-const MOST_KEYS: usize = 10_000;
+const MAX_KEYS: usize = 10_000;
 /// Cluster keys for which a wrapped key is kept. The oldest are dropped.
-const MOST_WRAPPED_KEYS: usize = 8;
+const MAX_WRAPPED_KEYS: usize = 8;
 /// Secrets of the cluster: one for each purpose.
-const MOST_SECRETS: usize = 64;
+const MAX_SECRETS: usize = 64;
 
 /// A stored access key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -132,10 +132,10 @@ pub enum AccessKeyError {
     #[error("an access key with this id already exists")]
     Exists,
     /// The limit for access keys is reached.
-    #[error("the cluster already has {MOST_KEYS} access keys: delete some")]
+    #[error("the cluster already has {MAX_KEYS} access keys: delete some")]
     TooMany,
     /// The limit for secrets is reached.
-    #[error("the cluster already has {MOST_SECRETS} secrets of its own")]
+    #[error("the cluster already has {MAX_SECRETS} secrets of its own")]
     TooManySecrets,
 }
 
@@ -242,7 +242,7 @@ impl AccessKeys {
             AccessKeyCommand::InitSecret { name, sealed } => {
                 let in_force = match self.secrets.get(name) {
                     Some(earlier) => earlier,
-                    None if self.secrets.len() >= MOST_SECRETS => {
+                    None if self.secrets.len() >= MAX_SECRETS => {
                         return Err(AccessKeyError::TooManySecrets);
                     }
                     None => self.secrets.entry(name.clone()).or_insert(sealed.clone()),
@@ -250,7 +250,7 @@ impl AccessKeys {
                 return Ok(Outcome::Secret(in_force.clone()));
             }
             AccessKeyCommand::AddWrappedKey { wrapped_key } => {
-                if self.wrapped_keys.len() >= MOST_WRAPPED_KEYS {
+                if self.wrapped_keys.len() >= MAX_WRAPPED_KEYS {
                     self.wrapped_keys.remove(0);
                 }
                 self.wrapped_keys.push(wrapped_key.clone());
@@ -285,7 +285,7 @@ impl AccessKeys {
         if self.keys.contains_key(id) {
             return Err(AccessKeyError::Exists);
         }
-        if self.keys.len() >= MOST_KEYS {
+        if self.keys.len() >= MAX_KEYS {
             return Err(AccessKeyError::TooMany);
         }
         Arc::make_mut(&mut self.keys).insert(id.to_owned(), Arc::new(key));
@@ -435,7 +435,7 @@ mod tests {
         }
         assert_eq!(
             (keys.wrapped_keys().len(), keys.wrapped_keys().last()),
-            (MOST_WRAPPED_KEYS, Some(&vec![12]))
+            (MAX_WRAPPED_KEYS, Some(&vec![12]))
         );
     }
 
@@ -462,7 +462,7 @@ mod tests {
     #[test]
     fn the_number_of_access_keys_is_limited() {
         let mut keys = AccessKeys::default();
-        for number in 0..MOST_KEYS {
+        for number in 0..MAX_KEYS {
             keys.apply(&create(&number.to_string()), Millis(0))
                 .expect("there is room");
         }

@@ -147,7 +147,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::cluster::rules::Rules;
+    use crate::cluster::rules::RulesVersion;
     use crate::command::{Batch, Cooldown, Request};
     use crate::ids::{RequestId, SessionId};
     use crate::queues::attributes::{AttributeChanges, Change};
@@ -165,7 +165,7 @@ mod tests {
         let request = Request {
             id,
             finished_below: 0,
-            asked_by: None,
+            requester: None,
             command,
         };
         let batch = Batch {
@@ -232,7 +232,12 @@ mod tests {
         let (orders, mail, topic) = (queue("orders"), queue("mail"), topic());
         let mut state = State::default();
         for to in 2..=7 {
-            apply(&mut state, Command::RaiseRules { to: Rules(to) });
+            apply(
+                &mut state,
+                Command::RaiseRules {
+                    to: RulesVersion(to),
+                },
+            );
         }
         for command in [create_queue("orders"), create_topic(), create_key("first")] {
             apply(&mut state, command);
@@ -244,7 +249,12 @@ mod tests {
         ];
         let are_earlier = |state: &State| policies.map(|policy| state.is_legacy_policy(policy));
         assert_eq!(are_earlier(&state), [true; 3]);
-        apply(&mut state, Command::RaiseRules { to: Rules(8) });
+        apply(
+            &mut state,
+            Command::RaiseRules {
+                to: RulesVersion(8),
+            },
+        );
         apply(&mut state, create_queue("mail"));
         apply(&mut state, create_key("second"));
         assert_eq!(are_earlier(&state), [true; 3]);
@@ -289,7 +299,12 @@ mod tests {
         };
         let mut state = State::default();
         for to in 2..=9 {
-            apply(&mut state, Command::RaiseRules { to: Rules(to) });
+            apply(
+                &mut state,
+                Command::RaiseRules {
+                    to: RulesVersion(to),
+                },
+            );
         }
         let create = Command::CreateQueue {
             queue: orders.clone(),
@@ -299,7 +314,12 @@ mod tests {
         };
         apply(&mut state, create);
         assert!(!add_permission(&mut state, "before"));
-        apply(&mut state, Command::RaiseRules { to: Rules(10) });
+        apply(
+            &mut state,
+            Command::RaiseRules {
+                to: RulesVersion(10),
+            },
+        );
 
         let mut assembly = SnapshotAssembly::default();
         for chunk in state.into_chunks() {

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::command::outcome::Outcome;
-use crate::directory::MOST_QUEUE_GROUPS;
+use crate::directory::MAX_QUEUE_GROUPS;
 use crate::message::ContentPlace;
 
 /// The limit for nodes. Each has a copy of the cluster's own group, whose leader serves them all.
-pub const MOST_MEMBERS: usize = 32;
+pub const MAX_MEMBERS: usize = 32;
 /// How many removed nodes are reported. Older ones are rejected without being told that they were removed.
-const MOST_REMOVED: usize = 1000;
+const MAX_REMOVED: usize = 1000;
 
 /// The zone and addresses of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ pub type Placement = Vec<Vec<u64>>;
 )]
 pub enum MemberCommand {
     /// Records the initial nodes of the cluster, unless that was done before.
-    Found {
+    Bootstrap {
         /// All voters by id.
         nodes: Vec<(u64, NodeAddresses)>,
     },
@@ -94,7 +94,7 @@ pub enum MemberCommand {
 impl MemberCommand {
     pub(crate) fn name(&self) -> &'static str {
         match self {
-            MemberCommand::Found { .. } => "FoundMembers",
+            MemberCommand::Bootstrap { .. } => "FoundMembers",
             MemberCommand::Join { .. } => "JoinMember",
             MemberCommand::Move { .. } => "MoveMember",
             MemberCommand::Change { .. } => "ChangeMembers",
@@ -108,12 +108,12 @@ impl MemberCommand {
 pub enum MemberError {
     /// The initial nodes are not recorded yet.
     #[error("the cluster has not recorded its initial nodes yet: try again in a moment")]
-    NotFounded,
+    NotBootstrapped,
     /// The node was never a member, or was removed.
     #[error("n{0} is no node of this cluster")]
     Unknown(u64),
     /// The limit for nodes is reached.
-    #[error("the cluster already has {MOST_MEMBERS} nodes: remove one first")]
+    #[error("the cluster already has {MAX_MEMBERS} nodes: remove one first")]
     TooMany,
     /// The members were changed in the meantime.
     #[error("the members were changed at the same time: check them and try again")]
@@ -125,7 +125,7 @@ pub enum MemberError {
     #[error(
         "the queue groups are being founded, which needs all nodes: start those that are down, and try again"
     )]
-    Founding,
+    Bootstrapping,
     /// The placement changes the number of groups, or leaves one without known voters.
     #[error("the placement of the queue groups is invalid")]
     InvalidPlacement,
@@ -141,7 +141,7 @@ pub struct Members {
     revision: u64,
     placement: Placement,
     /// Whether the queue groups are placed, and the directory is not in force yet.
-    is_founding: bool,
+    is_bootstrapping: bool,
 }
 
 /// A part of a snapshot. New variants go at the end.
@@ -154,7 +154,7 @@ pub(crate) enum MembersPart {
     Member(u64, Member),
     Placement {
         placement: Placement,
-        is_founding: bool,
+        is_bootstrapping: bool,
     },
 }
 
@@ -163,7 +163,7 @@ impl MembersPart {
     pub(crate) fn size_bytes(&self) -> usize {
         match self {
             MembersPart::Head { .. } => 32,
-            MembersPart::Placement { placement, .. } => 16 + 9 * MOST_MEMBERS * placement.len(),
+            MembersPart::Placement { placement, .. } => 16 + 9 * MAX_MEMBERS * placement.len(),
             MembersPart::Member(_, Member { place, .. }) => {
                 64 + place.zone.len() + place.api.len() + place.peer.len()
             }
@@ -183,13 +183,13 @@ impl Members {
     }
 
     /// Whether queue groups are placed, but hold no queues yet.
-    pub fn is_founding(&self) -> bool {
-        self.is_founding
+    pub fn is_bootstrapping(&self) -> bool {
+        self.is_bootstrapping
     }
 
     /// Returns the number of queue groups, unless there are none.
-    pub(crate) fn finish_founding(&mut self) -> Option<u32> {
-        std::mem::take(&mut self.is_founding).then(|| self.revision += 1)?;
+    pub(crate) fn finish_bootstrap(&mut self) -> Option<u32> {
+        std::mem::take(&mut self.is_bootstrapping).then(|| self.revision += 1)?;
         u32::try_from(self.placement.len()).ok()
     }
 
@@ -212,7 +212,7 @@ impl Members {
     pub fn removed(&self) -> impl Iterator<Item = u64> {
         let ids = (1..=self.last_id).rev();
         let gone = ids.filter(|node| !self.nodes.contains_key(node));
-        gone.take(MOST_REMOVED)
+        gone.take(MAX_REMOVED)
     }
 
     pub(crate) fn apply(
@@ -220,10 +220,10 @@ impl Members {
         command: &MemberCommand,
     ) -> Result<Outcome<ContentPlace>, MemberError> {
         match command {
-            MemberCommand::Found { nodes } => {
+            MemberCommand::Bootstrap { nodes } => {
                 // Two successive leaders can both propose this.
                 if !self.are_known() {
-                    self.found(nodes);
+                    self.bootstrap(nodes);
                 }
             }
             MemberCommand::Join { disk, place } => return self.join(*disk, place),
@@ -244,7 +244,7 @@ impl Members {
         Ok(Outcome::Done)
     }
 
-    fn found(&mut self, nodes: &[(u64, NodeAddresses)]) {
+    fn bootstrap(&mut self, nodes: &[(u64, NodeAddresses)]) {
         self.nodes = nodes
             .iter()
             .map(|(node, place)| {
@@ -266,7 +266,7 @@ impl Members {
         place: &NodeAddresses,
     ) -> Result<Outcome<ContentPlace>, MemberError> {
         if !self.are_known() {
-            return Err(MemberError::NotFounded);
+            return Err(MemberError::NotBootstrapped);
         }
         let known = self
             .nodes
@@ -275,7 +275,7 @@ impl Members {
         if let Some((id, _)) = known {
             return Ok(Outcome::Member(*id));
         }
-        if self.nodes.len() >= MOST_MEMBERS {
+        if self.nodes.len() >= MAX_MEMBERS {
             return Err(MemberError::TooMany);
         }
         if !is_injected(Bug::IdUsedAgain) || self.nodes.contains_key(&self.last_id) {
@@ -316,7 +316,7 @@ impl Members {
     fn place(&mut self, revision: u64, placement: &Placement) -> Result<(), MemberError> {
         self.check_unchanged(revision)?;
         let has_valid_length = match self.placement.len() {
-            0 => (1..=MOST_QUEUE_GROUPS as usize).contains(&placement.len()),
+            0 => (1..=MAX_QUEUE_GROUPS as usize).contains(&placement.len()),
             groups => placement.len() == groups,
         };
         let are_known = |voters: &Vec<u64>| {
@@ -325,7 +325,7 @@ impl Members {
         if !has_valid_length || !placement.iter().all(are_known) {
             return Err(MemberError::InvalidPlacement);
         }
-        self.is_founding = self.placement.is_empty();
+        self.is_bootstrapping = self.placement.is_empty();
         self.placement.clone_from(placement);
         self.revision += 1;
         Ok(())
@@ -334,8 +334,8 @@ impl Members {
     fn check_unchanged(&self, revision: u64) -> Result<(), MemberError> {
         if revision != self.revision {
             Err(MemberError::ChangedMeanwhile)
-        } else if self.is_founding {
-            Err(MemberError::Founding)
+        } else if self.is_bootstrapping {
+            Err(MemberError::Bootstrapping)
         } else {
             Ok(())
         }
@@ -350,7 +350,7 @@ impl Members {
         let nodes = self.nodes.into_iter();
         let placement = (!self.placement.is_empty()).then_some(MembersPart::Placement {
             placement: self.placement,
-            is_founding: self.is_founding,
+            is_bootstrapping: self.is_bootstrapping,
         });
         head.into_iter()
             .chain(nodes.map(|(node, member)| MembersPart::Member(node, member)))
@@ -370,9 +370,9 @@ impl Members {
             }
             MembersPart::Placement {
                 placement,
-                is_founding,
+                is_bootstrapping,
             } => {
-                (self.placement, self.is_founding) = (placement, is_founding);
+                (self.placement, self.is_bootstrapping) = (placement, is_bootstrapping);
                 Some(())
             }
         }
@@ -391,11 +391,11 @@ mod tests {
         }
     }
 
-    fn founded() -> Members {
+    fn bootstrapped() -> Members {
         let mut members = Members::default();
         let nodes = vec![(1, place("a")), (2, place("b")), (3, place("c"))];
         members
-            .apply(&MemberCommand::Found { nodes })
+            .apply(&MemberCommand::Bootstrap { nodes })
             .expect("the first");
         members
     }
@@ -417,7 +417,7 @@ mod tests {
 
     #[test]
     fn node_ids_are_never_reused() {
-        let mut members = founded();
+        let mut members = bootstrapped();
         assert_eq!(join(&mut members, 7), Ok(Outcome::Member(4)));
         assert_eq!(
             join(&mut members, 7),
@@ -434,19 +434,19 @@ mod tests {
     fn nodes_join_after_the_first_members_are_recorded() {
         assert_eq!(
             join(&mut Members::default(), 7),
-            Err(MemberError::NotFounded)
+            Err(MemberError::NotBootstrapped)
         );
-        let mut members = founded();
-        let other = MemberCommand::Found {
+        let mut members = bootstrapped();
+        let other = MemberCommand::Bootstrap {
             nodes: vec![(9, place("z"))],
         };
         assert_eq!(members.apply(&other), Ok(Outcome::Done));
-        assert_eq!(members, founded());
+        assert_eq!(members, bootstrapped());
     }
 
     #[test]
     fn changes_are_atomic_and_require_the_current_version() {
-        let mut members = founded();
+        let mut members = bootstrapped();
         let before = members.clone();
         let swap = [(2, None), (4, Some(NodeRole::Voter))];
         assert_eq!(change(&mut members, &swap), Err(MemberError::Unknown(4)));
@@ -463,8 +463,8 @@ mod tests {
 
     #[test]
     fn the_number_of_members_is_limited() {
-        let mut members = founded();
-        for disk in 4..=MOST_MEMBERS as u128 {
+        let mut members = bootstrapped();
+        for disk in 4..=MAX_MEMBERS as u128 {
             join(&mut members, disk).expect("room");
         }
         assert_eq!(join(&mut members, 99), Err(MemberError::TooMany));

@@ -2,7 +2,7 @@
 //!
 //! The same entry must give the same state on every node, even if some nodes run a newer build. So new behaviour does
 //! not depend on the build but on the rules version, which is part of the state. A command in the log raises it once
-//! every node supports the next version. Code whose behaviour differs between versions asks the methods of [`Rules`].
+//! every node supports the next version. Code whose behaviour differs between versions asks the methods of [`RulesVersion`].
 //!
 //! | rules | what changes | known since |
 //! |---|---|---|
@@ -30,25 +30,25 @@ const RELEASED: u16 = 10;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Rules(pub u16);
+pub struct RulesVersion(pub u16);
 
-impl Default for Rules {
-    fn default() -> Rules {
-        Rules::FIRST
+impl Default for RulesVersion {
+    fn default() -> RulesVersion {
+        RulesVersion::FIRST
     }
 }
 
-impl Rules {
+impl RulesVersion {
     /// The rules of a state that does not name any.
-    pub const FIRST: Rules = Rules(1);
+    pub const FIRST: RulesVersion = RulesVersion(1);
     /// The newest rules that this build supports. The simulator's build has an additional version, so that raising
     /// the rules can be tested.
-    pub const NEWEST: Rules = Rules(RELEASED + RULES_OF_SIMULATION);
+    pub const NEWEST: RulesVersion = RulesVersion(RELEASED + RULES_OF_SIMULATION);
 
     /// The next version.
     #[must_use]
-    pub fn next(self) -> Rules {
-        Rules(self.0.saturating_add(1))
+    pub fn next(self) -> RulesVersion {
+        RulesVersion(self.0.saturating_add(1))
     }
 
     /// Whether the log records the callers of management commands.
@@ -62,23 +62,23 @@ impl Rules {
     }
 
     /// Whether there are topics.
-    pub fn know_topics(self) -> bool {
+    pub fn supports_topics(self) -> bool {
         self.0 >= 4
     }
 
     /// Whether there are access keys of clients.
-    pub fn know_access_keys(self) -> bool {
+    pub fn supports_access_keys(self) -> bool {
         self.0 >= 5
     }
 
     /// Whether the cluster has secrets of its own, message bodies can be encrypted, and access keys can have
     /// policies.
-    pub fn know_encryption(self) -> bool {
+    pub fn supports_encryption(self) -> bool {
         self.0 >= 6
     }
 
     /// Whether the state holds the nodes of the cluster.
-    pub fn know_members(self) -> bool {
+    pub fn supports_members(self) -> bool {
         self.0 >= 7
     }
 
@@ -99,7 +99,7 @@ impl Rules {
 
     /// Whether subscriptions of HTTP endpoints store the URL of the service, get a new token when they end, and can
     /// be protected by `AuthenticateOnUnsubscribe`.
-    pub fn know_subscription_links(self) -> bool {
+    pub fn supports_subscription_links(self) -> bool {
         self.0 >= 8
     }
 
@@ -109,7 +109,7 @@ impl Rules {
     }
 
     /// Whether CancelMessageMoveTask distinguishes a deleted source queue from an unknown task.
-    pub fn know_missing_sources(self) -> bool {
+    pub fn supports_missing_sources(self) -> bool {
         self.0 >= 8
     }
 
@@ -119,23 +119,23 @@ impl Rules {
     }
 
     /// Whether policies are evaluated with [all condition keys](crate::cluster::legacy_policies).
-    pub fn know_all_condition_keys(self) -> bool {
+    pub fn supports_all_condition_keys(self) -> bool {
         self.0 >= 8
     }
 
     /// Whether the cluster can get [queue groups](crate::directory).
-    pub fn know_queue_groups(self) -> bool {
+    pub fn supports_queue_groups(self) -> bool {
         self.0 >= 9
     }
 
     /// Whether filter policies may be [extended](zonemq_filter::FilterPolicy::is_extended).
-    pub fn know_extended_filters(self) -> bool {
+    pub fn supports_extended_filters(self) -> bool {
         self.0 >= 10
     }
 
     /// Whether new access policies may have partitions in ARNs, default values of variables, and condition keys that
     /// requests never have.
-    pub fn know_partitions(self) -> bool {
+    pub fn supports_partitions(self) -> bool {
         self.0 >= 10
     }
 
@@ -156,7 +156,7 @@ pub struct Build {
     /// The name of the release.
     pub release: String,
     /// The newest rules that it supports.
-    pub knows: Rules,
+    pub knows: RulesVersion,
 }
 
 /// The build of a node, as registered at its last start.
@@ -172,7 +172,7 @@ pub struct Registered {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Cluster {
     /// The current rules.
-    pub rules: Rules,
+    pub rules: RulesVersion,
     /// Nodes by id.
     pub nodes: BTreeMap<u64, Registered>,
 }
@@ -188,7 +188,7 @@ impl Cluster {
     }
 
     /// Switches to the next rules. Any other version is ignored, since two successive leaders can both propose this.
-    pub(crate) fn raise(&mut self, to: Rules) {
+    pub(crate) fn raise(&mut self, to: RulesVersion) {
         if to == self.rules.next() {
             self.rules = to;
         }
@@ -216,7 +216,7 @@ mod tests {
     fn register(cluster: &mut Cluster, node: u64, knows: u16, at: u64) {
         let build = Build {
             release: format!("0.{knows}"),
-            knows: Rules(knows),
+            knows: RulesVersion(knows),
         };
         cluster.register(node, &build, Millis(at));
     }
@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn the_version_increases_once_all_voters_support_the_next() {
         let mut cluster = Cluster::default();
-        assert_eq!(cluster.rules, Rules(1));
+        assert_eq!(cluster.rules, RulesVersion(1));
         register(&mut cluster, 1, 2, 5);
         register(&mut cluster, 2, 1, 5);
         assert_eq!(holding_back(&cluster), [2, 3]);
@@ -236,8 +236,8 @@ mod tests {
         register(&mut cluster, 3, 2, 7);
         assert_eq!(holding_back(&cluster), [0; 0]);
         for (to, then) in [(3, 1), (2, 2), (2, 2), (3, 3)] {
-            cluster.raise(Rules(to));
-            assert_eq!(cluster.rules, Rules(then));
+            cluster.raise(RulesVersion(to));
+            assert_eq!(cluster.rules, RulesVersion(then));
         }
         assert_eq!(holding_back(&cluster), [1, 2, 3]);
     }

@@ -8,7 +8,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 /// A page with as many entries is split before the next insertion.
-const MOST_ON_A_PAGE: usize = 64;
+const MAX_PAGE_ENTRIES: usize = 64;
 
 /// An ordered map.
 #[derive(Clone, Debug)]
@@ -42,11 +42,11 @@ fn page_for<'p, K: Ord + Clone, V: Clone>(
 ) -> &'p mut Page<K, V> {
     // Most keys are times or numbers that only grow, so they need no search.
     let last = pages.last_key_value();
-    if last.is_some_and(|(start, page)| start <= key && page.len() < MOST_ON_A_PAGE) {
+    if last.is_some_and(|(start, page)| start <= key && page.len() < MAX_PAGE_ENTRIES) {
         return Arc::make_mut(pages.last_entry().expect("it was just seen").into_mut());
     }
     match pages.range(..=key).next_back() {
-        Some((_, page)) if page.len() < MOST_ON_A_PAGE => {}
+        Some((_, page)) if page.len() < MAX_PAGE_ENTRIES => {}
         Some((start, _)) => cut(pages, &start.clone()),
         None => {
             // The key is less than all others: the first page now starts with it.
@@ -199,7 +199,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
             all: pages().count(),
             shared: pages().filter(|page| Arc::strong_count(page) > 1).count(),
             sound: pages()
-                .filter(|page| (1..=MOST_ON_A_PAGE).contains(&page.len()))
+                .filter(|page| (1..=MAX_PAGE_ENTRIES).contains(&page.len()))
                 .count(),
         }
     }

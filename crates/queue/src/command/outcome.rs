@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::channels::Acknowledgement;
 use crate::cluster::access_keys::StoredKey;
 use crate::command::error::CommandError;
-use crate::ids::{GroupNumber, MoveTaskId, QueueKey};
+use crate::ids::{GroupId, MoveTaskId, QueueKey};
 use crate::message::{Content, ContentPlace, ReceivedMessage, SentMessage};
 use crate::messages::move_task::MoveTask;
 use crate::queues::attributes::{QueueDescription, Tags};
@@ -90,7 +90,7 @@ pub struct Sending<C = Content> {
     /// What the client gets.
     pub outcome: Outcome<C>,
     /// For each receiving group, the number after the last item of the command.
-    pub ends: BTreeMap<GroupNumber, u64>,
+    pub ends: BTreeMap<GroupId, u64>,
 }
 
 /// A received message, and the topic's data if it is a notification.

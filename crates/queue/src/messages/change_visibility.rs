@@ -3,7 +3,7 @@
 use super::delete::Lookup;
 use super::stored_message::Visibility;
 use super::{LONGEST_VISIBILITY, Messages, Order};
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::command::CommandError;
 use crate::ids::{MessageKey, QueueId};
 use crate::messages::receipt_handle::ReceiptHandle;
@@ -18,7 +18,7 @@ impl Messages {
         now: Millis,
         handle: &ReceiptHandle,
         timeout: Seconds,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> Result<Option<Millis>, CommandError> {
         let message = self.find(queue, handle).map_err(|lookup| match lookup {
             Lookup::Gone => CommandError::MessageDoesNotExist,

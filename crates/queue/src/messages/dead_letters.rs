@@ -7,7 +7,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use super::delays::Delay;
 use super::{Messages, Order, StoredMessage};
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::ids::{MessageKey, QueueKey};
 use crate::time::Millis;
 
@@ -28,7 +28,7 @@ impl Messages {
         now: Millis,
         source: Arc<QueueKey>,
         mut dead_letter: StoredMessage,
-        rules: Rules,
+        rules: RulesVersion,
     ) {
         let history = DeadLetterHistory {
             receive_count: dead_letter.receive_count,

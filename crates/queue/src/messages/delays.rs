@@ -8,7 +8,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use super::stored_message::Visibility;
 use super::{Messages, Order};
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::ids::MessageKey;
 use crate::state::upkeep::Upkeep;
 use crate::time::{Millis, Seconds};
@@ -23,12 +23,12 @@ pub(super) enum Delay {
 }
 
 impl Messages {
-    fn applies_new_delays(&self, rules: Rules) -> bool {
+    fn applies_new_delays(&self, rules: RulesVersion) -> bool {
         matches!(self.order, Order::Fifo { .. }) && rules.delay_waiting_messages()
     }
 
     /// How a message that is sent now with this delay is hidden.
-    pub(super) fn delay_of(&self, now: Millis, delay: Seconds, rules: Rules) -> Delay {
+    pub(super) fn delay_of(&self, now: Millis, delay: Seconds, rules: RulesVersion) -> Delay {
         // Even with a delay of 0, earlier messages can still wait for upkeep in the next batches. New messages must
         // not overtake them.
         let is_behind_others = || !self.waiting.is_empty() || self.delayed.len() > 0;
@@ -50,7 +50,7 @@ impl Messages {
         now: Millis,
         delay: Seconds,
         upkeep: &mut Upkeep,
-        rules: Rules,
+        rules: RulesVersion,
     ) {
         if self.applies_new_delays(rules) {
             // Messages from before rules 8.
@@ -92,7 +92,7 @@ impl Messages {
     }
 
     /// Whether a FIFO queue still has messages with a fixed delay from before rules 8.
-    pub(super) fn has_old_delays(&self, rules: Rules) -> bool {
+    pub(super) fn has_old_delays(&self, rules: RulesVersion) -> bool {
         self.applies_new_delays(rules) && self.delayed.len() > 0
     }
 }
@@ -112,7 +112,7 @@ mod tests {
             region: "r".to_owned(),
             name: "q.fifo".to_owned(),
         };
-        let (now, rules) = (Millis(0), Rules::NEWEST);
+        let (now, rules) = (Millis(0), RulesVersion::NEWEST);
         let mut messages = Messages::new(&queue);
         let send = |messages: &mut Messages, delay| {
             let logged = LoggedMessage {

@@ -4,7 +4,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use super::stored_message::StoredMessage;
 use super::{LONGEST_VISIBILITY, Messages, Order};
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::command::CommandError;
 use crate::ids::QueueId;
 use crate::messages::identity;
@@ -23,7 +23,7 @@ pub(super) enum Lookup {
 
 impl Lookup {
     /// The error for a handle that this queue did not issue.
-    pub(super) fn refusal(self, rules: Rules) -> CommandError {
+    pub(super) fn refusal(self, rules: RulesVersion) -> CommandError {
         match self {
             Lookup::Elsewhere if rules.match_sqs_exactly() => {
                 CommandError::ReceiptHandleOfAnotherQueue
@@ -46,7 +46,7 @@ impl Messages {
         queue: QueueId,
         now: Millis,
         handle: &ReceiptHandle,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> Result<(), CommandError> {
         match self.find(queue, handle) {
             Ok(message) => {

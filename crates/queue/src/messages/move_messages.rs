@@ -79,7 +79,7 @@ impl State {
         id: MoveTaskId,
     ) -> Reply<ContentPlace> {
         let rules = self.cluster.rules;
-        if rules.know_missing_sources() && self.catalog.find(source).is_err() {
+        if rules.supports_missing_sources() && self.catalog.find(source).is_err() {
             return Err(CommandError::MoveSourceDoesNotExist);
         }
         let has_ended = rules.match_sqs_exactly() && self.move_tasks.has_ended(source, id);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Messages, StoredMessage};
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::command::{Notified, Outcome};
 use crate::message::{ContentPlace, LoggedMessage, ReceivedMessage, SequenceNumber};
 use crate::time::{Millis, Seconds};
@@ -18,7 +18,7 @@ impl Messages {
         copy: LoggedMessage,
         group: Option<&str>,
         notification: Option<Arc<Notification>>,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> SequenceNumber {
         let group = group.map(Arc::from);
         let mut message = StoredMessage::new(now, copy.identity, copy.content, group);

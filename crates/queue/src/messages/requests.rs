@@ -2,7 +2,7 @@
 
 use zonemq_bug_injection::{Bug, is_injected};
 
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::command::{CommandError, Outcome, Reply};
 use crate::ids::QueueKey;
 use crate::message::{ContentPlace, LoggedMessage, NewMessage, SentMessage};
@@ -202,7 +202,7 @@ impl Partition {
         now: Millis,
         message: &NewMessage,
         logged: LoggedMessage,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> Result<(SentMessage, Option<Millis>), CommandError> {
         let limit = self.attributes.maximum_message_size;
         if message.content.size_bytes() > limit as usize {

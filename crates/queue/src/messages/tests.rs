@@ -71,7 +71,7 @@ impl Backlog {
                     sequence: self.sequence,
                 },
                 finished_below: self.sequence,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };

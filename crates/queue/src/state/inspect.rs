@@ -313,7 +313,7 @@ mod tests {
                     sequence: index,
                 },
                 finished_below: 0,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };

@@ -160,12 +160,12 @@ impl State {
 
     /// Whether a policy was set when requests had fewer condition keys.
     pub fn is_legacy_policy(&self, policy: PolicyOf<'_>) -> bool {
-        !self.cluster.rules.know_all_condition_keys() || self.legacy_policies.has(policy)
+        !self.cluster.rules.supports_all_condition_keys() || self.legacy_policies.has(policy)
     }
 
     /// Whether a policy was set when the ARNs of all requests had the partition `aws`.
     pub fn is_policy_without_partitions(&self, policy: PolicyOf<'_>) -> bool {
-        !self.cluster.rules.know_partitions() || self.policies_without_partitions.has(policy)
+        !self.cluster.rules.supports_partitions() || self.policies_without_partitions.has(policy)
     }
 
     /// The partition that a new statement of this policy needs to match requests in a region.
@@ -185,7 +185,7 @@ impl State {
     }
 
     fn master_key(&self, name: &str) -> Option<String> {
-        let knows = self.cluster.rules.know_encryption();
+        let knows = self.cluster.rules.supports_encryption();
         knows.then(|| name.to_owned())
     }
 

@@ -211,7 +211,7 @@ mod tests {
                 sequence,
             },
             finished_below,
-            asked_by: None,
+            requester: None,
             command: Command::AdvanceClock { millis: 0 },
         }
     }

@@ -10,7 +10,7 @@ use crate::channels::snapshot::ChannelsPart;
 use crate::cluster::access_keys::{AccessKeys, AccessKeysPart};
 use crate::cluster::legacy_policies::{LegacyPolicies, LegacyPoliciesPart};
 use crate::cluster::members::{Members, MembersPart};
-use crate::cluster::rules::{Cluster, Rules};
+use crate::cluster::rules::{Cluster, RulesVersion};
 use crate::ids::QueueKey;
 use crate::message::ContentPlace;
 use crate::messages::MessagesPart;
@@ -266,7 +266,7 @@ impl SnapshotAssembly {
     }
 
     /// The rules of the state, as far as its chunks have arrived.
-    pub fn rules(&self) -> Rules {
+    pub fn rules(&self) -> RulesVersion {
         self.cluster.rules
     }
 

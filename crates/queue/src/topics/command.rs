@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::message::NewMessage;
 use crate::queues::attributes::Tags;
-use crate::topics::endpoint::{Confirmation, NewSubscriber, Scheme, Token, WebServer};
+use crate::topics::endpoint::{Confirmation, HttpEndpoint, NewSubscriber, Scheme, Token};
 use crate::topics::subscription::{
     DeliveryFormat, Filter, FilterScope, Subscription, SubscriptionOptions,
 };
@@ -116,7 +116,7 @@ pub enum TopicCommand {
         contract: Option<String>,
     },
     /// Like SubscribeWith, for an HTTP endpoint. Since rules 8.
-    SubscribeWebServer {
+    SubscribeHttpEndpoint {
         topic: TopicKey,
         subscriber: Box<NewSubscriber>,
         /// The URL at which the client reached the service. Links in messages to the endpoint use it.
@@ -180,7 +180,7 @@ impl TopicCommand {
             | TopicCommand::Delete { .. }
             | TopicCommand::Subscribe { .. }
             | TopicCommand::SubscribeWith { .. }
-            | TopicCommand::SubscribeWebServer { .. }
+            | TopicCommand::SubscribeHttpEndpoint { .. }
             | TopicCommand::Confirm { .. }
             | TopicCommand::ConfirmWith { .. }
             | TopicCommand::SetContract { .. }
@@ -205,7 +205,7 @@ impl TopicCommand {
             | TopicCommand::Describe { topic, .. }
             | TopicCommand::Subscribe { topic, .. }
             | TopicCommand::SubscribeWith { topic, .. }
-            | TopicCommand::SubscribeWebServer { topic, .. }
+            | TopicCommand::SubscribeHttpEndpoint { topic, .. }
             | TopicCommand::Unsubscribe { topic, .. }
             | TopicCommand::DescribeSubscription { topic, .. }
             | TopicCommand::SetSubscription { topic, .. }
@@ -227,7 +227,7 @@ impl TopicCommand {
         match self {
             TopicCommand::Subscribe { wanted, .. } => has_one(wanted),
             TopicCommand::SubscribeWith { subscriber, .. }
-            | TopicCommand::SubscribeWebServer { subscriber, .. } => has_one(&subscriber.wanted),
+            | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => has_one(&subscriber.wanted),
             TopicCommand::SetSubscription {
                 change: SubscriptionChange::Filter(Some(text)),
                 ..
@@ -245,7 +245,7 @@ impl TopicCommand {
             TopicCommand::Describe { .. } => "GetTopicAttributes",
             TopicCommand::Subscribe { .. }
             | TopicCommand::SubscribeWith { .. }
-            | TopicCommand::SubscribeWebServer { .. } => "Subscribe",
+            | TopicCommand::SubscribeHttpEndpoint { .. } => "Subscribe",
             TopicCommand::Confirm { .. } | TopicCommand::ConfirmWith { .. } => {
                 "ConfirmSubscription"
             }
@@ -317,29 +317,29 @@ pub struct Subscriber {
     /// Where messages go that cannot be delivered.
     pub dead_letter_queue: Option<QueueKey>,
     /// The HTTP endpoint, unless a queue is subscribed.
-    pub web_server: Option<Arc<WebServer>>,
+    pub http_endpoint: Option<Arc<HttpEndpoint>>,
 }
 
 impl Subscriber {
     /// Whether it receives messages: HTTP endpoints must confirm first.
     pub fn is_confirmed(&self) -> bool {
-        let server = self.web_server.as_ref();
+        let server = self.http_endpoint.as_ref();
         server.is_none_or(|server| server.confirmation.is_given())
     }
 
     /// Whether only a signed request can end it: a queue is subscribed, or it was confirmed with
     /// `AuthenticateOnUnsubscribe`.
     pub fn was_authenticated(&self) -> bool {
-        let server = self.web_server.as_ref();
+        let server = self.http_endpoint.as_ref();
         server.is_none_or(|server| matches!(server.confirmation, Confirmation::GivenBy { .. }))
     }
 
     /// The owner: the account of the queue, or the account that signed the confirmation, or else the account of the
     /// topic.
     pub fn owner(&self) -> &str {
-        match self.web_server.as_deref() {
+        match self.http_endpoint.as_deref() {
             None => &self.subscription.queue.account,
-            Some(WebServer {
+            Some(HttpEndpoint {
                 confirmation: Confirmation::GivenBy { account },
                 ..
             }) => account,
@@ -445,7 +445,7 @@ pub enum TopicError {
     TokenIsUnknown,
     /// SetSubscription: only subscriptions of HTTP endpoints have a delivery policy.
     #[error("the subscription is that of a queue")]
-    NoWebServer,
+    NoHttpEndpoint,
     /// Subscribe, SetSubscription: only one of the two queues is FIFO.
     #[error("the dead-letter queue is of another type than the queue that is subscribed")]
     DeadLetterQueueOfOtherType,

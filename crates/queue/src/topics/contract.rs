@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 
 /// The contract of a topic.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -61,7 +61,11 @@ impl Contract {
     }
 
     /// This contract as the successor of `before`, or the place of an incompatible change.
-    pub(crate) fn after(self, before: Option<&Contract>, rules: Rules) -> Result<Contract, String> {
+    pub(crate) fn after(
+        self,
+        before: Option<&Contract>,
+        rules: RulesVersion,
+    ) -> Result<Contract, String> {
         let version = match before {
             None => 1,
             Some(before) if before.schema == self.schema => before.version,
@@ -184,7 +188,7 @@ mod tests {
     }
 
     fn after(schema: Value, before: Option<&Contract>) -> Result<Contract, String> {
-        contract(schema).after(before, Rules::NEWEST)
+        contract(schema).after(before, RulesVersion::NEWEST)
     }
 
     #[test]
@@ -198,16 +202,16 @@ mod tests {
             let next = contract(schema.clone()).after(Some(&first), rules);
             next.map(|it| it.version)
         };
-        assert_eq!(version(&wider, Rules::NEWEST), Ok(2));
+        assert_eq!(version(&wider, RulesVersion::NEWEST), Ok(2));
         assert!(
-            version(&wider, Rules(7)).is_err(),
+            version(&wider, RulesVersion(7)).is_err(),
             "as earlier releases decided it"
         );
         let mut with_another = wider;
         with_another["$defs"]["tax"] = json!({});
-        assert_eq!(version(&with_another, Rules::NEWEST), Ok(2));
+        assert_eq!(version(&with_another, RulesVersion::NEWEST), Ok(2));
         let narrower = schema(json!({"item": {"type": "string"}}), lines);
-        let why = version(&narrower, Rules::NEWEST).expect_err("a string alone");
+        let why = version(&narrower, RulesVersion::NEWEST).expect_err("a string alone");
         assert!(why.starts_with("/$defs/line/properties/item/type"), "{why}");
 
         let none = json!({"not": {"items": {"$ref": "#/$defs/line"}}});

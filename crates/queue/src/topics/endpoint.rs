@@ -71,7 +71,7 @@ impl Scheme {
 
 /// A subscribed HTTP endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct WebServer {
+pub struct HttpEndpoint {
     /// As given in the subscription.
     pub url: String,
     /// Only sent to the endpoint, so it proves control of the endpoint.
@@ -82,7 +82,7 @@ pub struct WebServer {
     pub delivery_policy: Option<String>,
 }
 
-impl WebServer {
+impl HttpEndpoint {
     /// The scheme of the URL.
     pub fn scheme(&self) -> Scheme {
         // Endpoints that were subscribed by earlier releases use HTTP.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::channels::item::Kind;
-use crate::cluster::rules::Rules;
-use crate::ids::GroupNumber;
+use crate::cluster::rules::RulesVersion;
+use crate::ids::GroupId;
 use crate::message::{ContentPlace, LoggedMessage};
 use crate::messages::deduplication::DeduplicationKey;
 use crate::messages::identity::Identity;
@@ -19,7 +19,7 @@ use crate::topics::subscription::Notification;
 pub(crate) struct FanOut {
     copies: usize,
     /// Copies of the current message for other groups. With alternative texts, it has several contents.
-    remote: BTreeMap<(GroupNumber, ContentPlace), (Published, Vec<Recipient>)>,
+    remote: BTreeMap<(GroupId, ContentPlace), (Published, Vec<Recipient>)>,
 }
 
 impl FanOut {
@@ -132,7 +132,7 @@ impl Partition {
         published: &Published,
         copy: LoggedMessage,
         notification: Option<Arc<Notification>>,
-        rules: Rules,
+        rules: RulesVersion,
     ) -> Option<()> {
         let (group, delay) = (published.message_group.as_deref(), self.attributes.delay);
         let messages = &mut self.messages;

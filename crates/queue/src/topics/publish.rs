@@ -7,7 +7,7 @@ use std::sync::Arc;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_filter::{Message, of_attributes, of_body};
 
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::command::{CommandError, Outcome, Reply};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::message::{AttributeContent, Content, ContentPlace, LoggedMessage, SentMessage};
@@ -21,7 +21,7 @@ use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, 
 use crate::topics::{Admission, Topic};
 
 /// The limit of a queue. With raw delivery, messages with more attributes are not delivered.
-const MOST_ATTRIBUTES: usize = 10;
+const MAX_ATTRIBUTES: usize = 10;
 
 impl State {
     /// Delivers each message to all matching subscriptions. FIFO topics drop duplicates.
@@ -97,7 +97,7 @@ impl State {
                 };
                 let (text, ordinal) = (self.text_for(key, *id, texts), fan_out.next_ordinal());
                 let attributes = texts[text].0.message.content.attributes.len();
-                if to.has_envelope || attributes <= MOST_ATTRIBUTES {
+                if to.has_envelope || attributes <= MAX_ATTRIBUTES {
                     self.offer_copy(&versions[text], to, ordinal, &mut fan_out, context);
                 } else {
                     self.redirect_copy(&versions[text], &to, ordinal, &mut fan_out, context);
@@ -210,13 +210,13 @@ fn deduplication_ids(
 /// A message as seen by filter policies. It is parsed at most once, and only if there is a filter.
 struct View<'m> {
     content: &'m Content,
-    rules: Rules,
+    rules: RulesVersion,
     attributes: OnceCell<Message>,
     body: OnceCell<Option<Message>>,
 }
 
 impl View<'_> {
-    fn of(content: &Content, rules: Rules) -> View<'_> {
+    fn of(content: &Content, rules: RulesVersion) -> View<'_> {
         View {
             content,
             rules,

@@ -52,7 +52,7 @@ impl State {
             TopicCommand::SubscribeWith { topic, subscriber } => {
                 return self.subscribe(topic, subscriber, None, context);
             }
-            TopicCommand::SubscribeWebServer {
+            TopicCommand::SubscribeHttpEndpoint {
                 topic,
                 subscriber,
                 called_at,
@@ -195,9 +195,9 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentPlace> {
         let rules = self.cluster.rules;
-        if rules.know_encryption() {
+        if rules.supports_encryption() {
             let token = Token(Identity::derived(context.nonce, context.ordinal, 0).id.0);
-            let token = rules.know_subscription_links().then_some(token);
+            let token = rules.supports_subscription_links().then_some(token);
             self.topics
                 .keep_for_resubscribe(topic, id, token, self.clock.now());
         }

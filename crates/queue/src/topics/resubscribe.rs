@@ -5,11 +5,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::subscriptions::check_topic;
-use super::{CONFIRMED_WITHIN, MOST_SUBSCRIPTIONS, MOST_WEB_SERVERS, Topics};
+use super::{CONFIRMED_WITHIN, MAX_HTTP_ENDPOINTS, MAX_SUBSCRIPTIONS, Topics};
 use crate::ids::{SubscriptionId, TopicKey};
 use crate::time::Millis;
 use crate::topics::command::{Subscriber, TopicError};
-use crate::topics::endpoint::{Confirmation, Token, WebServer};
+use crate::topics::endpoint::{Confirmation, HttpEndpoint, Token};
 
 /// An ended subscription.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -32,11 +32,11 @@ impl Topics {
         let Some(mut subscriber) = self.subscriber(topic, id) else {
             return;
         };
-        if let (Some(token), Some(server)) = (token, &mut subscriber.web_server) {
+        if let (Some(token), Some(server)) = (token, &mut subscriber.http_endpoint) {
             Arc::make_mut(server).token = token;
         }
-        let is_kept = subscriber.web_server.is_some() && subscriber.is_confirmed();
-        if is_kept && self.ended.len() < MOST_WEB_SERVERS {
+        let is_kept = subscriber.http_endpoint.is_some() && subscriber.is_confirmed();
+        if is_kept && self.ended.len() < MAX_HTTP_ENDPOINTS {
             let ended = Ended {
                 subscriber,
                 at: now,
@@ -70,29 +70,34 @@ impl Topics {
         now: Millis,
     ) -> Result<(TopicKey, SubscriptionId), TopicError> {
         self.forget_ended(|ended| ended.at + CONFIRMED_WITHIN > now);
-        let is_its = |server: &WebServer| server.token == token;
+        let is_its = |server: &HttpEndpoint| server.token == token;
         let all = || self.ended.iter();
-        let found =
-            all().find(|(_, ended)| ended.subscriber.web_server.as_deref().is_some_and(is_its));
+        let found = all().find(|(_, ended)| {
+            ended
+                .subscriber
+                .http_endpoint
+                .as_deref()
+                .is_some_and(is_its)
+        });
         let found = found.map(|(key, ended)| (key.clone(), ended.subscriber.clone()));
         let (key, before) = found.ok_or(TopicError::TokenIsUnknown)?;
         check_topic(of, &key.0)?;
-        let mut server = before.web_server.ok_or(TopicError::TokenIsUnknown)?;
+        let mut server = before.http_endpoint.ok_or(TopicError::TokenIsUnknown)?;
         let others = || self.subscribers_of(&key.0);
-        let is_this = |it: Subscriber| it.web_server.is_some_and(|it| it.url == server.url);
+        let is_this = |it: Subscriber| it.http_endpoint.is_some_and(|it| it.url == server.url);
         if others().any(is_this) {
             // The endpoint was subscribed again, and was sent a token for that subscription.
             return Err(TopicError::TokenIsUnknown);
         }
-        if self.web_servers.len() >= MOST_WEB_SERVERS
-            || self.find(&key.0)?.subscriptions >= MOST_SUBSCRIPTIONS
+        if self.http_endpoints.len() >= MAX_HTTP_ENDPOINTS
+            || self.find(&key.0)?.subscriptions >= MAX_SUBSCRIPTIONS
         {
             return Err(TopicError::TooManySubscriptions);
         }
         self.find_mut(&key.0)?.subscriptions += 1;
         self.ended.remove(&key);
         Arc::make_mut(&mut server).confirmation.give(given);
-        self.web_servers.insert(key.clone(), server);
+        self.http_endpoints.insert(key.clone(), server);
         self.subscriptions.insert(key.clone(), before.subscription);
         if let Some(queue) = before.dead_letter_queue {
             self.dead_letter_queues.insert(key.clone(), queue);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use zonemq_filter::{FilterPolicy, Message, PolicyError, Scope};
 
-use crate::cluster::rules::Rules;
+use crate::cluster::rules::RulesVersion;
 use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
 use crate::message::SequenceNumber;
 use crate::time::Millis;
@@ -155,7 +155,7 @@ impl Filter {
         &self.text
     }
 
-    /// Whether only nodes that [know extended filters](Rules::know_extended_filters) can parse it.
+    /// Whether only nodes that [know extended filters](RulesVersion::supports_extended_filters) can parse it.
     pub fn is_extended(&self) -> bool {
         self.policy.is_extended()
     }
@@ -164,7 +164,7 @@ impl Filter {
         self.scope
     }
 
-    pub(crate) fn matches(&self, message: &Message, rules: Rules) -> bool {
+    pub(crate) fn matches(&self, message: &Message, rules: RulesVersion) -> bool {
         if rules.filter_missing_values() {
             self.policy.matches(message)
         } else {

@@ -3,13 +3,13 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::{CONFIRMED_WITHIN, MOST_SUBSCRIPTIONS, MOST_WEB_SERVERS, Topics};
+use super::{CONFIRMED_WITHIN, MAX_HTTP_ENDPOINTS, MAX_SUBSCRIPTIONS, Topics};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::time::Millis;
 use crate::topics::command::{
     Subscriber, SubscriptionChange, SubscriptionsOf, TopicError, TopicOutcome,
 };
-use crate::topics::endpoint::{Confirmation, Endpoint, NewSubscriber, Scheme, Token, WebServer};
+use crate::topics::endpoint::{Confirmation, Endpoint, HttpEndpoint, NewSubscriber, Scheme, Token};
 use crate::topics::subscription::{Filter, FilterScope, Subscription};
 
 impl Topics {
@@ -34,19 +34,19 @@ impl Topics {
 
     /// Whether a subscription waits for confirmation by its HTTP endpoint.
     pub(crate) fn is_pending(&self, topic: &TopicKey, id: SubscriptionId) -> bool {
-        let server = self.web_servers.get(&(topic.clone(), id));
+        let server = self.http_endpoints.get(&(topic.clone(), id));
         server.is_some_and(|server| !server.confirmation.is_given())
     }
 
     /// The scheme of an HTTP subscription. `None` for queues.
     pub(crate) fn scheme_of(&self, topic: &TopicKey, id: SubscriptionId) -> Option<Scheme> {
-        let server = self.web_servers.get(&(topic.clone(), id));
+        let server = self.http_endpoints.get(&(topic.clone(), id));
         server.map(|server| server.scheme())
     }
 
     /// All subscriptions of HTTP endpoints, to which the leader delivers.
     pub fn webhooks(&self) -> impl Iterator<Item = Subscriber> {
-        self.web_servers.iter().filter_map(|(key, _)| {
+        self.http_endpoints.iter().filter_map(|(key, _)| {
             let subscription = self.subscriptions.get(key)?;
             Some(self.described(key, subscription))
         })
@@ -74,7 +74,7 @@ impl Topics {
             id: key.1,
             subscription: Arc::clone(subscription),
             dead_letter_queue: self.dead_letter_queues.get(key).cloned(),
-            web_server: self.web_servers.get(key).cloned(),
+            http_endpoint: self.http_endpoints.get(key).cloned(),
         }
     }
 
@@ -90,7 +90,7 @@ impl Topics {
         self.forget_unconfirmed(now);
         let count = self.find(topic)?.subscriptions;
         let known = self.subscriptions_to(topic).find(|(id, known)| {
-            let server = || self.web_servers.get(&(topic.clone(), *id));
+            let server = || self.http_endpoints.get(&(topic.clone(), *id));
             match &new.endpoint {
                 Endpoint::Queue(queue) => *known.queue == *queue,
                 Endpoint::Http(url) => {
@@ -102,7 +102,7 @@ impl Topics {
             let is_alike = new.wanted.is_met_by(known);
             return self.subscribe_again(topic, id, new, is_alike);
         }
-        if count >= MOST_SUBSCRIPTIONS {
+        if count >= MAX_SUBSCRIPTIONS {
             return Err(TopicError::TooManySubscriptions);
         }
         let queue = match &new.endpoint {
@@ -115,11 +115,11 @@ impl Topics {
         }
         let outcome = match &new.endpoint {
             Endpoint::Queue(_) => TopicOutcome::Subscribed(id),
-            Endpoint::Http(_) if self.web_servers.len() >= MOST_WEB_SERVERS => {
+            Endpoint::Http(_) if self.http_endpoints.len() >= MAX_HTTP_ENDPOINTS => {
                 return Err(TopicError::TooManySubscriptions);
             }
             Endpoint::Http(url) => {
-                let server = WebServer {
+                let server = HttpEndpoint {
                     url: url.clone(),
                     token,
                     confirmation: Confirmation::Awaited {
@@ -128,7 +128,7 @@ impl Topics {
                     },
                     delivery_policy: new.delivery_policy.clone(),
                 };
-                self.web_servers.insert(key.clone(), Arc::new(server));
+                self.http_endpoints.insert(key.clone(), Arc::new(server));
                 TopicOutcome::Pending(id)
             }
         };
@@ -151,7 +151,7 @@ impl Topics {
     ) -> Result<TopicOutcome, TopicError> {
         let key = (topic.clone(), id);
         let dead_letters = self.dead_letter_queues.get(&key);
-        let server = self.web_servers.get_mut(&key).map(Arc::make_mut);
+        let server = self.http_endpoints.get_mut(&key).map(Arc::make_mut);
         let policy = server.as_ref().and_then(|it| it.delivery_policy.as_ref());
         let is_alike = is_alike
             && (new.dead_letter_queue.is_none() || new.dead_letter_queue.as_ref() == dead_letters)
@@ -172,7 +172,7 @@ impl Topics {
 
     /// Ends subscriptions that were not confirmed within two days.
     fn forget_unconfirmed(&mut self, now: Millis) {
-        let servers = self.web_servers.iter();
+        let servers = self.http_endpoints.iter();
         let silent = servers.filter(|(_, server)| match server.confirmation {
             Confirmation::Awaited { since, .. } => since + CONFIRMED_WITHIN <= now,
             Confirmation::Given | Confirmation::GivenBy { .. } => false,
@@ -186,11 +186,11 @@ impl Topics {
     /// The topic of the subscription, current or ended, whose endpoint was sent this token.
     pub fn topic_of_token(&self, token: Token) -> Option<&TopicKey> {
         let current = self
-            .web_servers
+            .http_endpoints
             .iter()
             .map(|(key, server)| (key, Some(server)));
         let ended = self.ended.iter();
-        let ended = ended.map(|(key, ended)| (key, ended.subscriber.web_server.as_ref()));
+        let ended = ended.map(|(key, ended)| (key, ended.subscriber.http_endpoint.as_ref()));
         let mut all = current.chain(ended);
         let found = all.find(|(_, server)| server.is_some_and(|it| it.token == token));
         found.map(|((topic, _), _)| topic)
@@ -205,13 +205,13 @@ impl Topics {
         now: Millis,
     ) -> Result<(TopicKey, SubscriptionId), TopicError> {
         self.forget_unconfirmed(now);
-        let servers = || self.web_servers.iter();
+        let servers = || self.http_endpoints.iter();
         let found = servers().find(|(_, server)| server.token == token);
         let Some(key) = found.map(|(key, _)| key.clone()) else {
             return self.resubscribe(of, token, given, now);
         };
         check_topic(of, &key.0)?;
-        if let Some(server) = self.web_servers.get_mut(&key) {
+        if let Some(server) = self.http_endpoints.get_mut(&key) {
             Arc::make_mut(server).confirmation.give(given);
         }
         Ok(key)
@@ -236,7 +236,7 @@ impl Topics {
         let key = (topic.clone(), id);
         self.dead_letter_queues.remove(&key);
         self.subscriptions.remove(&key);
-        let server = self.web_servers.remove(&key);
+        let server = self.http_endpoints.remove(&key);
         if self.ended.get(&key).is_none() {
             self.called_at.remove(&key);
         }
@@ -246,7 +246,7 @@ impl Topics {
     /// Stores the URL at which the client reached the service when it subscribed an HTTP endpoint.
     pub(super) fn remember_call(&mut self, topic: &TopicKey, id: SubscriptionId, called_at: &str) {
         let key = (topic.clone(), id);
-        if self.web_servers.get(&key).is_some() {
+        if self.http_endpoints.get(&key).is_some() {
             self.called_at.insert(key, called_at.into());
         }
     }
@@ -285,8 +285,8 @@ impl Topics {
                 self.dead_letter_queues.remove(&key);
             }
             SubscriptionChange::DeliveryPolicy(policy) => {
-                let server = self.web_servers.get_mut(&key).map(Arc::make_mut);
-                let server = server.ok_or(TopicError::NoWebServer)?;
+                let server = self.http_endpoints.get_mut(&key).map(Arc::make_mut);
+                let server = server.ok_or(TopicError::NoHttpEndpoint)?;
                 server.delivery_policy.clone_from(policy);
             }
         }

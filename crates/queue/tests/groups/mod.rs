@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use zonemq_queue::channels::{Delivery, GroupCommand};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Event, Reply, Request};
 use zonemq_queue::directory::Directory;
-use zonemq_queue::ids::{GroupNumber, QueueKey, RequestId, SessionId, TopicKey};
+use zonemq_queue::ids::{GroupId, QueueKey, RequestId, SessionId, TopicKey};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::TopicCommand;
 use zonemq_queue::topics::endpoint::NewSubscriber;
@@ -16,12 +16,12 @@ use crate::log::Logged;
 
 pub(crate) struct Groups {
     pub(crate) directory: Directory,
-    pub(crate) by_number: BTreeMap<GroupNumber, Logged>,
+    pub(crate) by_number: BTreeMap<GroupId, Logged>,
 }
 
 impl Groups {
     /// A new cluster. Without queue groups, it has one group.
-    pub(crate) fn new(rules: Rules, queue_groups: u32) -> Groups {
+    pub(crate) fn new(rules: RulesVersion, queue_groups: u32) -> Groups {
         let directory = Directory::new(queue_groups);
         let by_number = directory.groups().map(|group| (group, Logged::by(rules)));
         let mut groups = Groups {
@@ -38,16 +38,16 @@ impl Groups {
     }
 
     /// The group that executes a command of a client, or a delivery.
-    pub(crate) fn home_of(&self, command: &Command) -> GroupNumber {
+    pub(crate) fn home_of(&self, command: &Command) -> GroupId {
         let home = command.group(&self.directory);
         let of_queue = || Some(self.directory.group_of_queue(command.queue()?));
-        home.or_else(of_queue).unwrap_or(GroupNumber::CLUSTER)
+        home.or_else(of_queue).unwrap_or(GroupId::CLUSTER)
     }
 
     /// Applies a batch with one request.
     pub(crate) fn apply(
         &mut self,
-        group: GroupNumber,
+        group: GroupId,
         stamp: Millis,
         (sequence, finished_below): (u64, u64),
         command: Command,
@@ -59,7 +59,7 @@ impl Groups {
             requests: vec![Request {
                 id: RequestId { session, sequence },
                 finished_below,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };
@@ -68,15 +68,15 @@ impl Groups {
     }
 
     /// What the leader of a group would send to another one now.
-    pub(crate) fn next_delivery(&self, from: GroupNumber, to: GroupNumber) -> Option<Delivery> {
+    pub(crate) fn next_delivery(&self, from: GroupId, to: GroupId) -> Option<Delivery> {
         self.delivery_after(from, to, 0)
     }
 
     /// The same if the leader knows that the items before `taken` were taken.
     pub(crate) fn delivery_after(
         &self,
-        from: GroupNumber,
-        to: GroupNumber,
+        from: GroupId,
+        to: GroupId,
         taken: u64,
     ) -> Option<Delivery> {
         let sender = &self.by_number[&from];

@@ -1,6 +1,6 @@
 //! A state with a log that holds the contents of its messages, as on a node. Here the log is a list in memory.
 
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Applied, Batch, Command, Event, Reply, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::message::{Content, ContentPlace};
@@ -16,7 +16,7 @@ pub(crate) struct Logged {
 
 impl Logged {
     /// A new cluster with these rules.
-    pub(crate) fn by(rules: Rules) -> Logged {
+    pub(crate) fn by(rules: RulesVersion) -> Logged {
         let mut logged = Logged {
             state: State::default(),
             entries: Vec::new(),
@@ -28,8 +28,10 @@ impl Logged {
                     sequence: to.into(),
                 },
                 finished_below: to.into(),
-                asked_by: None,
-                command: Command::RaiseRules { to: Rules(to) },
+                requester: None,
+                command: Command::RaiseRules {
+                    to: RulesVersion(to),
+                },
             };
             let batch = Batch {
                 stamp: Millis(0),

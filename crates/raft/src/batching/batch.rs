@@ -279,7 +279,7 @@ mod tests {
                 sequence: sequence as u64,
             },
             finished_below: 0,
-            asked_by: None,
+            requester: None,
             command,
         };
         (Box::new(request), oneshot::channel().0)

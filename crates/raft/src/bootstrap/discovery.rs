@@ -320,24 +320,27 @@ mod tests {
     }
 
     /// What node 2 does if it was started with `--bootstrap`.
-    fn next_of_founder<const N: usize>(others: [(NodeId, Option<DataStatus>); N]) -> Next {
+    fn next_of_bootstrap_node<const N: usize>(others: [(NodeId, Option<DataStatus>); N]) -> Next {
         next(2, true, MINE, &BTreeMap::from(others))
     }
 
     #[test]
     fn a_cluster_is_bootstrapped_if_all_nodes_answer_without_data() {
-        assert_eq!(next_of_founder([]), Next::Bootstrap);
+        assert_eq!(next_of_bootstrap_node([]), Next::Bootstrap);
         assert_eq!(
-            next_of_founder([(1, NOTHING), (3, NOTHING)]),
+            next_of_bootstrap_node([(1, NOTHING), (3, NOTHING)]),
             Next::Bootstrap
         );
-        assert_eq!(next_of_founder([(1, NOTHING), (3, None)]), Next::Wait);
+        assert_eq!(
+            next_of_bootstrap_node([(1, NOTHING), (3, None)]),
+            Next::Wait
+        );
         for held in [
             DataStatus::PartialLog(Some(entry())),
             DataStatus::CompleteLog(Some(entry())),
         ] {
             let others = [(1, NOTHING), (3, Some(held))];
-            assert_eq!(next_of_founder(others), Next::Wait);
+            assert_eq!(next_of_bootstrap_node(others), Next::Wait);
         }
         let others = BTreeMap::from([(1, NOTHING), (3, NOTHING)]);
         assert_eq!(next(2, false, MINE, &others), Next::Wait);
@@ -345,37 +348,37 @@ mod tests {
 
     #[test]
     fn an_interrupted_bootstrap_continues_on_its_own_node() {
-        let founded = |id| [(1, Some(DataStatus::Bootstrapped(id))), (3, NOTHING)];
-        assert_eq!(next_of_founder(founded(MINE)), Next::Bootstrap);
-        assert_eq!(next_of_founder(founded(8)), Next::Wait);
+        let bootstrapped = |id| [(1, Some(DataStatus::Bootstrapped(id))), (3, NOTHING)];
+        assert_eq!(next_of_bootstrap_node(bootstrapped(MINE)), Next::Bootstrap);
+        assert_eq!(next_of_bootstrap_node(bootstrapped(8)), Next::Wait);
     }
 
     #[test]
     fn of_two_bootstrapping_nodes_the_first_one_continues() {
         let others = [(1, ALSO_BOOTSTRAPS), (3, NOTHING)];
-        assert_eq!(next_of_founder(others), Next::Wait);
+        assert_eq!(next_of_bootstrap_node(others), Next::Wait);
         let others = [(1, NOTHING), (3, ALSO_BOOTSTRAPS)];
-        assert_eq!(next_of_founder(others), Next::Bootstrap);
+        assert_eq!(next_of_bootstrap_node(others), Next::Bootstrap);
     }
 
     #[test]
     fn an_empty_node_needs_all_entries_of_a_confirmed_leader() {
         let led = Some(DataStatus::LeaderLog(Some(entry())));
         let others = [(1, NOTHING), (3, led)];
-        assert_eq!(next_of_founder(others), Next::CatchUp(Some(entry())));
+        assert_eq!(next_of_bootstrap_node(others), Next::CatchUp(Some(entry())));
         let others = [(1, None), (3, led), (4, None), (5, NOTHING)];
-        assert_eq!(next_of_founder(others), Next::CatchUp(Some(entry())));
+        assert_eq!(next_of_bootstrap_node(others), Next::CatchUp(Some(entry())));
     }
 
     #[test]
     fn one_of_two_nodes_needs_all_entries_of_the_other() {
         let log = |held| [(1, Some(held))];
         assert_eq!(
-            next_of_founder(log(DataStatus::CompleteLog(Some(entry())))),
+            next_of_bootstrap_node(log(DataStatus::CompleteLog(Some(entry())))),
             Next::CatchUp(Some(entry()))
         );
         assert_eq!(
-            next_of_founder(log(DataStatus::PartialLog(Some(entry())))),
+            next_of_bootstrap_node(log(DataStatus::PartialLog(Some(entry())))),
             Next::Wait
         );
     }

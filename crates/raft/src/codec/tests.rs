@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use zonemq_queue::cluster::rules::{Build, Rules};
+use zonemq_queue::cluster::rules::{Build, RulesVersion};
 use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{
@@ -56,7 +56,7 @@ pub(crate) fn batch() -> Batch {
                 sequence: 4,
             },
             finished_below: 2,
-            asked_by: None,
+            requester: None,
             command: Command::SendMessages {
                 queue: QueueKey {
                     account: "0".to_owned(),
@@ -334,10 +334,12 @@ fn command_numbers_are_stable() {
     let mut commands = one_of_each_command();
     let build = Build {
         release: "0.1.0".to_owned(),
-        knows: Rules(1),
+        knows: RulesVersion(1),
     };
     commands.push(Command::RegisterNode { node: 1, build });
-    commands.push(Command::RaiseRules { to: Rules(2) });
+    commands.push(Command::RaiseRules {
+        to: RulesVersion(2),
+    });
     for (number, command) in commands.iter().enumerate() {
         assert_eq!(usize::from(encode(command)[0]), number, "{command:?}");
     }

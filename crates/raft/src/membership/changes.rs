@@ -181,8 +181,8 @@ mod tests {
         let next = |now: &GroupMembers, is_ready: bool| {
             Step::next(1, now, &wanted, |_| is_ready, |_| is_ready)
         };
-        let founded = now(&[&[1, 2, 3]], &[]);
-        assert_eq!(next(&founded, false), Step::AddLearner(4));
+        let bootstrapped = now(&[&[1, 2, 3]], &[]);
+        assert_eq!(next(&bootstrapped, false), Step::AddLearner(4));
         let learns = now(&[&[1, 2, 3]], &[4]);
         assert_eq!(next(&learns, false), Step::WaitFor(set(&[4])));
         assert_eq!(next(&learns, true), Step::ChangeVoters(set(&[1, 3, 4])));

@@ -9,7 +9,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tokio::sync::mpsc;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{self, Batch, Command, Event, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::state::State;
@@ -43,13 +43,13 @@ pub(crate) struct StateMachine {
 pub(crate) struct Replica {
     pub(crate) node: NodeId,
     /// The newest rules that this build knows.
-    pub(crate) knows: Rules,
+    pub(crate) knows: RulesVersion,
     /// Set when an entry needs newer rules, which ends the replica.
     pub(crate) stopped_by: Arc<OnceLock<NewerRules>>,
 }
 
 impl Replica {
-    fn check(&self, needed: Rules) -> io::Result<()> {
+    fn check(&self, needed: RulesVersion) -> io::Result<()> {
         NewerRules::check(needed, self.knows).map_err(|newer| self.stop(newer))
     }
 
@@ -220,7 +220,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 }
 
 /// The injected bug of a node that applies entries by the rules of its own build.
-fn go_by_own_rules(state: &mut State, knows: Rules, stamp: Millis) {
+fn go_by_own_rules(state: &mut State, knows: RulesVersion, stamp: Millis) {
     let to = state.cluster().rules.next();
     if to <= knows {
         let request = Request {
@@ -229,7 +229,7 @@ fn go_by_own_rules(state: &mut State, knows: Rules, stamp: Millis) {
                 sequence: to.0.into(),
             },
             finished_below: 0,
-            asked_by: None,
+            requester: None,
             command: Command::RaiseRules { to },
         };
         let batch = Batch {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use openraft::type_config::alias::SnapshotOf;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::message::ContentPlace;
 use zonemq_queue::state::State;
 use zonemq_queue::state::snapshot::{SnapshotAssembly, SnapshotChunk};
@@ -103,13 +103,13 @@ pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFile>;
      node", needed.0, known.0
 )]
 pub struct NewerRules {
-    needed: Rules,
-    known: Rules,
+    needed: RulesVersion,
+    known: RulesVersion,
 }
 
 impl NewerRules {
     /// Checks that a build can apply entries by the needed rules.
-    pub(crate) fn check(needed: Rules, known: Rules) -> Result<(), NewerRules> {
+    pub(crate) fn check(needed: RulesVersion, known: RulesVersion) -> Result<(), NewerRules> {
         if needed <= known {
             Ok(())
         } else {
@@ -254,7 +254,7 @@ pub(crate) async fn read<F: DiskFile>(
             Frame::Piece(piece) => {
                 assembly.push(piece).map_err(SnapshotError::damaged)?;
                 // With newer rules, the following frames may have an unknown format.
-                NewerRules::check(assembly.rules(), Rules::NEWEST)?;
+                NewerRules::check(assembly.rules(), RulesVersion::NEWEST)?;
             }
             Frame::End => is_whole = true,
         }

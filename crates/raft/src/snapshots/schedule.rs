@@ -167,12 +167,12 @@ struct MembersSeen {
 }
 
 /// The revision of the initial members, which are part of each node's configuration.
-const FOUNDERS: u64 = 1;
+const INITIAL_REVISION: u64 = 1;
 
 impl MembersSeen {
     fn begin(revision: u64) -> MembersSeen {
         MembersSeen {
-            revision: revision.max(FOUNDERS),
+            revision: revision.max(INITIAL_REVISION),
             at: None,
         }
     }
@@ -324,7 +324,7 @@ mod tests {
     #[test]
     fn new_members_cause_a_snapshot() {
         let mut members = MembersSeen::begin(0);
-        members.update(FOUNDERS, || Some(5));
+        members.update(INITIAL_REVISION, || Some(5));
         assert!(!members.lack(None));
         members.update(2, || Some(9));
         assert!(members.lack(None) && members.lack(Some(8)));

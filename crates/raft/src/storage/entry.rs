@@ -18,7 +18,7 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::channels::Delivery;
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Batch, Command, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, TopicKey};
 use zonemq_queue::message::{Content, ContentPlace, LoggedMessage, MessageAttributes, NewMessage};
@@ -126,7 +126,7 @@ enum CommandHead {
         messages: Vec<(Identity, MessageHead)>,
     },
     /// Since rules 2.
-    OtherFor(Box<AskedBy>, Command),
+    OtherFor(Box<Requester>, Command),
     /// Since rules 4.
     Publish {
         topic: Box<TopicKey>,
@@ -204,7 +204,7 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
                     Some((draw(), head))
                 })))
             }
-            other => match request.asked_by {
+            other => match request.requester {
                 Some(by) => CommandHead::OtherFor(by, other),
                 None => CommandHead::Other(other),
             },
@@ -320,7 +320,7 @@ pub(crate) fn decode_batch(
     };
     let mut requests = Vec::with_capacity(head.requests.len());
     for (ordinal, request) in head.requests.into_iter().enumerate() {
-        let mut asked_by = None;
+        let mut requester = None;
         let command = match request.command {
             CommandHead::SendMessages { queue, messages } => {
                 let messages = read_all(messages.into_iter(), &mut read)?;
@@ -351,14 +351,14 @@ pub(crate) fn decode_batch(
             }
             CommandHead::Other(command) => command,
             CommandHead::OtherFor(by, command) => {
-                asked_by = Some(by);
+                requester = Some(by);
                 command
             }
         };
         requests.push(Request {
             id: request.id,
             finished_below: request.finished_below,
-            asked_by,
+            requester,
             command,
         });
     }

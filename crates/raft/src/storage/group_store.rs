@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock, RwLock};
 
 use tokio::sync::{Mutex, mpsc, watch};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Event;
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Progress, RecoveredGroup};
@@ -67,7 +67,7 @@ pub(crate) struct Owner<'o> {
     /// The states of all replicas are compared every so many entries.
     pub(crate) compare_every: u64,
     /// The newest rules that this build knows.
-    pub(crate) knows: Rules,
+    pub(crate) knows: RulesVersion,
     /// Counts the bytes of the snapshot that were read.
     pub(crate) progress: Progress,
 }
@@ -211,7 +211,7 @@ async fn announce_cluster_id(peers: &Peers, state: &State, log: &LogStore, guard
 fn usable(
     loaded: Result<Option<Loaded>, SnapshotError>,
     log: &LogStore,
-    knows: Rules,
+    knows: RulesVersion,
 ) -> Result<Option<Loaded>, SnapshotError> {
     let loaded = loaded?;
     if let Some(loaded) = &loaded {

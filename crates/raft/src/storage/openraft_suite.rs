@@ -6,7 +6,7 @@ use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Event;
 use zonemq_wal::{GroupId, Options, Wal};
 use zonemq_world::real::RealWorld;
@@ -47,7 +47,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Kept> for OnFiles {
             membership: Membership::begin(1, BTreeSet::from([1])).1,
             snapshots: &folder.path().join("snapshots"),
             compare_every: 100,
-            knows: Rules::NEWEST,
+            knows: RulesVersion::NEWEST,
             progress: zonemq_wal::Progress::default(),
         };
         let groups = [group];

@@ -15,7 +15,7 @@ use zonemq_world::Address;
 use crate::bootstrap::note::ClusterId;
 use crate::repair::rollback_detection::DiskTime;
 use crate::transport::identity::Incarnation;
-use crate::transport::link_security::Proven;
+use crate::transport::link_security::VerifiedIdentity;
 use crate::types::NodeId;
 
 const MAGIC: &[u8; 8] = b"zonemqPR";
@@ -248,13 +248,13 @@ impl Greeting {
     }
 
     /// Checks that the sender is the node that its connection was authenticated for.
-    pub(crate) fn check_proven(&self, proven: Proven) -> Result<(), GreetingError> {
+    pub(crate) fn check_proven(&self, proven: VerifiedIdentity) -> Result<(), GreetingError> {
         let from = self.from;
         match proven {
-            Proven::Node(proven) if proven != from => {
+            VerifiedIdentity::Node(proven) if proven != from => {
                 Err(GreetingError::OtherNode { from, proven })
             }
-            Proven::Node(_) | Proven::Nothing => Ok(()),
+            VerifiedIdentity::Node(_) | VerifiedIdentity::Nothing => Ok(()),
         }
     }
 

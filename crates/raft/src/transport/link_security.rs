@@ -45,7 +45,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> PeerStream for S {}
 
 /// The authenticated identity of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Proven {
+pub(crate) enum VerifiedIdentity {
     Nothing,
     Node(NodeId),
 }
@@ -196,14 +196,16 @@ impl LinkSecurity {
     pub(crate) async fn accept(
         &self,
         stream: impl PeerStream + 'static,
-    ) -> io::Result<(Box<dyn PeerStream>, Proven)> {
+    ) -> io::Result<(Box<dyn PeerStream>, VerifiedIdentity)> {
         let mut stream = BufReader::with_capacity(READ_BYTES, stream);
         let first = stream.fill_buf().await?.first().copied();
         let is_tls = first.ok_or(io::ErrorKind::UnexpectedEof)? == TLS_HANDSHAKE;
         let config = match (&self.0.accepting, is_tls) {
             (Some(config), true) => config.clone(),
             (None, true) => return Err(io::Error::other(SecurityError::NoKeyHere)),
-            (_, false) if self.0.takes_plain => return Ok((Box::new(stream), Proven::Nothing)),
+            (_, false) if self.0.takes_plain => {
+                return Ok((Box::new(stream), VerifiedIdentity::Nothing));
+            }
             (_, false) => return Err(io::Error::other(SecurityError::NoKeyThere)),
         };
         let stream = TlsAcceptor::from(config).accept(stream).await;
@@ -218,7 +220,7 @@ impl LinkSecurity {
             .and_then(<[_]>::first);
         let node = key.and_then(|key| self.0.members.node_of(key.as_ref()));
         let node = node.ok_or_else(|| io::Error::other(SecurityError::OtherKey))?;
-        let proven = Proven::Node(node);
+        let proven = VerifiedIdentity::Node(node);
         Ok((Box::new(stream), proven))
     }
 }

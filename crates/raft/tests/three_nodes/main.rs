@@ -15,7 +15,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use zonemq_keys::ClusterKey;
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{Content, NewMessage};
@@ -128,7 +128,7 @@ async fn start_with_groups(
         let config = GroupConfig {
             scrub_pause: Duration::from_secs(1),
             compare_every: 4,
-            knows: Rules::NEWEST,
+            knows: RulesVersion::NEWEST,
             progress: zonemq_wal::Progress::default(),
             group,
             me: id,
@@ -191,7 +191,7 @@ fn request(sequence: u64, command: Command) -> Request {
             sequence,
         },
         finished_below: 0,
-        asked_by: None,
+        requester: None,
         command,
     }
 }

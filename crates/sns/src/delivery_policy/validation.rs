@@ -3,7 +3,7 @@
 use http::HeaderValue;
 use serde_json::Value;
 
-use super::{Backoff, DeliveryPolicy, LONGEST, LONGEST_DELAY_SECONDS, MOST_RETRIES};
+use super::{Backoff, DeliveryPolicy, LONGEST, LONGEST_DELAY_SECONDS, MAX_RETRIES};
 
 /// The type of a member. Each member may also be null.
 #[derive(Clone, Copy)]
@@ -95,7 +95,7 @@ fn check(value: &Value, shape: Shape, path: &str) -> Result<(), String> {
             check(value, Shape::Object(RETRIES), path)?;
             check_schedule(value, path)
         }
-        Shape::Count => at_most(MOST_RETRIES.into()),
+        Shape::Count => at_most(MAX_RETRIES.into()),
         Shape::Delay => at_most(LONGEST_DELAY_SECONDS),
         Shape::Rate if integer()? < 1 => Err(format!("{path} must be >= 1")),
         Shape::BackoffFunction if Backoff::named(text()?).is_none() => Err(format!(

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::Request;
 use roxmltree::{Document, Node};
 use serde_json::{Value, json};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Reply, Request as Asked};
 use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::time::Millis;
@@ -26,7 +26,7 @@ pub(crate) type Answer = Result<String, (u16, String, String)>;
 impl Server {
     pub(crate) fn new() -> Server {
         Server {
-            logged: Logged::by(Rules::NEWEST),
+            logged: Logged::by(RulesVersion::NEWEST),
             defaults: Defaults::default(),
             requests: 0,
         }
@@ -43,7 +43,7 @@ impl Server {
                     sequence: self.requests,
                 },
                 finished_below: self.requests,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };

@@ -179,7 +179,7 @@ fn web_servers_receive_nothing_until_they_confirm() {
         .webhooks()
         .next()
         .expect("a subscription");
-    let token = waiting.web_server.expect("a server").token.to_string();
+    let token = waiting.http_endpoint.expect("a server").token.to_string();
     let confirm = |token| [("TopicArn", TOPIC), ("Token", token)];
     let unknown = "0".repeat(32);
     for (token, why) in [
@@ -219,7 +219,11 @@ fn subscriptions_can_require_authentication_to_unsubscribe() {
         .webhooks()
         .next()
         .expect("it is there");
-    let token = subscriber.web_server.expect("a server").token.to_string();
+    let token = subscriber
+        .http_endpoint
+        .expect("a server")
+        .token
+        .to_string();
     let arn = format!("{TOPIC}:{}", subscriber.id);
     // A confirmation without the flag does not reset it.
     for (flag, told) in [("false", "false"), ("true", "true"), ("false", "true")] {
@@ -242,7 +246,7 @@ fn web_servers_can_restore_a_subscription_within_two_days() {
     server.subscribe(TOPIC, "https", "https://127.0.0.1:8080/orders", &[]);
     let subscriber = |server: &Server| {
         let found = server.logged.state.topics().webhooks().next();
-        found.map(|it| (it.id, it.web_server.expect("a server").token.to_string()))
+        found.map(|it| (it.id, it.http_endpoint.expect("a server").token.to_string()))
     };
     let (id, token) = subscriber(&server).expect("a subscription");
     let arn = format!("{TOPIC}:{id}");
@@ -271,7 +275,7 @@ fn web_servers_can_restore_a_subscription_within_two_days() {
         let topics = server.logged.state.topics();
         assert_eq!(topics.called_at(&topic, id), Some("http://zonemq.test"));
         let ended = topics.ended(&topic, id).expect("it may come back");
-        let new = ended.web_server.expect("a server").token.to_string();
+        let new = ended.http_endpoint.expect("a server").token.to_string();
         server.ok(
             "ConfirmSubscription",
             &[("TopicArn", TOPIC), ("Token", &new)],
@@ -295,7 +299,7 @@ fn a_token_confirms_with_the_arn_of_any_topic_in_its_region() {
     server.subscribe(TOPIC, "http", "http://127.0.0.1:8080/orders", &[]);
     let subscriber = |server: &Server| server.logged.state.topics().webhooks().next().expect("one");
     let token = subscriber(&server)
-        .web_server
+        .http_endpoint
         .expect("a server")
         .token
         .to_string();

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::Request;
 use serde_json::{Value, json};
-use zonemq_queue::cluster::asked_by::Transport;
+use zonemq_queue::cluster::requester::Transport;
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::{Defaults, Identity, decode};

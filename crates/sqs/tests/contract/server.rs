@@ -1,7 +1,7 @@
 //! A server without a network: decoder, encoder and the replicated state, with a manual clock.
 
 use serde_json::{Value, json};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Cooldown, Reply, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::time::Millis;
@@ -32,7 +32,7 @@ impl Server {
     pub(crate) fn new(protocol: Protocol) -> Server {
         Server {
             protocol,
-            logged: Logged::by(Rules::NEWEST),
+            logged: Logged::by(RulesVersion::NEWEST),
             now: Millis(1_700_000_000_000),
             sequence: 0,
             cooldown: Cooldown::Off,
@@ -96,7 +96,7 @@ impl Server {
                     sequence: self.sequence,
                 },
                 finished_below: self.sequence,
-                asked_by: None,
+                requester: None,
                 command,
             }],
         };

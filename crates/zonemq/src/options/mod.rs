@@ -12,7 +12,7 @@ use std::time::Duration;
 use clap::builder::RangedI64ValueParser;
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
-use zonemq_node::MOST_QUEUE_GROUPS;
+use zonemq_node::MAX_QUEUE_GROUPS;
 
 /// Headings under which `--help` groups options.
 pub(crate) mod heading {
@@ -215,7 +215,7 @@ impl TryFrom<String> for DurationArg {
 
 /// Parses a number of queue groups.
 pub(crate) fn queue_groups() -> RangedI64ValueParser<u32> {
-    (1..=i64::from(MOST_QUEUE_GROUPS)).into()
+    (1..=i64::from(MAX_QUEUE_GROUPS)).into()
 }
 
 /// Parses the name of a node: `n1` or `1`.

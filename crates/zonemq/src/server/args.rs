@@ -189,7 +189,7 @@ pub(crate) struct NodeArgs {
 
 impl NodeArgs {
     /// Whether this node creates the cluster if no node has data.
-    pub(crate) fn is_founder(&self) -> bool {
+    pub(crate) fn is_bootstrap_node(&self) -> bool {
         self.bootstrap || self.bootstrap_on == Some(self.id)
     }
 }

@@ -23,7 +23,7 @@ use zonemq_keys::ClusterKey;
 use zonemq_node::{
     Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, Fault,
     FaultBoard, KmsKeys, LinkKey, Member, Node, NodeConfig, NodeFailure, PlainHttp, Progress,
-    Recorder, Rules, StartError, TopicSignatures, ZoneRisk, zone_risk,
+    Recorder, RulesVersion, StartError, TopicSignatures, ZoneRisk, zone_risk,
 };
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
@@ -115,7 +115,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
             return Err(match failure {
                 NodeFailure::Disk(reason) => Failure::Disk(reason),
                 NodeFailure::NewerRules(sentence) => Failure::Usage(sentence),
-                NodeFailure::DuplicateNode(_) | NodeFailure::FoundedTwice(_) => {
+                NodeFailure::DuplicateNode(_) | NodeFailure::BootstrappedTwice(_) => {
                     Failure::Usage(failure.to_string())
                 }
                 NodeFailure::Removed(reason) => Failure::Removed(reason),
@@ -185,14 +185,14 @@ fn authentication(args: &NodeArgs, api: SocketAddr, has_key: bool) -> Authentica
         Some(Auth::On) => Authentication::On,
         Some(Auth::Advise) => Authentication::Advise,
         Some(Auth::Off) => Authentication::Off,
-        None => Authentication::AsFounded {
+        None => Authentication::AsBootstrapped {
             asks: is_reached && has_key,
         },
     };
     if is_reached
         && matches!(
             mode,
-            Authentication::Off | Authentication::AsFounded { asks: false }
+            Authentication::Off | Authentication::AsBootstrapped { asks: false }
         )
     {
         warn!(
@@ -219,7 +219,7 @@ fn config(
         compare_every: NodeConfig::COMPARE_EVERY,
         build: Build {
             release: RELEASE.to_owned(),
-            knows: Rules::NEWEST,
+            knows: RulesVersion::NEWEST,
         },
         raise_rules_after: args.raise_rules.after(),
         cluster: args.cluster.clone(),
@@ -252,7 +252,7 @@ fn config(
                 peer: member.peer.clone(),
             })
             .collect(),
-        bootstrap: args.is_founder(),
+        bootstrap: args.is_bootstrap_node(),
         queue_groups: args.service.queue_groups.unwrap_or(0),
         request_timeout: args.service.request_timeout.0,
         account: args.service.account.clone(),
@@ -350,9 +350,9 @@ fn check_members(args: &NodeArgs) -> Result<&MemberArg, Failure> {
 /// Checks the zones of the members. A new cluster must store acknowledged messages in a majority of the zones; an
 /// existing one only logs a warning.
 fn check_zones(args: &NodeArgs) -> Result<(), Failure> {
-    let is_founded = args.is_founder() && !store_folder(&args.data).exists();
+    let is_new_cluster = args.is_bootstrap_node() && !store_folder(&args.data).exists();
     match zone_risk(args.members.iter().map(|member| member.zone.as_str())) {
-        Some(risk @ ZoneRisk::Crowded { .. }) if is_founded => {
+        Some(risk @ ZoneRisk::Crowded { .. }) if is_new_cluster => {
             return Err(Failure::Usage(format!(
                 "{risk}; if this cluster already exists, start the node without --bootstrap"
             )));

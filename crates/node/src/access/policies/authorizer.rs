@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use zonemq_policy::{Caller, Decision as PolicyDecision, Kind, Policy, Request};
 use zonemq_queue::cluster::access_keys::KeyStatus;
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
 use zonemq_queue::cluster::legacy_policies::PolicyOf;
+use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError};
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::state::State;
@@ -111,11 +111,11 @@ impl Authorizer {
     pub(crate) fn check<'s>(
         &self,
         states: impl Into<States<'s>>,
-        by: &AskedBy,
+        by: &Requester,
         command: &Command,
         now: Millis,
     ) -> Result<(), CommandError> {
-        let Some(who) = &by.proven else {
+        let Some(who) = &by.verified else {
             return Ok(());
         };
         let States {
@@ -123,7 +123,7 @@ impl Authorizer {
             keys,
         } = states.into();
         let own = match who {
-            Proven::User(_) => {
+            VerifiedIdentity::User(_) => {
                 // The node that received the request may not know yet that the key was disabled.
                 let id = by.principal.as_deref().unwrap_or_default();
                 let key = keys.access_keys().get(id);
@@ -133,7 +133,7 @@ impl Authorizer {
                 }
                 attached_policy(keys, id)
             }
-            Proven::Root | Proven::Anonymous => None,
+            VerifiedIdentity::Root | VerifiedIdentity::Anonymous => None,
         };
         let context = RequestContext {
             state,
@@ -200,9 +200,9 @@ impl Authorizer {
         let account = &by.account;
         let request = Request {
             caller: match who {
-                Proven::Anonymous => Caller::Anonymous,
-                Proven::Root => Caller::Root { account },
-                Proven::User(name) => Caller::User { account, name },
+                VerifiedIdentity::Anonymous => Caller::Anonymous,
+                VerifiedIdentity::Root => Caller::Root { account },
+                VerifiedIdentity::User(name) => Caller::User { account, name },
             },
             action: &requested.action,
             resource: &requested.resource,
@@ -229,9 +229,10 @@ impl Authorizer {
             }),
             identity: own.map(identity_says),
         };
-        let is_owner = **who != Proven::Anonymous && by.account == requested.owner;
-        let is_root_repair =
-            is_owner && **who == Proven::Root && ROOT_REPAIRS.contains(&&*requested.action);
+        let is_owner = **who != VerifiedIdentity::Anonymous && by.account == requested.owner;
+        let is_root_repair = is_owner
+            && **who == VerifiedIdentity::Root
+            && ROOT_REPAIRS.contains(&&*requested.action);
         let is_owner_only = OWNER_ONLY.contains(&&*requested.action);
         let identity_allows = matches!(results.identity, None | Some(PolicyDecision::Allow(_)));
         let decision = match (&results.resource, &results.identity) {
@@ -260,7 +261,7 @@ impl Authorizer {
     pub(crate) fn explain<'s>(
         &self,
         states: impl Into<States<'s>>,
-        by: &AskedBy,
+        by: &Requester,
         action: &str,
         queue: &QueueKey,
         now: Millis,
@@ -269,7 +270,7 @@ impl Authorizer {
             resources: state,
             keys: cluster,
         } = states.into();
-        let who = by.proven.as_ref().unwrap_or(&Proven::Anonymous);
+        let who = by.verified.as_ref().unwrap_or(&VerifiedIdentity::Anonymous);
         let mut requested = RequestedAction::of_queue(state, queue, "")?;
         action.clone_into(&mut requested.action);
         let context = RequestContext {
@@ -280,8 +281,9 @@ impl Authorizer {
             now,
         };
         let keys = cluster.access_keys().iter();
-        let keys = keys
-            .filter(|(_, key)| key.account == by.account && *who == Proven::User(key.user.clone()));
+        let keys = keys.filter(|(_, key)| {
+            key.account == by.account && *who == VerifiedIdentity::User(key.user.clone())
+        });
         let decisions: Vec<(&str, String)> = keys
             .map(|(id, _)| {
                 (
@@ -439,14 +441,14 @@ fn display_name(action: &str) -> String {
 }
 
 fn refusal(
-    by: &AskedBy,
-    who: &Proven,
+    by: &Requester,
+    who: &VerifiedIdentity,
     requested: &RequestedAction<'_>,
     why: impl Display,
 ) -> CommandError {
-    let message = if *who == Proven::Anonymous && requested.action == "sns:Unsubscribe" {
+    let message = if *who == VerifiedIdentity::Anonymous && requested.action == "sns:Unsubscribe" {
         "This subscription may only be deleted by an authorized user.".to_owned()
-    } else if *who == Proven::Anonymous {
+    } else if *who == VerifiedIdentity::Anonymous {
         format!("Access to the resource {} is denied.", requested.resource)
     } else {
         let (arn, action) = (arn(by, who, requested), display_name(&requested.action));

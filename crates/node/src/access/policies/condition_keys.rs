@@ -3,8 +3,8 @@
 use axum::http::HeaderMap;
 use axum::http::header::{REFERER, USER_AGENT};
 use zonemq_policy::{ConditionKey, ContextValue};
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven, Transport};
 use zonemq_queue::cluster::legacy_policies::PolicyOf;
+use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{AWS_PARTITION, TopicKey};
 use zonemq_queue::queues::attributes::Tags;
@@ -28,8 +28,8 @@ const HEADER_BYTES: usize = 1_024;
 #[derive(Clone, Copy)]
 pub(super) struct RequestContext<'r> {
     pub(super) state: &'r State,
-    pub(super) by: &'r AskedBy,
-    pub(super) who: &'r Proven,
+    pub(super) by: &'r Requester,
+    pub(super) who: &'r VerifiedIdentity,
     /// `None` if an operator only asks for an explanation.
     pub(super) command: Option<&'r Command>,
     pub(super) now: Millis,
@@ -43,7 +43,7 @@ impl RequestContext<'_> {
         key: &ConditionKey,
     ) -> Option<ContextValue> {
         let (by, who) = (self.by, self.who);
-        let is_signed = *who != Proven::Anonymous;
+        let is_signed = *who != VerifiedIdentity::Anonymous;
         match key {
             ConditionKey::PrincipalAccount | ConditionKey::UserId if !is_signed => {
                 Some(ANONYMOUS.into())
@@ -52,14 +52,14 @@ impl RequestContext<'_> {
             ConditionKey::PrincipalArn => is_signed.then(|| arn(by, who, requested).into()),
             ConditionKey::PrincipalIsAwsService => is_signed.then(|| false.into()),
             ConditionKey::PrincipalType => Some(match who {
-                Proven::Anonymous => "Anonymous".into(),
-                Proven::Root => "Account".into(),
-                Proven::User(_) => "User".into(),
+                VerifiedIdentity::Anonymous => "Anonymous".into(),
+                VerifiedIdentity::Root => "Account".into(),
+                VerifiedIdentity::User(_) => "User".into(),
             }),
             ConditionKey::UserId => by.principal.clone().map(Into::into),
             ConditionKey::UserName => match who {
-                Proven::User(name) => Some(name.clone().into()),
-                Proven::Root | Proven::Anonymous => None,
+                VerifiedIdentity::User(name) => Some(name.clone().into()),
+                VerifiedIdentity::Root | VerifiedIdentity::Anonymous => None,
             },
             ConditionKey::SourceIp => by.address.map(|address| address.to_string().into()),
             ConditionKey::SecureTransport => Some((by.transport == Transport::Tls).into()),
@@ -101,7 +101,7 @@ impl RequestContext<'_> {
         match &**command {
             TopicCommand::Subscribe { queue, .. } => Some(("sqs", queue.arn())),
             TopicCommand::SubscribeWith { subscriber, .. }
-            | TopicCommand::SubscribeWebServer { subscriber, .. } => {
+            | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => {
                 Some(match &subscriber.endpoint {
                     Endpoint::Queue(queue) => ("sqs", queue.arn()),
                     Endpoint::Http(url) => (protocol_of(url), url.clone()),
@@ -126,7 +126,11 @@ impl RequestContext<'_> {
 }
 
 /// The ARN of the caller, in the partition of the resource.
-pub(super) fn arn(by: &AskedBy, who: &Proven, requested: &RequestedAction<'_>) -> String {
+pub(super) fn arn(
+    by: &Requester,
+    who: &VerifiedIdentity,
+    requested: &RequestedAction<'_>,
+) -> String {
     let partition = requested
         .resource
         .split(':')
@@ -134,19 +138,21 @@ pub(super) fn arn(by: &AskedBy, who: &Proven, requested: &RequestedAction<'_>) -
         .unwrap_or(AWS_PARTITION);
     let account = &by.account;
     match who {
-        Proven::User(name) => format!("arn:{partition}:iam::{account}:user/{name}"),
-        Proven::Root | Proven::Anonymous => format!("arn:{partition}:iam::{account}:root"),
+        VerifiedIdentity::User(name) => format!("arn:{partition}:iam::{account}:user/{name}"),
+        VerifiedIdentity::Root | VerifiedIdentity::Anonymous => {
+            format!("arn:{partition}:iam::{account}:root")
+        }
     }
 }
 
 /// Adds the headers that condition keys refer to, for the leader.
-pub(crate) fn with_headers(by: AskedBy, headers: &HeaderMap) -> AskedBy {
+pub(crate) fn with_headers(by: Requester, headers: &HeaderMap) -> Requester {
     let value = |name| {
         let value = headers.get(name)?.as_bytes();
         let value = &value[..value.len().min(HEADER_BYTES)];
         Some(String::from_utf8_lossy(value).into_owned())
     };
-    AskedBy {
+    Requester {
         user_agent: value(USER_AGENT),
         referer: value(REFERER),
         ..by
@@ -244,7 +250,7 @@ fn tag_keys(command: &Command) -> Vec<String> {
 }
 
 fn endpoint_of(subscriber: &Subscriber) -> (&'static str, String) {
-    match &subscriber.web_server {
+    match &subscriber.http_endpoint {
         Some(server) => (server.scheme().as_str(), server.url.clone()),
         None => ("sqs", subscriber.subscription.queue.arn()),
     }

@@ -1,7 +1,7 @@
 //! The actions that a command requires, as named in policies.
 
-use zonemq_queue::cluster::asked_by::{AskedBy, Proven};
 use zonemq_queue::cluster::legacy_policies::PolicyOf;
+use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey, partition_of};
 use zonemq_queue::state::State;
@@ -27,7 +27,7 @@ pub(super) struct RequestedAction<'r> {
 /// command is internal.
 pub(super) fn requested_actions<'r>(
     state: &'r State,
-    by: &'r AskedBy,
+    by: &'r Requester,
     command: &'r Command,
 ) -> impl Iterator<Item = RequestedAction<'r>> {
     let first = main_action(state, by, command);
@@ -56,7 +56,7 @@ pub(super) fn requested_actions<'r>(
             }],
             // The group of each queue decides on it.
             on_topic => {
-                let queues = command.mentioned_queues().into_iter();
+                let queues = command.referenced_queues().into_iter();
                 let queues = queues.filter(|queue| state.is_home_of(queue));
                 let to_deliver =
                     |queue| Some(RequestedAction::to_deliver(state, on_topic.topic()?, queue));
@@ -70,7 +70,7 @@ pub(super) fn requested_actions<'r>(
 
 fn main_action<'r>(
     state: &'r State,
-    by: &'r AskedBy,
+    by: &'r Requester,
     command: &'r Command,
 ) -> Option<RequestedAction<'r>> {
     let action = match command {
@@ -157,7 +157,7 @@ impl<'r> RequestedAction<'r> {
     }
 
     /// An action on no existing queue or topic: it belongs to the caller's account.
-    fn in_account(by: &'r AskedBy, action: &str, resource: String) -> RequestedAction<'r> {
+    fn in_account(by: &'r Requester, action: &str, resource: String) -> RequestedAction<'r> {
         RequestedAction {
             action: action.to_owned(),
             resource,
@@ -171,7 +171,7 @@ impl<'r> RequestedAction<'r> {
 
     fn of_topics(
         state: &'r State,
-        by: &'r AskedBy,
+        by: &'r Requester,
         command: &'r TopicCommand,
     ) -> Option<RequestedAction<'r>> {
         let action = format!("sns:{}", command.name());
@@ -236,7 +236,7 @@ impl<'r> RequestedAction<'r> {
     /// A subscription can be managed by the topic's account, and by the account that owns the subscribed queue.
     fn of_subscription(
         state: &'r State,
-        by: &'r AskedBy,
+        by: &'r Requester,
         topic: &'r TopicKey,
         id: SubscriptionId,
         action: String,
@@ -266,8 +266,8 @@ impl<'r> RequestedAction<'r> {
     }
 }
 
-fn is_anonymous(by: &AskedBy) -> bool {
-    by.proven == Some(Proven::Anonymous)
+fn is_anonymous(by: &Requester) -> bool {
+    by.verified == Some(VerifiedIdentity::Anonymous)
 }
 
 /// Whether a subscription can be ended by its link alone, which is in each message. Queues are subscribed by signed

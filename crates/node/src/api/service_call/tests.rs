@@ -3,7 +3,7 @@
 use serde_json::Value;
 use zonemq_keys::{AccessKey, Secret};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
-use zonemq_queue::cluster::asked_by::{Proven, Transport};
+use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
 use zonemq_queue::command::{Batch, Request as Asked};
 use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::state::State;
@@ -265,7 +265,7 @@ fn identity(account: &str, name: &str) -> Identity {
         account: account.to_owned(),
         access_key: "key".to_owned(),
         region: "us-east-1".to_owned(),
-        who: Proven::User(name.to_owned()),
+        who: VerifiedIdentity::User(name.to_owned()),
     }
 }
 
@@ -295,7 +295,7 @@ fn apply(state: &mut State, command: Command) -> Reply {
         requests: vec![Asked {
             id,
             finished_below: 0,
-            asked_by: None,
+            requester: None,
             command,
         }],
     };

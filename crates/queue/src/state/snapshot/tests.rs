@@ -50,7 +50,7 @@ fn apply(state: &mut State, session: u64, commands: Vec<Command>) {
             sequence,
         },
         finished_below: 0,
-        asked_by: None,
+        requester: None,
         command,
     });
     let batch = Batch {
@@ -123,14 +123,16 @@ fn state() -> State {
         peer: "10.0.0.1:9424".to_owned(),
     };
     let nodes = vec![(1, place()), (2, place())];
-    let founded = Command::Member(Box::new(MemberCommand::Found { nodes }));
+    let bootstrapped = Command::Member(Box::new(MemberCommand::Bootstrap { nodes }));
     let disk = 7;
     let place = place();
     let joined = Command::Member(Box::new(MemberCommand::Join { disk, place }));
-    let others = [requires, secret, limited, founded, joined];
+    let others = [requires, secret, limited, bootstrapped, joined];
     apply(&mut state, 3, keys.chain(others).collect());
     // The policy is one of before them.
-    let raised = (2..=8).map(|to| Command::RaiseRules { to: Rules(to) });
+    let raised = (2..=8).map(|to| Command::RaiseRules {
+        to: RulesVersion(to),
+    });
     apply(&mut state, 4, raised.collect());
     state
 }

@@ -14,7 +14,7 @@ fn encoding_of_member_commands_is_stable() {
     };
     let asked: [(MemberCommand, &[u8]); 4] = [
         (
-            MemberCommand::Found {
+            MemberCommand::Bootstrap {
                 nodes: vec![(1, place())],
             },
             b"\x1b\0\x01\x01\x01z\x03a:1\x03p:2",
@@ -50,7 +50,7 @@ fn encoding_of_member_commands_is_stable() {
         assert_eq!(encode(&Command::Member(Box::new(command))), bytes);
     }
     let refusals: [(MemberError, &[u8]); 5] = [
-        (MemberError::NotFounded, &[34, 0]),
+        (MemberError::NotBootstrapped, &[34, 0]),
         (MemberError::Unknown(9), &[34, 1, 9]),
         (MemberError::TooMany, &[34, 2]),
         (MemberError::ChangedMeanwhile, &[34, 3]),

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{MemberCommand, MemberError, NodeAddresses};
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Request};
 use zonemq_queue::directory::Directory;
-use zonemq_queue::ids::{GroupNumber, QueueKey, RequestId, SessionId};
+use zonemq_queue::ids::{GroupId, QueueKey, RequestId, SessionId};
 use zonemq_queue::message::ContentPlace;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::state::State;
@@ -31,7 +31,7 @@ fn place(revision: u64) -> Command {
 
 #[test]
 fn encoding_of_commands_for_queue_groups_is_stable() {
-    let (group, directory) = (GroupNumber(2), Directory::new(6));
+    let (group, directory) = (GroupId(2), Directory::new(6));
     let commands: [(Command, &[u8]); 5] = [
         (place(5), &[27, 4, 5, 1, 1, 1]),
         (
@@ -49,7 +49,7 @@ fn encoding_of_commands_for_queue_groups_is_stable() {
         assert_eq!(encode(&command), bytes);
     }
     let refusals: [(CommandError, &[u8]); 4] = [
-        (MemberError::Founding.into(), &[34, 5]),
+        (MemberError::Bootstrapping.into(), &[34, 5]),
         (MemberError::InvalidPlacement.into(), &[34, 6]),
         (CommandError::ChannelFull, &[35]),
         (CommandError::NeedsDirectory, &[36]),
@@ -68,7 +68,7 @@ fn apply(state: &mut State, session: u64, commands: Vec<Command>) -> Outcome<Con
             sequence,
         },
         finished_below: 1,
-        asked_by: None,
+        requester: None,
         command,
     });
     let batch = Batch {
@@ -118,10 +118,12 @@ pub(crate) fn dead_letter_on_its_way() -> (State, Command) {
         attempt_id: None,
     };
     let mut commands: Vec<Command> = (2..=9)
-        .map(|to| Command::RaiseRules { to: Rules(to) })
+        .map(|to| Command::RaiseRules {
+            to: RulesVersion(to),
+        })
         .collect();
     commands.extend([
-        Command::Member(Box::new(MemberCommand::Found {
+        Command::Member(Box::new(MemberCommand::Bootstrap {
             nodes: vec![(1, address)],
         })),
         Command::CreateQueue {
@@ -146,7 +148,7 @@ pub(crate) fn dead_letter_on_its_way() -> (State, Command) {
     for session in [1_000, 2_000] {
         apply(&mut sender, session, vec![receive.clone()]);
     }
-    let delivery = sender.next_delivery(GroupNumber(1), 0).unwrap();
+    let delivery = sender.next_delivery(GroupId(1), 0).unwrap();
     let delivery = delivery.map_contents(|_| Some(messages[0].content.clone()));
     (sender, Command::Deliver(Box::new(delivery)))
 }
@@ -155,7 +157,7 @@ pub(crate) fn dead_letter_on_its_way() -> (State, Command) {
 #[test]
 fn snapshots_and_deliveries_of_queue_groups_are_stable() {
     let ((mut sender, delivery), mut receiver) = (dead_letter_on_its_way(), State::default());
-    let (group, directory) = (GroupNumber(1), sender.directory().clone());
+    let (group, directory) = (GroupId(1), sender.directory().clone());
     let mut sums = vec![checksum(&sender), crc32c::crc32c(&encode(&delivery))];
     let begin = of_group(GroupCommand::SetDirectory { group, directory });
     let Outcome::Delivered(answer) = apply(&mut receiver, 3_000, vec![begin, delivery]) else {

@@ -134,7 +134,7 @@ fn command_numbers_are_stable() {
             topic: topic.clone(),
             contract: None,
         },
-        TopicCommand::SubscribeWebServer {
+        TopicCommand::SubscribeHttpEndpoint {
             topic: topic.clone(),
             subscriber: subscriber(),
             called_at: String::new(),
@@ -172,7 +172,7 @@ fn refusal_numbers_are_stable() {
         TopicError::DeduplicationIdMissing,
         TopicError::MessageTooLong { limit: 1 },
         TopicError::TokenIsUnknown,
-        TopicError::NoWebServer,
+        TopicError::NoHttpEndpoint,
         TopicError::DeadLetterQueueOfOtherType,
         TopicError::ContractIsInvalid { why: String::new() },
         TopicError::ContractIsBroken { why: String::new() },
@@ -283,7 +283,7 @@ fn topics_and_deliveries_round_trip_through_snapshots() {
         queue: queue(),
         wanted: Box::default(),
     };
-    let subscribe_server = TopicCommand::SubscribeWebServer {
+    let subscribe_server = TopicCommand::SubscribeHttpEndpoint {
         called_at: "http://queues.example".to_owned(),
         topic: topic(),
         subscriber: Box::new(NewSubscriber {

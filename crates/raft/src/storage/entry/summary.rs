@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use openraft::EntryPayload;
 use serde::Serialize;
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::ids::MessageId;
 use zonemq_recording::EntryCommand;
 
@@ -68,7 +68,8 @@ pub struct CommandSummary {
     pub messages: u64,
     /// The caller, for commands that change queues.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub asked_by: Option<String>,
+    #[serde(rename = "asked_by")]
+    pub requester: Option<String>,
 }
 
 impl EntrySummary {
@@ -117,8 +118,8 @@ impl EntrySummary {
                 .queue
                 .take_if(|queue| Some(&*queue) != command.queue.as_ref());
             known
-                .asked_by
-                .take_if(|by| Some(&*by) != command.asked_by.as_ref());
+                .requester
+                .take_if(|by| Some(&*by) != command.requester.as_ref());
         }
     }
 
@@ -160,7 +161,7 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
     let mut ids: Vec<MessageId> = Vec::new();
     for (request, told) in head.requests.iter().enumerate() {
         let left = TOLD_IDS - ids.len();
-        let mut by: Option<&AskedBy> = None;
+        let mut by: Option<&Requester> = None;
         let (name, queue, messages) = match &told.command {
             CommandHead::SendMessages { queue, messages } => {
                 let identities = messages.iter().map(|(identity, _)| identity.id);
@@ -183,16 +184,16 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
             }
             CommandHead::Deliver(delivery) => ("Deliver", None, delivery.items.len()),
             CommandHead::Other(command) | CommandHead::OtherFor(_, command) => {
-                if let CommandHead::OtherFor(asked_by, _) = &told.command {
-                    by = Some(asked_by);
+                if let CommandHead::OtherFor(requester, _) = &told.command {
+                    by = Some(requester);
                 }
                 let queue = command.queue().map(|queue| &queue.name);
                 (command.name(), queue, command.messages())
             }
         };
         let messages = messages as u64;
-        let asked_by = by.map(ToString::to_string);
-        let place = places.entry((name, queue, asked_by.clone()));
+        let requester = by.map(ToString::to_string);
+        let place = places.entry((name, queue, requester.clone()));
         let place = *place.or_insert(commands.len());
         match commands.get_mut(place) {
             Some(known) => {
@@ -204,7 +205,7 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
                 queue: queue.cloned(),
                 count: 1,
                 messages,
-                asked_by,
+                requester,
             }),
         }
     }
@@ -261,7 +262,7 @@ mod tests {
             Request {
                 id: RequestId { session, sequence },
                 finished_below: 0,
-                asked_by: None,
+                requester: None,
                 command,
             }
         });
@@ -288,7 +289,7 @@ mod tests {
             queue: queue.map(str::to_owned),
             count,
             messages: 2 * count,
-            asked_by: None,
+            requester: None,
         };
         let entry = |commands, message_ids| EntrySummary {
             index: 1,
@@ -345,12 +346,12 @@ mod tests {
 
     #[test]
     fn summaries_name_the_caller_of_a_queue_change() {
-        let asked_by = AskedBy {
+        let requester = Requester {
             account: "0".to_owned(),
             principal: None,
             address: Some([127, 0, 0, 1].into()),
-            proven: None,
-            ..AskedBy::default()
+            verified: None,
+            ..Requester::default()
         };
         let batch = Batch {
             stamp: Millis(5),
@@ -361,7 +362,7 @@ mod tests {
                     sequence: 2,
                 },
                 finished_below: 0,
-                asked_by: Some(Box::new(asked_by)),
+                requester: Some(Box::new(requester)),
                 command: Command::DeleteQueue { queue: queue() },
             }],
         };
@@ -378,7 +379,7 @@ mod tests {
         let EntryKind::Batch { commands, .. } = super::batch(&payload).unwrap() else {
             panic!("a batch");
         };
-        let told = commands[0].asked_by.as_deref();
+        let told = commands[0].requester.as_deref();
         assert_eq!(told, Some("account 0, from 127.0.0.1"));
     }
 

@@ -29,7 +29,7 @@ struct Refused {
 }
 
 /// Connects to node 2 in each mode. Returns the authenticated client once data was exchanged in both directions.
-async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<Proven, Refused> {
+async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<VerifiedIdentity, Refused> {
     let mut refused = Refused::default();
     for mode in from.modes_for(2).unwrap() {
         let (here, there) = duplex(4_000);
@@ -72,7 +72,7 @@ async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<Proven, Refused>
 async fn nodes_with_the_same_key_authenticate_each_other() {
     for id in [1, 3] {
         let proven = dial(&node(id, &[OLD]), &node(2, &[OLD])).await;
-        assert_eq!(proven, Ok(Proven::Node(id)));
+        assert_eq!(proven, Ok(VerifiedIdentity::Node(id)));
     }
 }
 
@@ -97,11 +97,14 @@ async fn clients_without_a_valid_key_are_refused_with_advice() {
 #[tokio::test]
 async fn nodes_that_joined_meanwhile_are_accepted() {
     let to = node(2, &[OLD]);
-    assert_eq!(dial(&node(4, &[OLD]), &to).await, Ok(Proven::Node(4)));
+    assert_eq!(
+        dial(&node(4, &[OLD]), &to).await,
+        Ok(VerifiedIdentity::Node(4))
+    );
     let far = node(99, &[OLD]);
     assert!(dial(&far, &to).await.is_err());
     to.admit(99).unwrap();
-    assert_eq!(dial(&far, &to).await, Ok(Proven::Node(99)));
+    assert_eq!(dial(&far, &to).await, Ok(VerifiedIdentity::Node(99)));
 }
 
 #[tokio::test]

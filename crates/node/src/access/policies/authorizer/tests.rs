@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
-use zonemq_queue::cluster::asked_by::Transport;
-use zonemq_queue::cluster::rules::Rules;
+use zonemq_queue::cluster::requester::Transport;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Cooldown, Request as Asked};
 use zonemq_queue::ids::{MoveTaskId, RequestId, SessionId};
 use zonemq_queue::topics::command::TopicCommand;
@@ -32,11 +32,11 @@ fn state(policy: Option<&str>) -> State {
 
 /// The same, with a policy for the access key.
 fn state_with(policy: Option<&str>, own: Option<&str>) -> State {
-    state_by(Rules::NEWEST, policy, own)
+    state_by(RulesVersion::NEWEST, policy, own)
 }
 
 /// The same, with policies that were set under other rules.
-fn state_by(rules: Rules, policy: Option<&str>, own: Option<&str>) -> State {
+fn state_by(rules: RulesVersion, policy: Option<&str>, own: Option<&str>) -> State {
     let mut attributes = zonemq_queue::queues::attributes::AttributeChanges::default();
     attributes.policy =
         policy.map(|policy| zonemq_queue::queues::attributes::Change::Set(policy.to_owned()));
@@ -63,7 +63,9 @@ fn state_by(rules: Rules, policy: Option<&str>, own: Option<&str>) -> State {
         },
     };
     let mut state = State::default();
-    let raised = (2..=rules.0).map(|to| Command::RaiseRules { to: Rules(to) });
+    let raised = (2..=rules.0).map(|to| Command::RaiseRules {
+        to: RulesVersion(to),
+    });
     apply(&mut state, raised);
     apply(&mut state, [create, Command::AccessKey(Box::new(key))]);
     state
@@ -75,7 +77,7 @@ fn apply(state: &mut State, commands: impl IntoIterator<Item = Command>) {
     let requests = (1..).zip(commands).map(|(sequence, command)| Asked {
         id: RequestId { session, sequence },
         finished_below: 0,
-        asked_by: None,
+        requester: None,
         command,
     });
     let batch = Batch {
@@ -87,17 +89,17 @@ fn apply(state: &mut State, commands: impl IntoIterator<Item = Command>) {
     assert!(replies.iter().all(Result::is_ok), "{replies:?}");
 }
 
-fn by(account: &str, proven: Proven) -> AskedBy {
-    AskedBy {
+fn by(account: &str, verified: VerifiedIdentity) -> Requester {
+    Requester {
         account: account.to_owned(),
         principal: Some("key".to_owned()),
-        proven: Some(proven),
-        ..AskedBy::default()
+        verified: Some(verified),
+        ..Requester::default()
     }
 }
 
-fn user() -> Proven {
-    Proven::User("somebody".to_owned())
+fn user() -> VerifiedIdentity {
+    VerifiedIdentity::User("somebody".to_owned())
 }
 
 /// One command for each action that can be allowed to another account.
@@ -197,12 +199,16 @@ fn each_operation_is_reserved_for_owners_or_can_be_allowed_to_other_accounts() {
     let shared = shared().into_iter().map(|command| (command, true));
     let for_owners = for_owners().into_iter().map(|command| (command, false));
     for (command, is_shared) in shared.chain(for_owners) {
-        let may =
-            |state: &State, by: AskedBy| authorizer.check(state, &by, &command, Millis(1)).is_ok();
+        let may = |state: &State, by: Requester| {
+            authorizer.check(state, &by, &command, Millis(1)).is_ok()
+        };
         for state in [&closed, &open] {
             assert!(may(state, by(OWNER, user())), "{command:?}");
         }
-        for stranger in [by("222222222222", user()), by(OWNER, Proven::Anonymous)] {
+        for stranger in [
+            by("222222222222", user()),
+            by(OWNER, VerifiedIdentity::Anonymous),
+        ] {
             assert!(!may(&closed, stranger.clone()), "{command:?}");
             assert_eq!(may(&open, stranger), is_shared, "{command:?}");
         }
@@ -226,7 +232,7 @@ fn the_operator_can_repair_a_policy_that_is_invalid_or_denies_everything() {
                 command,
                 Command::SetQueueAttributes { .. } | Command::GetQueueAttributes { .. }
             );
-            assert_eq!(may(Proven::Root), is_root_repair, "{command:?}");
+            assert_eq!(may(VerifiedIdentity::Root), is_root_repair, "{command:?}");
         }
     }
 }
@@ -238,7 +244,7 @@ fn a_policy_can_deny_requests_over_plain_http() {
     let (authorizer, state) = (Authorizer::default(), state(Some(policy)));
     for (transport, may) in [(Transport::Plain, false), (Transport::Tls, true)] {
         // As reported by another node.
-        let by = AskedBy::from(Vec::from(AskedBy {
+        let by = Requester::from(Vec::from(Requester {
             transport,
             ..by(OWNER, user())
         }));

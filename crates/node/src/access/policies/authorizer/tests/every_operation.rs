@@ -18,7 +18,7 @@ use crate::api::service_call::{Call, decode};
 const QUEUE: &str = "QueueUrl=http://localhost/111111111111/orders";
 const TOPIC: &str = "arn:aws:sns:eu-west-1:111111111111:events";
 const NOTHING: &str = r#"{"Statement": []}"#;
-const WEB_SERVER: &str = "http://shop.example/in";
+const HTTP_ENDPOINT: &str = "http://shop.example/in";
 
 fn of_queues(operation: OperationName) -> String {
     let handle = ReceiptHandle {
@@ -100,7 +100,7 @@ fn of_topics(operation: Operation, id: SubscriptionId) -> String {
         Operation::SetTopicAttributes => {
             format!("{topic}&AttributeName=DisplayName&AttributeValue=d")
         }
-        Operation::Subscribe => format!("{topic}&Protocol=http&Endpoint={WEB_SERVER}"),
+        Operation::Subscribe => format!("{topic}&Protocol=http&Endpoint={HTTP_ENDPOINT}"),
         Operation::TagResource => format!("{resource}&Tags.member.1.Key=k&Tags.member.1.Value=v"),
         Operation::UntagResource => format!("{resource}&TagKeys.member.1=k"),
         Operation::DeleteTopic
@@ -135,13 +135,19 @@ fn subscribe(state: &mut State, endpoint: Endpoint) -> SubscriptionId {
     let subscribers = state.topics().details().flat_map(|topic| topic.subscribers);
     let found = subscribers.into_iter().find(|it| match &wanted {
         Endpoint::Queue(queue) => *it.subscription.queue == *queue,
-        Endpoint::Http(url) => it.web_server.as_ref().is_some_and(|it| it.url == *url),
+        Endpoint::Http(url) => it.http_endpoint.as_ref().is_some_and(|it| it.url == *url),
     });
     found.expect("it is subscribed").id
 }
 
 /// Whether the owner of a key, or an anonymous caller, may make a request.
-fn may(state: &State, proven: Proven, operation: &str, input: &str, is_of_topics: bool) -> bool {
+fn may(
+    state: &State,
+    verified: VerifiedIdentity,
+    operation: &str,
+    input: &str,
+    is_of_topics: bool,
+) -> bool {
     let version = if is_of_topics {
         "&Version=2010-03-31"
     } else {
@@ -151,8 +157,8 @@ fn may(state: &State, proven: Proven, operation: &str, input: &str, is_of_topics
     let request =
         HttpRequest::post("/").header("content-type", "application/x-www-form-urlencoded");
     let request = request.body(Bytes::from(form.clone())).expect("a request");
-    let identity = match proven {
-        Proven::Anonymous => Identity::Anonymous,
+    let identity = match verified {
+        VerifiedIdentity::Anonymous => Identity::Anonymous,
         _ => Identity::Signed {
             account: OWNER.to_owned(),
             access_key: "key".to_owned(),
@@ -169,14 +175,14 @@ fn may(state: &State, proven: Proven, operation: &str, input: &str, is_of_topics
     assert_eq!(call.operation(), operation);
     assert_eq!(matches!(call, Call::Topics(_)), is_of_topics);
     let command = call.take_command().expect("it asks for something");
-    let checked = Authorizer::default().check(state, &by(OWNER, proven), &command, Millis(1));
+    let checked = Authorizer::default().check(state, &by(OWNER, verified), &command, Millis(1));
     checked.is_ok()
 }
 
 #[test]
 fn a_key_with_an_empty_policy_may_perform_no_operation() {
     let mut state = state_with(None, Some(NOTHING));
-    let subscription = subscribe(&mut state, Endpoint::Http(WEB_SERVER.to_owned()));
+    let subscription = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
     for operation in OperationName::ALL {
         let input = of_queues(*operation);
         let may = may(&state, user(), operation.as_str(), &input, false);
@@ -192,25 +198,31 @@ fn a_key_with_an_empty_policy_may_perform_no_operation() {
 #[test]
 fn anonymous_callers_can_only_confirm_and_end_subscriptions_of_web_servers() {
     let mut state = state(None);
-    let web_server = subscribe(&mut state, Endpoint::Http(WEB_SERVER.to_owned()));
+    let http_endpoint = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
     let of_queue = subscribe(&mut state, Endpoint::Queue(queue()));
     for operation in OperationName::ALL {
         let (name, input) = (operation.as_str(), of_queues(*operation));
         // Of the default account, which does not own the queue.
         assert!(
-            !may(&state, Proven::Anonymous, name, &input, false),
+            !may(&state, VerifiedIdentity::Anonymous, name, &input, false),
             "{name}"
         );
     }
     for operation in Operation::ALL {
-        for subscription in [web_server, of_queue] {
+        for subscription in [http_endpoint, of_queue] {
             let input = of_topics(*operation, subscription);
             let is_allowed = match operation {
                 Operation::ConfirmSubscription => true,
-                Operation::Unsubscribe => subscription == web_server,
+                Operation::Unsubscribe => subscription == http_endpoint,
                 _ => false,
             };
-            let may = may(&state, Proven::Anonymous, operation.as_str(), &input, true);
+            let may = may(
+                &state,
+                VerifiedIdentity::Anonymous,
+                operation.as_str(),
+                &input,
+                true,
+            );
             assert_eq!(may, is_allowed, "{operation}");
         }
     }
@@ -220,10 +232,11 @@ fn anonymous_callers_can_only_confirm_and_end_subscriptions_of_web_servers() {
 fn keys_with_an_earlier_policy_can_unsubscribe_if_they_can_subscribe() {
     let policy = r#"{"Statement": {"Effect": "Allow", "Resource": "*",
         "Action": ["sns:Subscribe", "sqs:CreateQueue"]}}"#;
-    for (rules, is_allowed) in [(Rules(7), true), (Rules::NEWEST, false)] {
+    for (rules, is_allowed) in [(RulesVersion(7), true), (RulesVersion::NEWEST, false)] {
         let mut state = state_by(rules, None, Some(policy));
-        let raised =
-            (rules.0 + 1..=Rules::NEWEST.0).map(|to| Command::RaiseRules { to: Rules(to) });
+        let raised = (rules.0 + 1..=RulesVersion::NEWEST.0).map(|to| Command::RaiseRules {
+            to: RulesVersion(to),
+        });
         apply(&mut state, raised);
         let subscription = subscribe(&mut state, Endpoint::Queue(queue()));
         let unsubscribe = of_topics(Operation::Unsubscribe, subscription);
@@ -248,8 +261,8 @@ fn a_confirmation_needs_permission_for_the_topic_of_its_token() {
             r#"{{"Statement": {{"Effect": "Allow", "Action": "sns:*", "Resource": "{allowed}"}}}}"#
         );
         let mut state = state_with(None, Some(&policy));
-        subscribe(&mut state, Endpoint::Http(WEB_SERVER.to_owned()));
-        let server = state.topics().webhooks().find_map(|it| it.web_server);
+        subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
+        let server = state.topics().webhooks().find_map(|it| it.http_endpoint);
         let input = format!(
             "TopicArn={other}&Token={}",
             server.expect("subscribed").token

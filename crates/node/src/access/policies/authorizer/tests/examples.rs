@@ -26,7 +26,7 @@ enum Of {
 
 /// A request, and whether it is allowed.
 struct Sent {
-    by: AskedBy,
+    by: Requester,
     command: Command,
     now: Millis,
     is_allowed: bool,
@@ -43,7 +43,7 @@ fn topic() -> TopicKey {
 fn allows(command: Command) -> Sent {
     Sent {
         // A caller whose own account allows everything, unless the policy is about the caller.
-        by: by(OTHER, Proven::User("mia".to_owned())),
+        by: by(OTHER, VerifiedIdentity::User("mia".to_owned())),
         command,
         now: NOW,
         is_allowed: true,
@@ -60,7 +60,7 @@ fn denies(command: Command) -> Sent {
 impl Sent {
     fn of(mut self, account: &str, name: &str) -> Sent {
         self.by.account = account.to_owned();
-        self.by.proven = Some(Proven::User(name.to_owned()));
+        self.by.verified = Some(VerifiedIdentity::User(name.to_owned()));
         self
     }
 
@@ -76,7 +76,7 @@ impl Sent {
     }
 
     fn unsigned(mut self) -> Sent {
-        self.by.proven = Some(Proven::Anonymous);
+        self.by.verified = Some(VerifiedIdentity::Anonymous);
         self.by.principal = None;
         self
     }
@@ -169,7 +169,7 @@ fn subscribe(endpoint: Endpoint) -> Command {
     about_topics(if is_queue {
         TopicCommand::SubscribeWith { topic, subscriber }
     } else {
-        TopicCommand::SubscribeWebServer {
+        TopicCommand::SubscribeHttpEndpoint {
             topic,
             subscriber,
             called_at: "http://localhost".to_owned(),

@@ -26,14 +26,19 @@ fn a_stored_policy_keeps_its_decisions_until_it_is_set_again() {
                 .check(state, &by, &command, Millis(1))
                 .is_ok()
         };
-        let mut state = state_by(Rules(9), None, None);
+        let mut state = state_by(RulesVersion(9), None, None);
         let create = Command::CreateQueue {
             queue: queue.clone(),
             attributes: changes.clone(),
             tags: BTreeMap::new(),
             cooldown: Cooldown::Off,
         };
-        for command in [create, Command::RaiseRules { to: Rules(10) }] {
+        for command in [
+            create,
+            Command::RaiseRules {
+                to: RulesVersion(10),
+            },
+        ] {
             apply(&mut state, [command]);
             assert_eq!(is_allowed(&state), was_allowed, "{partition}");
         }

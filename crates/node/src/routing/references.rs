@@ -1,9 +1,9 @@
-//! Before a command that [mentions queues](Command::mentioned_queues) of other groups is executed, the leaders of those
+//! Before a command that [mentions queues](Command::referenced_queues) of other groups is executed, the leaders of those
 //! groups check what it requires of them, and whether the caller may use them.
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use zonemq_queue::cluster::asked_by::AskedBy;
+use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::topics::command::TopicError;
@@ -13,14 +13,16 @@ use super::router::{Router, Unavailable};
 
 impl Router {
     /// The error that the command gets because of other groups, if any.
-    pub(super) async fn objection(
+    pub(super) async fn check_references(
         &self,
         home: &Route,
         command: &Command,
-        by: Option<&AskedBy>,
+        by: Option<&Requester>,
     ) -> Result<Option<CommandError>, Unavailable> {
-        let mentioned = command.mentioned_queues().into_iter();
-        let mut others: Vec<&Route> = mentioned.map(|it| self.groups.route_to_queue(it)).collect();
+        let referenced = command.referenced_queues().into_iter();
+        let mut others: Vec<&Route> = referenced
+            .map(|it| self.groups.route_to_queue(it))
+            .collect();
         others.retain(|other| other.id != home.id);
         let is_move = matches!(command, Command::StartMessageMoveTask { .. });
         if others.is_empty() && !is_move {
@@ -45,7 +47,7 @@ impl Router {
         &self,
         home: &Route,
         command: &Command,
-        by: Option<&AskedBy>,
+        by: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let unknown: Reply = Err(TopicError::TokenIsUnknown.into());
         let reply = self.execute_in(home, command, by).await?;

@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 /// Stored as a list of numbered strings, so that readers can skip numbers that they do not know.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<(u8, String)>", into = "Vec<(u8, String)>")]
-pub struct AskedBy {
+pub struct Requester {
     /// Twelve digits.
     pub account: String,
     /// The access key id in the request.
     pub principal: Option<String>,
     /// The verified caller, if signatures are required. Then access policies apply.
-    pub proven: Option<Proven>,
+    pub verified: Option<VerifiedIdentity>,
     /// The IP address of the client.
     pub address: Option<IpAddr>,
     /// Whether the connection used TLS.
@@ -39,7 +39,7 @@ pub enum Transport {
 
 /// A caller whose signature was verified, or is missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Proven {
+pub enum VerifiedIdentity {
     /// The request is not signed.
     Anonymous,
     /// The root access key.
@@ -53,21 +53,21 @@ const ROOT: &str = "root";
 const USER: &str = "user/";
 const TLS: &str = "tls";
 
-impl Proven {
+impl VerifiedIdentity {
     fn into_text(self) -> String {
         match self {
-            Proven::Anonymous => ANONYMOUS.to_owned(),
-            Proven::Root => ROOT.to_owned(),
-            Proven::User(name) => format!("{USER}{name}"),
+            VerifiedIdentity::Anonymous => ANONYMOUS.to_owned(),
+            VerifiedIdentity::Root => ROOT.to_owned(),
+            VerifiedIdentity::User(name) => format!("{USER}{name}"),
         }
     }
 
-    fn read(text: &str) -> Proven {
+    fn read(text: &str) -> VerifiedIdentity {
         match text.strip_prefix(USER) {
-            Some(name) => Proven::User(name.to_owned()),
-            None if text == ROOT => Proven::Root,
+            Some(name) => VerifiedIdentity::User(name.to_owned()),
+            None if text == ROOT => VerifiedIdentity::Root,
             // Kinds of callers from later releases get no more permissions than anonymous ones.
-            None => Proven::Anonymous,
+            None => VerifiedIdentity::Anonymous,
         }
     }
 }
@@ -80,11 +80,11 @@ const TRANSPORT: u8 = 4;
 const USER_AGENT: u8 = 5;
 const REFERER: u8 = 6;
 
-impl AskedBy {
+impl Requester {
     /// Without the fields that the log does not store.
     #[must_use]
-    pub fn for_the_log(self) -> AskedBy {
-        AskedBy {
+    pub fn for_the_log(self) -> Requester {
+        Requester {
             user_agent: None,
             referer: None,
             ..self
@@ -92,11 +92,11 @@ impl AskedBy {
     }
 }
 
-impl From<AskedBy> for Vec<(u8, String)> {
-    fn from(by: AskedBy) -> Self {
+impl From<Requester> for Vec<(u8, String)> {
+    fn from(by: Requester) -> Self {
         let principal = by.principal.map(|principal| (PRINCIPAL, principal));
         let address = by.address.map(|address| (ADDRESS, address.to_string()));
-        let who = by.proven.map(|who| (WHO, who.into_text()));
+        let who = by.verified.map(|who| (WHO, who.into_text()));
         let transport = (by.transport == Transport::Tls).then(|| (TRANSPORT, TLS.to_owned()));
         let user_agent = by.user_agent.map(|agent| (USER_AGENT, agent));
         let referer = by.referer.map(|referer| (REFERER, referer));
@@ -107,15 +107,15 @@ impl From<AskedBy> for Vec<(u8, String)> {
     }
 }
 
-impl From<Vec<(u8, String)>> for AskedBy {
+impl From<Vec<(u8, String)>> for Requester {
     fn from(texts: Vec<(u8, String)>) -> Self {
-        let mut by = AskedBy::default();
+        let mut by = Requester::default();
         for (number, text) in texts {
             match number {
                 ACCOUNT => by.account = text,
                 PRINCIPAL => by.principal = Some(text),
                 ADDRESS => by.address = text.parse().ok(),
-                WHO => by.proven = Some(Proven::read(&text)),
+                WHO => by.verified = Some(VerifiedIdentity::read(&text)),
                 TRANSPORT if text == TLS => by.transport = Transport::Tls,
                 USER_AGENT => by.user_agent = Some(text),
                 REFERER => by.referer = Some(text),
@@ -126,13 +126,13 @@ impl From<Vec<(u8, String)>> for AskedBy {
     }
 }
 
-impl fmt::Display for AskedBy {
+impl fmt::Display for Requester {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "account {}", self.account)?;
         if let Some(principal) = &self.principal {
             write!(f, ", key {principal}")?;
         }
-        if let Some(Proven::User(name)) = &self.proven {
+        if let Some(VerifiedIdentity::User(name)) = &self.verified {
             write!(f, " of {name}")?;
         }
         if let Some(address) = &self.address {
@@ -151,18 +151,18 @@ mod tests {
 
     #[test]
     fn unknown_data_of_later_releases_is_ignored() {
-        let by = AskedBy {
+        let by = Requester {
             account: "000000000000".to_owned(),
             principal: Some("AKID".to_owned()),
             address: Some(IpAddr::from([127, 0, 0, 1])),
-            proven: Some(Proven::User("billing".to_owned())),
+            verified: Some(VerifiedIdentity::User("billing".to_owned())),
             transport: Transport::Tls,
             user_agent: Some("curl".to_owned()),
             referer: None,
         };
         let mut texts = Vec::from(by.clone());
         texts.insert(1, (200, "new".to_owned()));
-        assert_eq!(AskedBy::from(texts), by);
+        assert_eq!(Requester::from(texts), by);
         let told = "account 000000000000, key AKID of billing, from 127.0.0.1 over TLS";
         assert_eq!(by.to_string(), told);
     }

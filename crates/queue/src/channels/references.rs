@@ -15,7 +15,7 @@ impl Command {
     pub fn spans_groups(&self) -> bool {
         self.limit_across_groups().is_some()
             || matches!(self, Command::StartMessageMoveTask { .. })
-            || !self.mentioned_queues().is_empty()
+            || !self.referenced_queues().is_empty()
     }
 
     /// The token of a ConfirmSubscription, which may belong to a topic of another group than the one that it names.
@@ -30,7 +30,7 @@ impl Command {
     }
 
     /// The queues to which the command will let messages go.
-    pub fn mentioned_queues(&self) -> Vec<&QueueKey> {
+    pub fn referenced_queues(&self) -> Vec<&QueueKey> {
         match self {
             Command::CreateQueue {
                 attributes: changes,
@@ -48,7 +48,7 @@ impl Command {
                     ..
                 } => vec![queue],
                 TopicCommand::SubscribeWith { subscriber, .. }
-                | TopicCommand::SubscribeWebServer { subscriber, .. } => {
+                | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => {
                     let queue = match &subscriber.endpoint {
                         Endpoint::Queue(queue) => Some(queue),
                         Endpoint::Http(_) => None,
@@ -67,16 +67,16 @@ impl State {
     /// Checks what a command requires of the queues of this group, wherever it will be applied. For a move task, the
     /// reply names a queue of this group whose dead letters go to its source, if there is one. A confirmation requires
     /// its token.
-    pub fn check_mentions(&self, command: &Command) -> Reply {
+    pub fn check_references(&self, command: &Command) -> Reply {
         let token = command.confirmation_token();
         if token.is_some_and(|token| self.topics.topic_of_token(token).is_none()) {
             return Err(TopicError::TokenIsUnknown.into());
         }
-        let mut mentioned = command.mentioned_queues();
-        mentioned.retain(|queue| self.is_home_of(queue));
+        let mut referenced = command.referenced_queues();
+        referenced.retain(|queue| self.is_home_of(queue));
         match command {
             Command::CreateQueue { queue, .. } | Command::SetQueueAttributes { queue, .. } => {
-                for target in mentioned {
+                for target in referenced {
                     self.catalog.check_dead_letter_queue(queue, target)?;
                 }
                 Ok(Outcome::Done)
@@ -85,7 +85,7 @@ impl State {
                 if self.is_home_of(source) && self.catalog.find(source).is_err() {
                     return Err(CommandError::MoveSourceDoesNotExist);
                 }
-                for destination in mentioned {
+                for destination in referenced {
                     self.check_move_destination(source, destination)?;
                 }
                 Ok(Outcome::DeadLetterSourceQueues {
