@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use zonemq_history::event::{Event, Operation, What};
+use zonemq_history::event::{Event, EventKind, Operation};
 use zonemq_report::Fault;
 use zonemq_scenario::Kind;
 
@@ -48,7 +48,7 @@ pub(crate) fn broken(events: &[Event], faults: &[Fault]) -> Option<String> {
     let mut answered = Vec::new();
     for event in events {
         match &event.what {
-            What::Invoke {
+            EventKind::Invoke {
                 call, operation, ..
             } => {
                 if let Some(sort) = sort_of(operation) {
@@ -56,7 +56,7 @@ pub(crate) fn broken(events: &[Event], faults: &[Fault]) -> Option<String> {
                     asked.push((event.at, sort));
                 }
             }
-            What::Ok { call, .. } => {
+            EventKind::Ok { call, .. } => {
                 if let Some(sort) = sorts.get(call) {
                     answered.push((event.at, *sort));
                 }
@@ -107,18 +107,18 @@ mod tests {
                 queue: "q".to_owned(),
                 handles: vec!["h".to_owned()],
             };
-            let invoke = What::Invoke {
+            let invoke = EventKind::Invoke {
                 client: "c1".to_owned(),
                 call: second,
                 operation,
             };
             let what = if second < answered_until {
-                What::Ok {
+                EventKind::Ok {
                     call: second,
                     outcome: Outcome::Done,
                 }
             } else {
-                What::Unknown {
+                EventKind::Unknown {
                     call: second,
                     why: String::new(),
                 }

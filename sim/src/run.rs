@@ -6,7 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context;
 use turmoil::Sim;
-use zonemq_history::event::{Event, What};
+use zonemq_history::event::{Event, EventKind};
 use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::RulesVersion;
 use zonemq_raft::GroupId;
@@ -126,7 +126,7 @@ pub(crate) fn run(
     plan.retain(|planned| kept.is_none_or(|kept| kept.contains(&planned.number)));
     let pool = workload::start(&mut cluster, load, seed, case.calls.as_ref());
     if queue_groups > 0 {
-        pool.recorder.note(What::QueueGroups);
+        pool.recorder.note(EventKind::QueueGroups);
     }
     let busy = match case.seconds {
         Some(seconds) => Duration::try_from_secs_f64(seconds).context("the length of the work")?,
@@ -242,7 +242,7 @@ impl Run {
         if let Some(rules) = rules.filter(|rules| *rules > self.rules) {
             self.rules = rules;
             let number = rules.0;
-            self.pool.recorder.note(What::Rules { number });
+            self.pool.recorder.note(EventKind::Rules { number });
         }
     }
 

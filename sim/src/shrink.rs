@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
-use zonemq_history::event::{Event, Operation, What};
+use zonemq_history::event::{Event, EventKind, Operation};
 
 use crate::args::ShrinkArgs;
 use crate::case::{Calls, Case};
@@ -302,10 +302,10 @@ fn calls_in(history: &Path) -> anyhow::Result<Vec<CallName>> {
     let mut numbers = std::collections::BTreeMap::<String, u64>::new();
     for line in std::fs::read_to_string(history)?.lines() {
         let Event { at, what } = serde_json::from_str(line)?;
-        if what == What::Healed {
+        if what == EventKind::Healed {
             break;
         }
-        if let What::Invoke {
+        if let EventKind::Invoke {
             client, operation, ..
         } = what
             && !matches!(operation, Operation::CreateQueue { .. })

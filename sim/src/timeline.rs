@@ -1,6 +1,6 @@
 //! Collects the data of a finished run for its report.
 
-use zonemq_history::event::What;
+use zonemq_history::event::EventKind;
 use zonemq_report::{Measurements, Timeline, Verdict as Shown};
 use zonemq_scenario::Scenario;
 use zonemq_workload::calls;
@@ -31,7 +31,7 @@ pub(crate) fn timeline(
         &mut left_out,
     );
     let healed = finished.events.iter().find_map(|event| match event.what {
-        What::Healed => Some(event.at),
+        EventKind::Healed => Some(event.at),
         _ => None,
     });
     let rpcs = seen.take_rpcs();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use tokio::task::JoinSet;
-use zonemq_history::event::{Event, What};
+use zonemq_history::event::{Event, EventKind};
 use zonemq_scenario::Load;
 use zonemq_workload::{ClientConfig, ClientPool, Names, Recorder, Stopwatch};
 
@@ -81,16 +81,16 @@ pub(crate) fn start(
 pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
     for event in events {
         let end = match event.what {
-            What::Ok { .. } => "client: calls answered",
-            What::Failed { .. } => "client: calls failed",
-            What::Unknown { .. } => "client: calls without a known result",
-            What::Invoke { .. }
-            | What::ClocksErr
-            | What::Rules { .. }
-            | What::QueueGroups
-            | What::Healed
-            | What::Drained { .. }
-            | What::Note { .. } => continue,
+            EventKind::Ok { .. } => "client: calls answered",
+            EventKind::Failed { .. } => "client: calls failed",
+            EventKind::Unknown { .. } => "client: calls without a known result",
+            EventKind::Invoke { .. }
+            | EventKind::ClocksErr
+            | EventKind::Rules { .. }
+            | EventKind::QueueGroups
+            | EventKind::Healed
+            | EventKind::Drained { .. }
+            | EventKind::Note { .. } => continue,
         };
         coverage.add(end, 1);
     }
@@ -99,7 +99,7 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
 /// Describes a call that did not find its queue, although no client deletes one: it was routed to the wrong group.
 pub(crate) fn missed_queue(events: &[Event]) -> Option<String> {
     events.iter().find_map(|event| match &event.what {
-        What::Failed { call, code } if code.contains("QueueDoesNotExist") => Some(format!(
+        EventKind::Failed { call, code } if code.contains("QueueDoesNotExist") => Some(format!(
             "one service: call {call} did not find its queue, {} µs after the start",
             event.at
         )),

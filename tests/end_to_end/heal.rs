@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
-use zonemq_history::event::What;
+use zonemq_history::event::EventKind;
 use zonemq_tests::client::connect_for;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::recorded_load::{RecordedLoad, VISIBILITY_SECONDS};
@@ -109,7 +109,7 @@ async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
     let mut set = 0;
     while set < FAULTS {
         let words = dice.fault();
-        recording.note(What::Note {
+        recording.note(EventKind::Note {
             text: words.clone(),
         });
         let output = cluster.fault_words(&format!("{words} --no-watch"));
@@ -138,7 +138,7 @@ async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
     let took = began.elapsed();
     println!("healed in {took:?}: {healed}");
     assert!(took < WHOLE_WITHIN, "{took:?}");
-    recording.note(What::Healed);
+    recording.note(EventKind::Healed);
     for load in &loads {
         load.acknowledge(100).await;
     }

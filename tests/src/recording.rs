@@ -11,7 +11,7 @@ use aws_sdk_sqs::Client;
 use aws_sdk_sqs::error::{DisplayErrorContext, ProvideErrorMetadata, SdkError};
 use aws_sdk_sqs::types::{Message, MessageSystemAttributeName, QueueAttributeName};
 use zonemq_history::event::{
-    Accepted, Delivery, Event, NewMessage, Operation, Outcome, Settings, What,
+    Accepted, Delivery, Event, EventKind, NewMessage, Operation, Outcome, Settings,
 };
 
 /// One history that many clients write.
@@ -93,7 +93,7 @@ impl Recording {
     }
 
     /// Something that is no part of a call.
-    pub fn note(&self, what: What) {
+    pub fn note(&self, what: EventKind) {
         let mut recorded = lock(&self.recorded);
         self.push(&mut recorded, what);
     }
@@ -108,7 +108,7 @@ impl Recording {
     }
 
     // The time is taken under the lock: events are in the order of their times.
-    fn push(&self, recorded: &mut Recorded, what: What) {
+    fn push(&self, recorded: &mut Recorded, what: EventKind) {
         let micros = self.start.elapsed().as_micros();
         let at = u64::try_from(micros).expect("a test of less than centuries");
         recorded.events.push(Event { at, what });
@@ -127,7 +127,7 @@ impl Recording {
             recorded.calls += 1;
             let call = recorded.calls;
             let client = client.to_owned();
-            let invoke = What::Invoke {
+            let invoke = EventKind::Invoke {
                 client,
                 call,
                 operation,
@@ -138,13 +138,13 @@ impl Recording {
         let (end, result) = match request.await {
             Ok(output) => {
                 let outcome = outcome(&output);
-                (What::Ok { call, outcome }, Ok(output))
+                (EventKind::Ok { call, outcome }, Ok(output))
             }
             Err(error) => {
                 let why = DisplayErrorContext(&error).to_string();
                 let end = match refusal(&error) {
-                    Some(code) => What::Failed { call, code },
-                    None => What::Unknown {
+                    Some(code) => EventKind::Failed { call, code },
+                    None => EventKind::Unknown {
                         call,
                         why: why.clone(),
                     },
@@ -270,7 +270,7 @@ impl RecordingClient {
     pub async fn drain(&self, wait_seconds: u8) {
         self.empty(wait_seconds).await;
         let queue = self.queue.clone();
-        self.recording.note(What::Drained { queue });
+        self.recording.note(EventKind::Drained { queue });
     }
 }
 

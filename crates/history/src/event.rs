@@ -9,13 +9,13 @@ pub struct Event {
     pub at: u64,
     /// The event.
     #[serde(flatten)]
-    pub what: What,
+    pub what: EventKind,
 }
 
 /// The kind of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum What {
+pub enum EventKind {
     /// A client starts a call.
     Invoke {
         /// The client's name.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::event::{Event, Operation, Outcome, Settings, What};
+use crate::event::{Event, EventKind, Operation, Outcome, Settings};
 
 /// The end of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ impl History {
         }
         self.last = at;
         match what {
-            What::Invoke {
+            EventKind::Invoke {
                 client,
                 call,
                 operation,
@@ -102,16 +102,16 @@ impl History {
                     end: End::Unknown,
                 });
             }
-            What::Ok { call, outcome } => self.end(call, at, End::Ok(outcome))?,
-            What::Failed { call, code } => self.end(call, at, End::Failed(code))?,
-            What::Unknown { call, why: _ } => self.end(call, u64::MAX, End::Unknown)?,
-            What::ClocksErr => self.clocks_err = true,
-            What::QueueGroups => self.has_queue_groups = true,
-            What::Drained { queue } => {
+            EventKind::Ok { call, outcome } => self.end(call, at, End::Ok(outcome))?,
+            EventKind::Failed { call, code } => self.end(call, at, End::Failed(code))?,
+            EventKind::Unknown { call, why: _ } => self.end(call, u64::MAX, End::Unknown)?,
+            EventKind::ClocksErr => self.clocks_err = true,
+            EventKind::QueueGroups => self.has_queue_groups = true,
+            EventKind::Drained { queue } => {
                 self.drained.insert(queue, at);
             }
-            What::Rules { number } => self.rules.push((at, number)),
-            What::Healed | What::Note { .. } => {}
+            EventKind::Rules { number } => self.rules.push((at, number)),
+            EventKind::Healed | EventKind::Note { .. } => {}
         }
         Ok(())
     }

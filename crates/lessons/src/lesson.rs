@@ -51,7 +51,7 @@ pub struct Step {
     /// The text below it, before the action.
     pub says: &'static str,
     /// The action.
-    pub act: Act,
+    pub act: Action,
     /// The expected result.
     pub check: Check,
     /// The explanation of the result.
@@ -61,23 +61,24 @@ pub struct Step {
 /// An action.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-pub enum Act {
+pub enum Action {
     /// Injects a fault.
     Fault {
         /// The fault.
         fault: Fault,
         /// A message that a client sends at the same moment.
-        send: Option<Letter>,
+        send: Option<Message>,
     },
     /// Undoes all faults.
-    Mend,
+    #[serde(rename = "mend")]
+    Heal,
     /// Starts a new node, which joins the cluster. This is not possible in a browser.
     AddNode,
     /// Replaces a voter with a node that does not vote, and removes it. It never removes the leader, or the node that
     /// the learner uses.
     ReplaceNode,
     /// Sends a message.
-    Send(Letter),
+    Send(Message),
     /// Sends several messages, one after the other.
     SendAll {
         /// The queue.
@@ -101,19 +102,22 @@ pub enum Act {
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Fault {
     /// Isolates a node: its process is killed if possible, or else its network is cut.
-    TakeAway {
+    #[serde(rename = "take_away")]
+    Kill {
         /// The node.
-        who: Who,
+        who: Target,
     },
     /// Cuts a node off from all others. Clients still reach it.
-    CutOff {
+    #[serde(rename = "cut_off")]
+    Isolate {
         /// The node.
-        who: Who,
+        who: Target,
     },
     /// Cuts the leader off, and connects the follower again that was cut off before.
     SwapSides,
     /// Loses the responses of the leader to clients.
-    LoseAnswers,
+    #[serde(rename = "lose_answers")]
+    LoseResponses,
     /// Cuts the power of this many machines, the leader's first, and returns it a moment later. Only the simulator can
     /// do this.
     PowerFailure {
@@ -125,7 +129,7 @@ pub enum Fault {
 /// A node with this role at the time of the action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Who {
+pub enum Target {
     /// The leader.
     Leader,
     /// A follower without faults.
@@ -152,21 +156,22 @@ struct Facts {
 
 /// A message to send.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct Letter {
+pub struct Message {
     /// The queue.
     pub queue: Queue,
     /// The body. If a deduplication id is needed, it is the body with dashes instead of spaces.
     pub body: &'static str,
     /// The node that receives the request.
-    pub through: Through,
+    pub through: EntryNode,
 }
 
 /// The node that receives a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Through {
+pub enum EntryNode {
     /// The node that was the leader before the last fault.
-    Former,
+    #[serde(rename = "former")]
+    FormerLeader,
     /// Another node without faults.
     Other,
 }
@@ -190,7 +195,8 @@ pub enum Receive {
         wait_seconds: u64,
     },
     /// Two consumers, one immediately after the other.
-    Rivals {
+    #[serde(rename = "rivals")]
+    Competing {
         /// The queue.
         queue: Queue,
     },
@@ -212,7 +218,8 @@ pub enum Receive {
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Check {
     /// There is a leader, and all other nodes have its committed entries.
-    Whole,
+    #[serde(rename = "whole")]
+    Converged,
     /// The action succeeded. No further check is needed.
     Done,
     /// A node that does not vote has all committed entries.
@@ -224,28 +231,35 @@ pub enum Check {
     /// The last message was not acknowledged before the sender's timeout.
     NotAcknowledged,
     /// There is a new leader in a later term.
-    AnotherLeads,
+    #[serde(rename = "another_leads")]
+    NewLeader,
     /// The new leader is not the node that missed a message.
-    CompleteLeads,
+    #[serde(rename = "complete_leads")]
+    UpToDateLeader,
     /// Exactly these messages were received, in this order.
-    Came {
+    #[serde(rename = "came")]
+    ReceivedExactly {
         /// The bodies.
         bodies: &'static [&'static str],
     },
     /// These messages were received. The last message without acknowledgement may also have been.
-    CameAtLeast {
+    #[serde(rename = "came_at_least")]
+    ReceivedAtLeast {
         /// The bodies.
         bodies: &'static [&'static str],
     },
     /// No message was received.
-    NothingCame,
+    #[serde(rename = "nothing_came")]
+    ReceivedNothing,
     /// The first consumer received this message, and the second none.
-    OneGot {
+    #[serde(rename = "one_got")]
+    ReceivedByOne {
         /// The body.
         body: &'static str,
     },
     /// The received message has this receive count.
-    CameAgain {
+    #[serde(rename = "came_again")]
+    Redelivered {
         /// The body.
         body: &'static str,
         /// The receive count, including this delivery.
@@ -253,9 +267,9 @@ pub enum Check {
     },
 }
 
-impl Letter {
-    pub(crate) const fn new(queue: Queue, body: &'static str, through: Through) -> Letter {
-        Letter {
+impl Message {
+    pub(crate) const fn new(queue: Queue, body: &'static str, through: EntryNode) -> Message {
+        Message {
             queue,
             body,
             through,
@@ -297,7 +311,7 @@ impl Receive {
         match self {
             Receive::One { queue, .. }
             | Receive::AfterTimeout { queue, .. }
-            | Receive::Rivals { queue }
+            | Receive::Competing { queue }
             | Receive::Extended { queue }
             | Receive::All { queue } => queue,
         }

@@ -11,7 +11,7 @@ mod recorded;
 use serde::Serialize;
 
 pub use self::lesson::{
-    Act, Check, Fault, Lesson, Letter, Question, Queue, Receive, Step, Through, Who,
+    Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,
 };
 pub use self::outcome::{Answer, Asked, ClientNotes, NodeView, Notes, Outcome, Received, Sent};
 pub use self::recorded::{RecordedReceive, RecordedSend, RecordedStep, recording};
@@ -107,7 +107,7 @@ mod tests {
             let looks = matches!(step.check, Check::Acknowledged | Check::NotAcknowledged);
             let sends = matches!(
                 step.act,
-                Act::Send(_) | Act::SendAll { .. } | Act::Fault { send: Some(_), .. }
+                Action::Send(_) | Action::SendAll { .. } | Action::Fault { send: Some(_), .. }
             );
             assert_eq!(sends, looks, "{step:?}");
         }
@@ -120,10 +120,10 @@ mod tests {
             for step in lesson.steps {
                 match step.act {
                     // The power returns by itself.
-                    Act::Fault { fault, .. } => {
+                    Action::Fault { fault, .. } => {
                         is_broken = !matches!(fault, Fault::PowerFailure { .. });
                     }
-                    Act::Mend => is_broken = false,
+                    Action::Heal => is_broken = false,
                     _ => {}
                 }
             }
@@ -136,12 +136,13 @@ mod tests {
         for lesson in COURSE.lessons {
             for step in lesson.steps {
                 let used = match step.act {
-                    Act::Send(letter)
-                    | Act::Fault {
-                        send: Some(letter), ..
-                    } => letter.queue,
-                    Act::Receive(how) => how.queue(),
-                    Act::SendAll { queue, .. } | Act::Delete { queue, .. } => queue,
+                    Action::Send(message)
+                    | Action::Fault {
+                        send: Some(message),
+                        ..
+                    } => message.queue,
+                    Action::Receive(how) => how.queue(),
+                    Action::SendAll { queue, .. } | Action::Delete { queue, .. } => queue,
                     _ => continue,
                 };
                 assert!(lesson.queues.contains(&used), "{step:?}");
@@ -158,9 +159,9 @@ mod tests {
         let letters =
             serde_json::json!({ "name": "letters", "fifo": false, "visibility_seconds": 2 });
         assert_eq!(quorum["queues"][0], letters);
-        let letter =
+        let message =
             |body| serde_json::json!({ "queue": letters, "body": body, "through": "former" });
-        let mut send = letter("apple");
+        let mut send = message("apple");
         send["kind"] = "send".into();
         assert_eq!(quorum["steps"][0]["act"], send);
         assert_eq!(
@@ -168,7 +169,7 @@ mod tests {
             serde_json::json!({
                 "kind": "fault",
                 "fault": { "kind": "take_away", "who": "follower" },
-                "send": letter("bread"),
+                "send": message("bread"),
             })
         );
         assert_eq!(

@@ -176,13 +176,13 @@ impl Notes {
     /// Checks a result.
     pub fn look(&self, check: &Check, nodes: &[NodeView]) -> Outcome {
         match check {
-            Check::Whole => whole(nodes, self.committed),
+            Check::Converged => whole(nodes, self.committed),
             Check::Done => Outcome::Seen(format!("done in {}.", seconds(self.client.took))),
             Check::Joined => joined(nodes),
             Check::Replaced => self.replaced(nodes),
             Check::Acknowledged => self.acknowledged(nodes),
-            Check::AnotherLeads => self.another_leads(nodes),
-            Check::CompleteLeads => match (self.another_leads(nodes), leader(nodes)) {
+            Check::NewLeader => self.another_leads(nodes),
+            Check::UpToDateLeader => match (self.another_leads(nodes), leader(nodes)) {
                 (Outcome::Seen(words), Some(new)) if Some(new.id) == self.behind => {
                     Outcome::Missed(words)
                 }
@@ -276,22 +276,22 @@ impl ClientNotes {
         match check {
             Check::Acknowledged => self.answer(true),
             Check::NotAcknowledged => self.answer(false),
-            Check::Came { bodies } => {
+            Check::ReceivedExactly { bodies } => {
                 let is_so = received
                     .iter()
                     .map(|it| it.body.as_str())
                     .eq(bodies.iter().copied());
                 is_expected(is_so, told)
             }
-            Check::CameAtLeast { bodies } => is_expected(bodies.iter().all(has), told),
-            Check::NothingCame => match received {
+            Check::ReceivedAtLeast { bodies } => is_expected(bodies.iter().all(has), told),
+            Check::ReceivedNothing => match received {
                 [] => Ok(format!(
                     "no message was received in {}.",
                     seconds(self.took)
                 )),
                 _ => Err(told),
             },
-            Check::OneGot { body } => is_expected(
+            Check::ReceivedByOne { body } => is_expected(
                 matches!(received, [one] if one.body == *body) && self.rival.is_empty(),
                 format!(
                     "the first consumer received {}, and the second {}.",
@@ -299,7 +299,7 @@ impl ClientNotes {
                     listed(&self.rival)
                 ),
             ),
-            Check::CameAgain { body, times } => match received {
+            Check::Redelivered { body, times } => match received {
                 [one] if one.body == *body && one.times == *times => Ok(format!(
                     "received {body:?} after {}; its receive count is {times}.",
                     seconds(self.took)
@@ -358,11 +358,11 @@ mod tests {
         };
         let led_by = |id: u64| {
             let cluster = [node(1, "leader", 2), node(id, "leader", 3)];
-            notes.look(&Check::CompleteLeads, &cluster)
+            notes.look(&Check::UpToDateLeader, &cluster)
         };
         assert!(matches!(led_by(3), Outcome::Seen(_)));
         assert!(matches!(led_by(2), Outcome::Missed(_)));
-        let alone = notes.look(&Check::CompleteLeads, &[node(1, "leader", 2)]);
+        let alone = notes.look(&Check::UpToDateLeader, &[node(1, "leader", 2)]);
         assert!(matches!(alone, Outcome::NotYet(_)));
     }
 

@@ -196,7 +196,7 @@ impl Node {
             failures: LogThrottle::default(),
         };
         let state = Arc::new(NodeState {
-            body_sums: zonemq_sqs::SharedSums::default(),
+            body_sums: zonemq_sqs::SharedMd5::default(),
             request_bodies: RequestBodies::default(),
             origin_check: OriginCheck::new(&config),
             authenticator: Authenticator::new(&config, keyring.clone()),

@@ -51,7 +51,7 @@ pub(crate) struct NodeState<W: World> {
     pub(crate) cluster_views: ClusterViews,
     pub(crate) queue_readings: QueueReadings,
     pub(crate) request_bodies: RequestBodies,
-    pub(crate) body_sums: zonemq_sqs::SharedSums,
+    pub(crate) body_sums: zonemq_sqs::SharedMd5,
     pub(crate) origin_check: OriginCheck,
     pub(crate) authenticator: Authenticator,
     pub(crate) keyring: Arc<Keyring>,

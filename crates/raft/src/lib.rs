@@ -41,7 +41,7 @@ pub use log_search::{Destination, FoundMessage, LogSearch};
 pub use log_throttle::LogThrottle;
 pub use membership::changes::{ChangeError, Step, WantedMembers};
 pub use membership::members::{GroupMembers, MemberStanding};
-pub use membership::vacating::is_replica;
+pub use membership::replica_removal::is_replica;
 pub use repair::disk_check::DiskCheck;
 pub use repair::rollback_detection::ReportedDiskTimes;
 pub use repair::scrub::ScrubStats;

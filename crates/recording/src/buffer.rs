@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Event, Role, What};
+use crate::event::{Event, EventKind, Role};
 
 /// How long events are kept.
 pub const KEPT: Duration = Duration::from_mins(1);
@@ -47,19 +47,19 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    pub(crate) fn update(&mut self, what: &What) {
+    pub(crate) fn update(&mut self, what: &EventKind) {
         match what {
-            What::Role(role, term) => (self.role, self.term) = (*role, *term),
-            What::Opened(last) => (self.last, self.durable) = (*last, *last),
-            What::Appended { to, .. } => self.last = *to,
-            What::Removed(entries) => {
+            EventKind::Role(role, term) => (self.role, self.term) = (*role, *term),
+            EventKind::Opened(last) => (self.last, self.durable) = (*last, *last),
+            EventKind::Appended { to, .. } => self.last = *to,
+            EventKind::Removed(entries) => {
                 let first = entries.iter().map(|entry| entry.index).min();
                 self.last = first.map_or(self.last, |first| first.saturating_sub(1));
                 self.durable = self.durable.min(self.last);
             }
-            What::Durable(index) => self.durable = self.durable.max(*index),
-            What::Committed(index) => self.committed = self.committed.max(*index),
-            What::Applied(index) => self.applied = self.applied.max(*index),
+            EventKind::Durable(index) => self.durable = self.durable.max(*index),
+            EventKind::Committed(index) => self.committed = self.committed.max(*index),
+            EventKind::Applied(index) => self.applied = self.applied.max(*index),
             _ => {}
         }
     }
@@ -119,7 +119,7 @@ impl Recorder {
     }
 
     /// Records an event that happens now.
-    pub fn record(&self, what: What) {
+    pub fn record(&self, what: EventKind) {
         if let Some(shared) = &self.0 {
             let at = micros((shared.clock)());
             shared.locked().push(Event(at, what));
@@ -180,11 +180,11 @@ mod tests {
     #[test]
     fn events_are_kept_for_a_minute_and_their_effect_for_ever() {
         let (recorder, clock) = recorder();
-        recorder.record(What::Role(Role::Leader, 7));
+        recorder.record(EventKind::Role(Role::Leader, 7));
         clock.store(1_000_000, Ordering::Relaxed);
-        recorder.record(What::Durable(5));
+        recorder.record(EventKind::Durable(5));
         clock.store(60_500_000, Ordering::Relaxed);
-        recorder.record(What::Applied(5));
+        recorder.record(EventKind::Applied(5));
         let all = recorder.last(KEPT);
         let events: Vec<u64> = all.events.iter().map(|event| event.0).collect();
         assert_eq!(events, [1_000_000, 60_500_000]);
@@ -201,7 +201,7 @@ mod tests {
         let words: Box<str> = "w".repeat(1 << 20).into();
         for at in 1..=20 {
             clock.store(at, Ordering::Relaxed);
-            recorder.record(What::FaultBegan {
+            recorder.record(EventKind::FaultBegan {
                 number: at,
                 words: words.clone(),
                 cut: Vec::new(),

@@ -11,12 +11,12 @@ pub struct Event(
     /// The time on the node's monotonic clock, in microseconds.
     pub u64,
     /// What happened.
-    pub What,
+    pub EventKind,
 );
 
 /// The kinds of events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum What {
+pub enum EventKind {
     /// A message was sent to another node, or one has arrived.
     Message {
         /// Its direction, and whether it is a reply.
@@ -39,7 +39,7 @@ pub enum What {
         /// Whether the message is a reply.
         is_reply: bool,
         /// The description.
-        says: Says,
+        says: RpcSummary,
     },
     /// The node has a new role or term.
     Role(Role, u64),
@@ -86,16 +86,16 @@ pub enum What {
     FaultEnded(u64),
 }
 
-impl What {
+impl EventKind {
     /// The memory that the event takes besides its own size.
     pub(crate) fn heap_bytes(&self) -> usize {
         match self {
-            What::FaultBegan { words, cut, .. } => words.len() + size_of_val(cut.as_slice()),
-            What::Removed(entries) => entries
+            EventKind::FaultBegan { words, cut, .. } => words.len() + size_of_val(cut.as_slice()),
+            EventKind::Removed(entries) => entries
                 .iter()
                 .map(|entry| size_of::<EntryCommand>() + entry.command.len())
                 .sum(),
-            What::Call { queue, .. } => queue.as_ref().map_or(0, |queue| queue.len()),
+            EventKind::Call { queue, .. } => queue.as_ref().map_or(0, |queue| queue.len()),
             _ => 0,
         }
     }
@@ -103,7 +103,7 @@ impl What {
 
 /// What a message between nodes says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Says {
+pub enum RpcSummary {
     /// A leader sends entries, or tells that it still leads.
     Entries {
         /// The leader's term.
@@ -129,16 +129,16 @@ pub enum Says {
     },
 }
 
-impl fmt::Display for Says {
+impl fmt::Display for RpcSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Says::Entries {
+            RpcSummary::Entries {
                 term,
                 count: 0,
                 committed,
                 ..
             } => write!(f, "term {term}: nothing new, committed {committed}"),
-            Says::Entries {
+            RpcSummary::Entries {
                 term,
                 from,
                 count,
@@ -150,11 +150,11 @@ impl fmt::Display for Says {
                     "term {term}: entries {from} to {to}, committed {committed}"
                 )
             }
-            Says::Candidate { term, last } => {
+            RpcSummary::Candidate { term, last } => {
                 write!(f, "for term {term}, with a log that ends at {last}")
             }
-            Says::Vote { granted: true } => f.write_str("granted"),
-            Says::Vote { granted: false } => f.write_str("refused"),
+            RpcSummary::Vote { granted: true } => f.write_str("granted"),
+            RpcSummary::Vote { granted: false } => f.write_str("refused"),
         }
     }
 }

@@ -13,7 +13,7 @@ mod recording;
 
 pub use buffer::{KEPT, Recorded, Recorder, micros};
 pub use clocks::ClockOffset;
-pub use event::{EntryCommand, Event, MessageStep, Role, Says, What};
+pub use event::{EntryCommand, Event, EventKind, MessageStep, Role, RpcSummary};
 pub use merge::{NodeBuffer, merge};
 pub use messages::{Messages, Transfer};
 pub use recording::{ClientCall, Entry, Fault, Node, Progress, Recording, RoleChange, Rpc};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::buffer::{Recorded, Standing};
 use crate::clocks::ClockOffset;
-use crate::event::{EntryCommand, Event, What};
+use crate::event::{EntryCommand, Event, EventKind};
 use crate::messages::{Messages, Transfer};
 use crate::recording::{ClientCall, Entry, Fault, Node, Progress, Recording, RoleChange, Rpc};
 
@@ -40,7 +40,7 @@ impl Track<'_> {
         own.saturating_sub(self.start)
     }
 
-    fn events(&self) -> impl Iterator<Item = (u64, &What)> {
+    fn events(&self) -> impl Iterator<Item = (u64, &EventKind)> {
         let events = self.recorded.events.iter();
         events.map(|Event(at, what)| (self.time(*at), what))
     }
@@ -90,7 +90,7 @@ fn commands(tracks: &[Track<'_>]) -> BTreeMap<(u64, u64), String> {
     let mut commands = BTreeMap::new();
     for track in tracks {
         let removed = track.events().filter_map(|(_, what)| match what {
-            What::Removed(entries) => Some(entries),
+            EventKind::Removed(entries) => Some(entries),
             _ => None,
         });
         for entry in removed.flatten().chain(&track.buffer.commands) {
@@ -136,16 +136,16 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
         let before = now;
         now.update(what);
         // After a restart, a node may have the role that it had before.
-        if let What::Role(..) = what {
+        if let EventKind::Role(..) = what {
             recording.roles.push(role(at, now));
         } else if before != now {
             recording.progress.push(progress(at, now));
         }
-        if let What::Opened(last) = *what {
+        if let EventKind::Opened(last) = *what {
             // It had them before.
             recording.entries.extend(known(first, last));
         }
-        if let What::Appended { from, to, term } = *what {
+        if let EventKind::Appended { from, to, term } = *what {
             recording.entries.extend((from..=to).map(|index| Entry {
                 at,
                 node,
@@ -163,12 +163,12 @@ fn old_entries(track: &Track<'_>, last: u64) -> BTreeMap<u64, EntryCommand> {
     let mut replaced = u64::MAX;
     for (_, what) in track.events() {
         match what {
-            What::Removed(entries) => {
+            EventKind::Removed(entries) => {
                 for entry in entries.iter().filter(|entry| entry.index < replaced) {
                     log.insert(entry.index, entry.clone());
                 }
             }
-            What::Appended { from, .. } => replaced = replaced.min(*from),
+            EventKind::Appended { from, .. } => replaced = replaced.min(*from),
             _ => {}
         }
     }
@@ -191,7 +191,7 @@ fn index_of(tracks: &[Track<'_>], id: u64) -> Option<usize> {
 
 fn calls(track: &Track<'_>) -> impl Iterator<Item = ClientCall> {
     track.events().filter_map(|(at, what)| match what {
-        What::Call {
+        EventKind::Call {
             operation,
             queue,
             began,
@@ -210,21 +210,21 @@ fn calls(track: &Track<'_>) -> impl Iterator<Item = ClientCall> {
 
 fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
     let events = tracks.iter().flat_map(|track| {
-        let of_messages = track
-            .events()
-            .filter(|(_, what)| matches!(what, What::Content { .. } | What::Message { .. }));
+        let of_messages = track.events().filter(|(_, what)| {
+            matches!(what, EventKind::Content { .. } | EventKind::Message { .. })
+        });
         of_messages.map(move |(at, what)| (at, track.index, what))
     });
-    let mut events: Vec<(u64, usize, &What)> = events.collect();
+    let mut events: Vec<(u64, usize, &EventKind)> = events.collect();
     // An arrival may seem to be earlier than its sending, by the error of the clocks.
     events.sort_by_key(|(at, _, what)| match what {
-        What::Message { step, .. } if !step.is_sent() => (at + clock_error, true),
+        EventKind::Message { step, .. } if !step.is_sent() => (at + clock_error, true),
         _ => (*at, false),
     });
     let mut messages = Messages::default();
     for (at, node, what) in events {
         match what {
-            What::Content {
+            EventKind::Content {
                 peer,
                 service,
                 is_reply,
@@ -234,7 +234,7 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
                     messages.describe(node, peer, service, *is_reply, says.to_string());
                 }
             }
-            What::Message {
+            EventKind::Message {
                 step,
                 peer,
                 service,
@@ -261,13 +261,13 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
 
 /// Every node is told of a fault. It begins and ends at slightly different times on them.
 fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
-    let mut events: Vec<(u64, &What)> = tracks.iter().flat_map(Track::events).collect();
+    let mut events: Vec<(u64, &EventKind)> = tracks.iter().flat_map(Track::events).collect();
     events.sort_by_key(|(at, _)| *at);
     let mut faults: Vec<Fault> = Vec::new();
     let mut active: BTreeMap<u64, usize> = BTreeMap::new();
     for (at, what) in events {
         match what {
-            What::FaultBegan { number, words, cut } => {
+            EventKind::FaultBegan { number, words, cut } => {
                 let known = active.get(number).map(|index| &faults[*index]);
                 let is_new = known.is_none_or(|known| known.to.is_some() || known.words != **words);
                 if is_new {
@@ -283,7 +283,7 @@ fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
                     });
                 }
             }
-            What::FaultEnded(number) => {
+            EventKind::FaultEnded(number) => {
                 if let Some(index) = active.get(number) {
                     faults[*index].to = Some(at);
                 }
@@ -297,7 +297,7 @@ fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{MessageStep, Role, Says};
+    use crate::event::{MessageStep, Role, RpcSummary};
 
     fn buffer(id: u64, offset: ClockOffset, events: Vec<Event>) -> NodeBuffer {
         NodeBuffer {
@@ -315,8 +315,8 @@ mod tests {
         }
     }
 
-    fn message(step: MessageStep, peer: u64, part: u32) -> What {
-        What::Message {
+    fn message(step: MessageStep, peer: u64, part: u32) -> EventKind {
+        EventKind::Message {
             step,
             peer,
             service: "Append".into(),
@@ -329,11 +329,11 @@ mod tests {
     fn a_message_is_found_at_both_ends_even_if_clocks_differ() {
         // The second clock is a second ahead, and may be wrong by 20 µs.
         let offset = ClockOffset::measured(0, 40, 1_000_020);
-        let content = What::Content {
+        let content = EventKind::Content {
             peer: 2,
             service: "Append".into(),
             is_reply: false,
-            says: Says::Vote { granted: true },
+            says: RpcSummary::Vote { granted: true },
         };
         let merged = merge(
             &[
@@ -375,7 +375,7 @@ mod tests {
             command: command.into(),
         };
         let appended = |at, index, term| {
-            let what = What::Appended {
+            let what = EventKind::Appended {
                 from: index,
                 to: index,
                 term,
@@ -386,10 +386,10 @@ mod tests {
             1,
             ClockOffset::default(),
             vec![
-                Event(0, What::Role(Role::Leader, 1)),
+                Event(0, EventKind::Role(Role::Leader, 1)),
                 appended(1, 15, 1),
-                Event(2, What::Durable(15)),
-                Event(3, What::Removed(vec![at(15, 1, "SendMessages")])),
+                Event(2, EventKind::Durable(15)),
+                Event(3, EventKind::Removed(vec![at(15, 1, "SendMessages")])),
                 appended(4, 15, 2),
             ],
         );
@@ -425,10 +425,10 @@ mod tests {
             1,
             ClockOffset::default(),
             vec![
-                Event(3, What::Removed(vec![at(8)])),
+                Event(3, EventKind::Removed(vec![at(8)])),
                 Event(
                     4,
-                    What::Appended {
+                    EventKind::Appended {
                         from: 8,
                         to: 9,
                         term: 2,
@@ -451,14 +451,14 @@ mod tests {
     #[test]
     fn a_fault_lasts_until_the_last_node_has_ended_it() {
         let began = |at| {
-            let what = What::FaultBegan {
+            let what = EventKind::FaultBegan {
                 number: 3,
                 words: "isolate n1".into(),
                 cut: vec![(1, 2)],
             };
             Event(at, what)
         };
-        let ended = |at| Event(at, What::FaultEnded(3));
+        let ended = |at| Event(at, EventKind::FaultEnded(3));
         let clock = ClockOffset::default();
         let one = buffer(1, clock, vec![began(5), ended(20), began(40)]);
         let two = buffer(2, clock, vec![began(7), ended(22), began(41)]);

@@ -10,11 +10,11 @@ use zonemq_queue::message::ReceivedMessage;
 use crate::caller::{Caller, Identity};
 use crate::defaults::Defaults;
 use crate::error::{Error, ErrorCode};
+use crate::md5::shared::SharedMd5;
 use crate::operation_name::OperationName;
 use crate::operations::{Completion, Plan, QueueInput, plan, plan_refusal};
 use crate::protocol::{Protocol, Refusal};
 use crate::queue_address::is_region_open;
-use crate::sums::shared::SharedSums;
 use crate::topic_signatures::Signatures;
 
 /// Decodes and validates a complete HTTP request.
@@ -119,14 +119,14 @@ impl Call {
     }
 
     /// Lets a send compute the MD5 sum of its body together with concurrent ones, which is faster.
-    pub fn share_sums(&mut self, shared: &SharedSums) {
+    pub fn share_sums(&mut self, shared: &SharedMd5) {
         if let Completion::SendMessage(sums) = &mut self.completion {
             sums.body.share(shared);
         }
     }
 
     /// The same for a receive, which must then be answered with these messages.
-    pub fn share_sums_of(&mut self, messages: &[ReceivedMessage], shared: &SharedSums) {
+    pub fn share_sums_of(&mut self, messages: &[ReceivedMessage], shared: &SharedMd5) {
         if let Completion::ReceiveMessage(selection) = &mut self.completion {
             selection.share_sums(messages, shared);
         }

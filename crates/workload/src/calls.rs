@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use zonemq_history::event::{Event, What};
+use zonemq_history::event::{Event, EventKind};
 use zonemq_report::{Call, CallEnd};
 
 use crate::words;
@@ -13,7 +13,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
     let mut places: BTreeMap<u64, usize> = BTreeMap::new();
     for Event { at, what } in events {
         let (call, end, told) = match what {
-            What::Invoke {
+            EventKind::Invoke {
                 client,
                 call,
                 operation,
@@ -32,15 +32,15 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
                 });
                 continue;
             }
-            What::Ok { call, outcome } => (call, CallEnd::Ok, words::outcome(outcome)),
-            What::Failed { call, code } => (call, CallEnd::Failed, code.clone()),
-            What::Unknown { call, why } => (call, CallEnd::Unknown, why.clone()),
-            What::ClocksErr
-            | What::Rules { .. }
-            | What::QueueGroups
-            | What::Healed
-            | What::Drained { .. }
-            | What::Note { .. } => continue,
+            EventKind::Ok { call, outcome } => (call, CallEnd::Ok, words::outcome(outcome)),
+            EventKind::Failed { call, code } => (call, CallEnd::Failed, code.clone()),
+            EventKind::Unknown { call, why } => (call, CallEnd::Unknown, why.clone()),
+            EventKind::ClocksErr
+            | EventKind::Rules { .. }
+            | EventKind::QueueGroups
+            | EventKind::Healed
+            | EventKind::Drained { .. }
+            | EventKind::Note { .. } => continue,
         };
         if let Some(call) = places.get(call).and_then(|place| calls.get_mut(*place)) {
             call.to = Some(*at);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 use zonemq_lessons::{
-    Act, Answer, Asked, COURSE, ClientNotes, Letter, Queue, Receive, Received, Sent, Through,
+    Action, Answer, Asked, COURSE, ClientNotes, EntryNode, Message, Queue, Receive, Received, Sent,
 };
 use zonemq_world::Network;
 
@@ -33,10 +33,10 @@ pub struct Contacts {
 }
 
 impl Contacts {
-    fn of(self, through: Through) -> (u64, SocketAddr) {
+    fn of(self, through: EntryNode) -> (u64, SocketAddr) {
         match through {
-            Through::Former => self.former,
-            Through::Other => self.other,
+            EntryNode::FormerLeader => self.former,
+            EntryNode::Other => self.other,
         }
     }
 }
@@ -135,37 +135,41 @@ impl<N: Network> LessonClient<N> {
     }
 
     /// Carries out the part of a step that is a request. Sends without a response are no errors.
-    pub async fn perform(&mut self, act: &Act, contacts: Contacts) -> Result<(), CallError> {
+    pub async fn perform(&mut self, act: &Action, contacts: Contacts) -> Result<(), CallError> {
         let mut began = self.stopwatch.elapsed();
         match act {
-            Act::Send(letter)
-            | Act::Fault {
-                send: Some(letter), ..
-            } => self.send(letter, contacts).await,
-            Act::SendAll { queue, bodies } => {
+            Action::Send(message)
+            | Action::Fault {
+                send: Some(message),
+                ..
+            } => self.send(message, contacts).await,
+            Action::SendAll { queue, bodies } => {
                 for body in *bodies {
-                    let letter = Letter {
+                    let message = Message {
                         queue: *queue,
                         body,
-                        through: Through::Former,
+                        through: EntryNode::FormerLeader,
                     };
-                    self.send(&letter, contacts).await;
+                    self.send(&message, contacts).await;
                 }
             }
-            Act::Receive(how) => began = self.receive(how, contacts).await?.unwrap_or(began),
-            Act::Delete { queue, body } => self.delete(*queue, body, contacts).await?,
-            Act::Fault { send: None, .. } | Act::Mend | Act::AddNode | Act::ReplaceNode => {}
+            Action::Receive(how) => began = self.receive(how, contacts).await?.unwrap_or(began),
+            Action::Delete { queue, body } => self.delete(*queue, body, contacts).await?,
+            Action::Fault { send: None, .. }
+            | Action::Heal
+            | Action::AddNode
+            | Action::ReplaceNode => {}
         }
         self.notes.took = self.stopwatch.elapsed().saturating_sub(began);
         Ok(())
     }
 
-    async fn send(&mut self, letter: &Letter, contacts: Contacts) {
-        let Letter {
+    async fn send(&mut self, message: &Message, contacts: Contacts) {
+        let Message {
             queue,
             body,
             through,
-        } = *letter;
+        } = *message;
         let mut input = json!({ "QueueUrl": self.names.url(queue.name()), "MessageBody": body });
         if queue == Queue::Fifo {
             input["MessageGroupId"] = json!(COURSE.message_group);
@@ -210,7 +214,7 @@ impl<N: Network> LessonClient<N> {
                 self.notes.received = self.take(queue, 1, wait_seconds, contacts).await?;
                 return Ok(Some(began));
             }
-            Receive::Rivals { queue } => {
+            Receive::Competing { queue } => {
                 self.notes.received = self.ask(queue, 1, 1, contacts).await?;
                 self.notes.rival = self.ask(queue, 1, 0, contacts).await?;
             }

@@ -18,7 +18,7 @@ mod worker;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use zonemq_history::event::What;
+use zonemq_history::event::EventKind;
 use zonemq_scenario::{Load, Workload};
 use zonemq_world::{Network, Random};
 
@@ -112,7 +112,7 @@ impl ClientPool {
 
     /// Stops senders. Receivers that received nothing for as long as `quiet` declare their queues empty.
     pub fn begin_drain(&self, quiet: Duration) {
-        self.recorder.note(What::Healed);
+        self.recorder.note(EventKind::Healed);
         self.phase.send_replace(Phase::Drain { quiet });
     }
 
@@ -120,7 +120,7 @@ impl ClientPool {
     pub fn note_drained(&self) {
         for (queue, _) in self.workloads.iter().flat_map(|workload| workload.queues()) {
             let queue = queue.to_owned();
-            self.recorder.note(What::Drained { queue });
+            self.recorder.note(EventKind::Drained { queue });
         }
     }
 }

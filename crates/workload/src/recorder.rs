@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use zonemq_history::event::{Event, Operation, Outcome, What};
+use zonemq_history::event::{Event, EventKind, Operation, Outcome};
 use zonemq_history::{Disorder, History};
 
 /// The time since the start of a run. It is monotonic.
@@ -54,7 +54,7 @@ impl Recorder {
     }
 
     /// Records an event that is not part of a call.
-    pub fn note(&self, what: What) {
+    pub fn note(&self, what: EventKind) {
         let now = u64::try_from(self.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut recorded = self.locked();
         // Between two steps of a simulation, no host has a clock.
@@ -71,7 +71,7 @@ impl Recorder {
             recorded.calls
         };
         let client = client.to_owned();
-        self.note(What::Invoke {
+        self.note(EventKind::Invoke {
             client,
             call,
             operation,
@@ -81,17 +81,17 @@ impl Recorder {
 
     /// Records a successful call.
     pub fn ok(&self, call: u64, outcome: Outcome) {
-        self.note(What::Ok { call, outcome });
+        self.note(EventKind::Ok { call, outcome });
     }
 
     /// Records a rejected call.
     pub fn failed(&self, call: u64, code: String) {
-        self.note(What::Failed { call, code });
+        self.note(EventKind::Failed { call, code });
     }
 
     /// Records a call with an unknown result.
     pub fn unknown(&self, call: u64, why: String) {
-        self.note(What::Unknown { call, why });
+        self.note(EventKind::Unknown { call, why });
     }
 
     /// All events until now.

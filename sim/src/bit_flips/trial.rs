@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use zonemq_history::event::What;
+use zonemq_history::event::EventKind;
 use zonemq_history::{Verdict, judge};
 use zonemq_raft::GroupStatus;
 use zonemq_world::World;
@@ -240,7 +240,7 @@ impl Trial<'_> {
             ));
             return Ok(());
         }
-        scene.story.recorder.note(What::Healed);
+        scene.story.recorder.note(EventKind::Healed);
         scene.story.begin(Chapter::Drain);
         let is_done = |scene: &Scene| scene.story.is_done(Chapter::Drain);
         if !scene.until(DRAIN_TIMEOUT, is_done)? {
@@ -250,7 +250,7 @@ impl Trial<'_> {
         }
         for (queue, _) in Story::queues() {
             let queue = queue.to_owned();
-            scene.story.recorder.note(What::Drained { queue });
+            scene.story.recorder.note(EventKind::Drained { queue });
         }
         scene.invariants.check_states(&scene.cluster);
         match judge(&scene.story.recorder.history()?) {

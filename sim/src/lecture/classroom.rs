@@ -7,7 +7,7 @@ use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use zonemq_lessons::{
-    Act, Answer, Check, ClientNotes, Lesson, NodeView, Notes, Outcome, Queue, RecordedReceive,
+    Action, Answer, Check, ClientNotes, Lesson, NodeView, Notes, Outcome, Queue, RecordedReceive,
     RecordedSend, RecordedStep, Sent, Step,
 };
 use zonemq_recording::{KEPT, Recording, micros};
@@ -42,7 +42,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 enum Task {
     Connect(SocketAddr),
     Create(&'static [Queue], SocketAddr),
-    Perform(Act, Contacts),
+    Perform(Action, Contacts),
     /// A request of the operator for a membership change.
     Change(SocketAddr, Value),
 }
@@ -117,7 +117,7 @@ impl Classroom {
             observer,
         };
         room.pass(QUIET_AFTER)?;
-        room.look(&Check::Whole)?;
+        room.look(&Check::Converged)?;
         room.notes.note_leader(&room.views());
         let contacts = room.contacts()?;
         room.ask(Task::Create(lesson.queues, contacts.former.1))?;
@@ -128,7 +128,7 @@ impl Classroom {
     /// Carries out a step, and returns its recording. Fails if it has not shown what it should.
     pub(super) fn take(&mut self, step: &Step) -> anyhow::Result<RecordedStep<Recording>> {
         let views = self.views();
-        if let Act::Fault { .. } = step.act {
+        if let Action::Fault { .. } = step.act {
             self.notes.note_leader(&views);
         }
         self.notes.note_committed(&views);
@@ -136,7 +136,7 @@ impl Classroom {
         let (sent, asked) = (self.notes.client.sent.len(), self.notes.client.asked.len());
         self.perform(&step.act)?;
         let mut seen = self.look(&step.check)?;
-        if let Check::Whole = step.check {
+        if let Check::Converged = step.check {
             // The leader of a new term writes some entries. What is said must be what is shown.
             while !self.is_quiet() {
                 self.step()?;
@@ -164,9 +164,9 @@ impl Classroom {
         })
     }
 
-    fn perform(&mut self, act: &Act) -> anyhow::Result<()> {
+    fn perform(&mut self, act: &Action) -> anyhow::Result<()> {
         match act {
-            Act::Fault { fault, .. } => {
+            Action::Fault { fault, .. } => {
                 let mut faults = std::mem::take(&mut self.faults);
                 let injected = faults.inject(*fault, self);
                 self.faults = faults;
@@ -174,12 +174,12 @@ impl Classroom {
                 // A client notices nothing for a moment.
                 self.pass(FAULT_LEAD)?;
             }
-            Act::Mend => self.faults.mend(&self.cluster),
-            Act::AddNode => {
+            Action::Heal => self.faults.mend(&self.cluster),
+            Action::AddNode => {
                 let zone = self.cluster.new_zone();
                 self.cluster.join(zone, JoinRequest::Stay);
             }
-            Act::ReplaceNode => {
+            Action::ReplaceNode => {
                 let followers = self.followers();
                 // The first node stays, because clients usually connect to it.
                 let old = followers.into_iter().find(|id| *id != 1);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context;
-use zonemq_lessons::{Check, Fault, Who};
+use zonemq_lessons::{Check, Fault, Target};
 use zonemq_recording::{Fault as RecordedFault, Recording, Role, RoleChange, micros};
 use zonemq_world::faulty::{LinkRule, Passage};
 
@@ -66,10 +66,10 @@ impl Faults {
     pub(super) fn inject(&mut self, fault: Fault, room: &mut Classroom) -> anyhow::Result<()> {
         let leader = room.notes.former;
         match fault {
-            Fault::TakeAway { who } | Fault::CutOff { who } => {
+            Fault::Kill { who } | Fault::Isolate { who } => {
                 let node = match who {
-                    Who::Leader => Some(leader),
-                    Who::Follower => {
+                    Target::Leader => Some(leader),
+                    Target::Follower => {
                         let mut followers = room.followers().into_iter();
                         followers.find(|id| !self.is_away(*id))
                     }
@@ -83,7 +83,7 @@ impl Faults {
                 self.isolate(leader, &room.cluster);
                 self.connect(follower, &room.cluster);
             }
-            Fault::LoseAnswers => {
+            Fault::LoseResponses => {
                 self.mute = Some(leader);
                 self.begin(format!("lose-responses n{leader}"), &room.cluster);
             }
@@ -169,7 +169,7 @@ impl Faults {
             room.cluster.crash(*host, crash);
         }
         if machines == 1 {
-            room.look(&Check::AnotherLeads)?;
+            room.look(&Check::NewLeader)?;
         }
         room.pass(WITHOUT_POWER)?;
         for host in hosts {

@@ -1,7 +1,7 @@
 //! Writes histories as tests tell them: one client after the other, a millisecond a call.
 
 use zonemq_history::event::{
-    Accepted, Delivery, Event, NewMessage, Operation, Outcome, Settings, What,
+    Accepted, Delivery, Event, EventKind, NewMessage, Operation, Outcome, Settings,
 };
 use zonemq_history::{History, Invariant, Summary, Verdict, judge};
 
@@ -61,7 +61,7 @@ impl Talk {
         self.now += millis * 1000;
     }
 
-    fn event(&mut self, what: What) {
+    fn event(&mut self, what: EventKind) {
         self.now += 1000;
         self.events.push(Event { at: self.now, what });
     }
@@ -70,14 +70,14 @@ impl Talk {
     fn call(&mut self, operation: Operation, outcome: Option<Outcome>) {
         self.calls += 1;
         let call = self.calls;
-        self.event(What::Invoke {
+        self.event(EventKind::Invoke {
             client: format!("c{call}"),
             call,
             operation,
         });
         self.event(match outcome {
-            Some(outcome) => What::Ok { call, outcome },
-            None => What::Unknown {
+            Some(outcome) => EventKind::Ok { call, outcome },
+            None => EventKind::Unknown {
                 call,
                 why: "time out".to_owned(),
             },
@@ -130,7 +130,7 @@ impl Talk {
     pub(crate) fn fail_to_send(&mut self, queue: &str, body: &str) {
         self.calls += 1;
         let call = self.calls;
-        self.event(What::Invoke {
+        self.event(EventKind::Invoke {
             client: "c".to_owned(),
             call,
             operation: Operation::Send {
@@ -139,7 +139,7 @@ impl Talk {
             },
         });
         let code = "InvalidParameterValue".to_owned();
-        self.event(What::Failed { call, code });
+        self.event(EventKind::Failed { call, code });
     }
 
     fn deliver(&mut self, queue: &str, deliveries: Vec<Delivery>) -> Vec<String> {
@@ -257,20 +257,20 @@ impl Talk {
     }
 
     pub(crate) fn clocks_err(&mut self) {
-        self.event(What::ClocksErr);
+        self.event(EventKind::ClocksErr);
     }
 
     pub(crate) fn queue_groups(&mut self) {
-        self.event(What::QueueGroups);
+        self.event(EventKind::QueueGroups);
     }
 
     pub(crate) fn rules(&mut self, number: u16) {
-        self.event(What::Rules { number });
+        self.event(EventKind::Rules { number });
     }
 
     pub(crate) fn drained(&mut self, queue: &str) {
         let queue = queue.to_owned();
-        self.event(What::Drained { queue });
+        self.event(EventKind::Drained { queue });
     }
 
     pub(crate) fn lines(&self) -> String {

@@ -1,6 +1,6 @@
 //! A message that arrives twice.
 
-use crate::{Act, Check, Lesson, Letter, Question, Queue, Receive, Step, Through};
+use crate::{Action, Check, EntryNode, Lesson, Message, Question, Queue, Receive, Step};
 
 pub(super) const LESSON: Lesson = Lesson {
     name: "duplicate",
@@ -27,18 +27,22 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "An order waits for a worker.",
             says: "A worker that receives it sends a parcel, and then deletes the order.",
-            act: Act::Send(Letter::new(Queue::Standard, "order 1", Through::Former)),
+            act: Action::Send(Message::new(
+                Queue::Standard,
+                "order 1",
+                EntryNode::FormerLeader,
+            )),
             check: Check::Acknowledged,
             why: "While a worker is busy with the order, the queue hides it for two seconds.",
         },
         Step {
             title: "The worker needs longer than two seconds.",
             says: "It has not crashed, it is only slow. Meanwhile, another worker waits for messages.",
-            act: Act::Receive(Receive::AfterTimeout {
+            act: Action::Receive(Receive::AfterTimeout {
                 queue: Queue::Standard,
                 wait_seconds: 6,
             }),
-            check: Check::CameAgain {
+            check: Check::Redelivered {
                 body: "order 1",
                 times: 2,
             },
@@ -48,17 +52,21 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "The next order arrives.",
             says: "This time, the worker will ask for more time, with the request ChangeMessageVisibility.",
-            act: Act::Send(Letter::new(Queue::Standard, "order 2", Through::Former)),
+            act: Action::Send(Message::new(
+                Queue::Standard,
+                "order 2",
+                EntryNode::FormerLeader,
+            )),
             check: Check::Acknowledged,
             why: "Until a worker receives it, nothing is hidden.",
         },
         Step {
             title: "The worker is slow again, but says so.",
             says: "Every second, it extends the visibility timeout. Another worker asks for messages all the time.",
-            act: Act::Receive(Receive::Extended {
+            act: Action::Receive(Receive::Extended {
                 queue: Queue::Standard,
             }),
-            check: Check::OneGot { body: "order 2" },
+            check: Check::ReceivedByOne { body: "order 2" },
             why: "The first worker had the order all the time, and has deleted it. The other one received nothing.",
         },
     ],

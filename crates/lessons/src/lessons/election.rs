@@ -1,6 +1,8 @@
 //! How an election is won.
 
-use crate::{Act, Check, Fault, Lesson, Letter, Question, Queue, Receive, Step, Through, Who};
+use crate::{
+    Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,
+};
 
 pub(super) const LESSON: Lesson = Lesson {
     name: "election",
@@ -19,9 +21,15 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "A follower is cut off, and misses a key.",
             says: "A client sends the key to the leader. The leader and the other follower have it on disk.",
-            act: Act::Fault {
-                fault: Fault::CutOff { who: Who::Follower },
-                send: Some(Letter::new(Queue::Standard, "key", Through::Former)),
+            act: Action::Fault {
+                fault: Fault::Isolate {
+                    who: Target::Follower,
+                },
+                send: Some(Message::new(
+                    Queue::Standard,
+                    "key",
+                    EntryNode::FormerLeader,
+                )),
             },
             check: Check::Acknowledged,
             why: "Two of three nodes are a majority, so the key was acknowledged.",
@@ -30,28 +38,28 @@ pub(super) const LESSON: Lesson = Lesson {
             title: "Next, the leader is cut off, and the follower returns.",
             says: "Then two nodes can talk to each other. Only one of them has the key, and they need a new \
                    leader.",
-            act: Act::Fault {
+            act: Action::Fault {
                 fault: Fault::SwapSides,
                 send: None,
             },
-            check: Check::CompleteLeads,
+            check: Check::UpToDateLeader,
             why: "A node votes for nobody whose log is older than its own. The node without the key needs the vote \
                   of the other one, and does not get it.",
         },
         Step {
             title: "All nodes are connected again.",
             says: "The old leader hears of the new term.",
-            act: Act::Mend,
-            check: Check::Whole,
+            act: Action::Heal,
+            check: Check::Converged,
             why: "It becomes a follower. All three nodes have the key now.",
         },
         Step {
             title: "The key is in the queue.",
             says: "A client receives it, although two different nodes were cut off since it was sent.",
-            act: Act::Receive(Receive::All {
+            act: Action::Receive(Receive::All {
                 queue: Queue::Standard,
             }),
-            check: Check::Came { bodies: &["key"] },
+            check: Check::ReceivedExactly { bodies: &["key"] },
             why: "Every acknowledged message is on a majority of nodes. A leader needs votes from a majority, so one voter has the message, and votes only for nodes that have it.",
         },
     ],

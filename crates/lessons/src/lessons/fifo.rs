@@ -1,6 +1,6 @@
 //! FIFO order across a failover.
 
-use crate::{Act, Check, Fault, Lesson, Question, Queue, Receive, Step, Who};
+use crate::{Action, Check, Fault, Lesson, Question, Queue, Receive, Step, Target};
 
 pub(super) const LESSON: Lesson = Lesson {
     name: "fifo",
@@ -27,7 +27,7 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "A customer sends three orders.",
             says: "They belong to the same message group, so workers must get them one after the other.",
-            act: Act::SendAll {
+            act: Action::SendAll {
                 queue: Queue::Fifo,
                 bodies: &["first", "second", "third"],
             },
@@ -37,34 +37,36 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "Two workers ask for orders.",
             says: "The first worker receives the first order, and is busy with it.",
-            act: Act::Receive(Receive::Rivals { queue: Queue::Fifo }),
-            check: Check::OneGot { body: "first" },
+            act: Action::Receive(Receive::Competing { queue: Queue::Fifo }),
+            check: Check::ReceivedByOne { body: "first" },
             why: "The group is locked until the first order is done. Otherwise, the second one could overtake it. Messages of other groups would not have to wait.",
         },
         Step {
             title: "The leader is lost while the group is locked.",
             says: "The other nodes elect a new one.",
-            act: Act::Fault {
-                fault: Fault::TakeAway { who: Who::Leader },
+            act: Action::Fault {
+                fault: Fault::Kill {
+                    who: Target::Leader,
+                },
                 send: None,
             },
-            check: Check::AnotherLeads,
+            check: Check::NewLeader,
             why: "Receiving is an entry in the log, like sending. The new leader has all of them.",
         },
         Step {
             title: "A worker asks the new leader.",
             says: "The first worker is still busy with the first order.",
-            act: Act::Receive(Receive::One {
+            act: Action::Receive(Receive::One {
                 queue: Queue::Fifo,
                 wait_seconds: 0,
             }),
-            check: Check::NothingCame,
+            check: Check::ReceivedNothing,
             why: "The lock has survived the loss of the leader.",
         },
         Step {
             title: "The first worker is done.",
             says: "It deletes its order, with the receipt that it got when the old leader was there.",
-            act: Act::Delete {
+            act: Action::Delete {
                 queue: Queue::Fifo,
                 body: "first",
             },
@@ -74,8 +76,8 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "A worker receives the rest.",
             says: "Two orders are left.",
-            act: Act::Receive(Receive::All { queue: Queue::Fifo }),
-            check: Check::Came {
+            act: Action::Receive(Receive::All { queue: Queue::Fifo }),
+            check: Check::ReceivedExactly {
                 bodies: &["second", "third"],
             },
             why: "One worker may get several messages of a group at once, because it can keep their sequence.",
@@ -83,8 +85,8 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "The old leader returns.",
             says: "It has missed the election and some entries.",
-            act: Act::Mend,
-            check: Check::Whole,
+            act: Action::Heal,
+            check: Check::Converged,
             why: "The new leader sends it what it has missed, in the same sequence.",
         },
     ],

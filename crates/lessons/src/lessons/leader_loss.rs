@@ -1,6 +1,8 @@
 //! The loss of a leader.
 
-use crate::{Act, Check, Fault, Lesson, Letter, Question, Queue, Receive, Step, Through, Who};
+use crate::{
+    Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,
+};
 
 pub(super) const LESSON: Lesson = Lesson {
     name: "leader-loss",
@@ -28,28 +30,34 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "A client sends a letter to the leader.",
             says: "The leader acknowledges it when a majority of the nodes has it on disk.",
-            act: Act::Send(Letter::new(Queue::Standard, "letter", Through::Former)),
+            act: Action::Send(Message::new(
+                Queue::Standard,
+                "letter",
+                EntryNode::FormerLeader,
+            )),
             check: Check::Acknowledged,
             why: "The answer did not have to wait for the slowest node.",
         },
         Step {
             title: "Suddenly, nobody hears the leader any more.",
             says: "It has crashed, or its network is broken. The followers only notice that its heartbeats stop.",
-            act: Act::Fault {
-                fault: Fault::TakeAway { who: Who::Leader },
+            act: Action::Fault {
+                fault: Fault::Kill {
+                    who: Target::Leader,
+                },
                 send: None,
             },
-            check: Check::AnotherLeads,
+            check: Check::NewLeader,
             why: "A follower that hears no heartbeat for some tenths of a second asks for votes. With a majority \
                   of them, it leads in a new term.",
         },
         Step {
             title: "A client asks one of the other nodes for messages.",
             says: "It can ask any of them: a node that does not lead passes the request on to the new leader.",
-            act: Act::Receive(Receive::All {
+            act: Action::Receive(Receive::All {
                 queue: Queue::Standard,
             }),
-            check: Check::Came {
+            check: Check::ReceivedExactly {
                 bodies: &["letter"],
             },
             why: "The new leader has the letter. Without all acknowledged messages, it could not have won the \
@@ -58,8 +66,8 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "The old leader returns.",
             says: "It has missed the election.",
-            act: Act::Mend,
-            check: Check::Whole,
+            act: Action::Heal,
+            check: Check::Converged,
             why: "The first message that it receives has a higher term. So it becomes a follower, and copies what \
                   it has missed.",
         },

@@ -1,6 +1,8 @@
 //! A leader in the minority.
 
-use crate::{Act, Check, Fault, Lesson, Letter, Question, Queue, Receive, Step, Through, Who};
+use crate::{
+    Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,
+};
 
 pub(super) const LESSON: Lesson = Lesson {
     name: "minority",
@@ -34,9 +36,15 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "The leader is cut off from the other nodes.",
             says: "Clients still reach it. At this moment, one of them sends it a hat, and waits for two seconds.",
-            act: Act::Fault {
-                fault: Fault::CutOff { who: Who::Leader },
-                send: Some(Letter::new(Queue::Standard, "hat", Through::Former)),
+            act: Action::Fault {
+                fault: Fault::Isolate {
+                    who: Target::Leader,
+                },
+                send: Some(Message::new(
+                    Queue::Standard,
+                    "hat",
+                    EntryNode::FormerLeader,
+                )),
             },
             check: Check::NotAcknowledged,
             why: "Only its own disk has the hat, and one disk is no majority. So the hat is not committed, and the \
@@ -46,25 +54,25 @@ pub(super) const LESSON: Lesson = Lesson {
             title: "The other nodes have elected a new leader.",
             says: "So there are two leaders now, in different terms. A client sends a coat to one of the other \
                    nodes.",
-            act: Act::Send(Letter::new(Queue::Standard, "coat", Through::Other)),
+            act: Action::Send(Message::new(Queue::Standard, "coat", EntryNode::Other)),
             check: Check::Acknowledged,
             why: "A leader needs a majority, and only one of them has it. That is why two leaders do no harm.",
         },
         Step {
             title: "The old leader is connected again.",
             says: "Its log has the hat where the new leader has something else.",
-            act: Act::Mend,
-            check: Check::Whole,
+            act: Action::Heal,
+            check: Check::Converged,
             why: "The higher term wins. The old leader becomes a follower, and replaces the hat with the entries of \
                   the new leader.",
         },
         Step {
             title: "What is in the queue now?",
             says: "The coat was acknowledged. The hat was not.",
-            act: Act::Receive(Receive::All {
+            act: Action::Receive(Receive::All {
                 queue: Queue::Standard,
             }),
-            check: Check::CameAtLeast { bodies: &["coat"] },
+            check: Check::ReceivedAtLeast { bodies: &["coat"] },
             why: "Nobody had promised that the hat was safe. Its sender got no answer, so it has to send the hat \
                   again.",
         },

@@ -1,9 +1,9 @@
 //! Power failures.
 
-use crate::{Act, Check, Fault, Lesson, Letter, Question, Queue, Receive, Step, Through};
+use crate::{Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step};
 
-const fn power_failure(machines: usize) -> Act {
-    Act::Fault {
+const fn power_failure(machines: usize) -> Action {
+    Action::Fault {
         fault: Fault::PowerFailure { machines },
         send: None,
     }
@@ -41,7 +41,11 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "A client sends a lamp.",
             says: "The leader answers when two of three disks have confirmed it.",
-            act: Act::Send(Letter::new(Queue::Standard, "lamp", Through::Former)),
+            act: Action::Send(Message::new(
+                Queue::Standard,
+                "lamp",
+                EntryNode::FormerLeader,
+            )),
             check: Check::Acknowledged,
             why: "Confirmed means that the disk itself has it, not only the memory of the machine.",
         },
@@ -49,7 +53,7 @@ pub(super) const LESSON: Lesson = Lesson {
             title: "One machine loses power.",
             says: "It is the leader. Its memory is empty when it starts again.",
             act: power_failure(1),
-            check: Check::Whole,
+            check: Check::Converged,
             why: "The other two are a majority, and have elected a new leader. The machine returned with what its \
                   disk had confirmed.",
         },
@@ -57,7 +61,7 @@ pub(super) const LESSON: Lesson = Lesson {
             title: "Two machines lose power.",
             says: "One is left.",
             act: power_failure(2),
-            check: Check::Whole,
+            check: Check::Converged,
             why: "One of three is no majority, so it waited for another one. Clients had to wait as well, but \
                   nothing was lost.",
         },
@@ -65,16 +69,16 @@ pub(super) const LESSON: Lesson = Lesson {
             title: "All machines lose power at the same moment.",
             says: "Each one has only its disk left.",
             act: power_failure(3),
-            check: Check::Whole,
+            check: Check::Converged,
             why: "Each machine read its log from its disk. With two of them, there was a leader again. The lamp was on two disks before its sender got an answer.",
         },
         Step {
             title: "The lamp is in the queue.",
             says: "A client receives it.",
-            act: Act::Receive(Receive::All {
+            act: Action::Receive(Receive::All {
                 queue: Queue::Standard,
             }),
-            check: Check::Came { bodies: &["lamp"] },
+            check: Check::ReceivedExactly { bodies: &["lamp"] },
             why: "A cluster that answers before its disks do would be faster, and would have lost it.",
         },
     ],

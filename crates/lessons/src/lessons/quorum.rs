@@ -1,11 +1,15 @@
 //! Quorum and commit.
 
-use crate::{Act, Check, Fault, Lesson, Letter, Question, Queue, Receive, Step, Through, Who};
+use crate::{
+    Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,
+};
 
-const fn one_node_less(body: &'static str) -> Act {
-    Act::Fault {
-        fault: Fault::TakeAway { who: Who::Follower },
-        send: Some(Letter::new(Queue::Standard, body, Through::Former)),
+const fn one_node_less(body: &'static str) -> Action {
+    Action::Fault {
+        fault: Fault::Kill {
+            who: Target::Follower,
+        },
+        send: Some(Message::new(Queue::Standard, body, EntryNode::FormerLeader)),
     }
 }
 
@@ -36,7 +40,11 @@ pub(super) const LESSON: Lesson = Lesson {
             title: "A cluster keeps each message on several nodes.",
             says: "A client sends an apple to the leader. The leader copies it to its followers, and answers when \
                    two of three disks have it.",
-            act: Act::Send(Letter::new(Queue::Standard, "apple", Through::Former)),
+            act: Action::Send(Message::new(
+                Queue::Standard,
+                "apple",
+                EntryNode::FormerLeader,
+            )),
             check: Check::Acknowledged,
             why: "Two of three nodes are a majority. The leader did not wait for the third.",
         },
@@ -58,17 +66,17 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "All nodes return.",
             says: "Each one has kept its log on its disk.",
-            act: Act::Mend,
-            check: Check::Whole,
+            act: Action::Heal,
+            check: Check::Converged,
             why: "The followers received from the leader what they had missed.",
         },
         Step {
             title: "What is in the queue now?",
             says: "A client receives all messages, and deletes them.",
-            act: Act::Receive(Receive::All {
+            act: Action::Receive(Receive::All {
                 queue: Queue::Standard,
             }),
-            check: Check::CameAtLeast {
+            check: Check::ReceivedAtLeast {
                 bodies: &["apple", "bread"],
             },
             why: "The apple and the bread were acknowledged, so they are there. The cheese could as well be missing. If its sender repeats it, it may come twice.",

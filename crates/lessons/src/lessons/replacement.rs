@@ -1,6 +1,8 @@
 //! Membership changes.
 
-use crate::{Act, Check, Fault, Lesson, Letter, Question, Queue, Receive, Step, Through, Who};
+use crate::{
+    Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,
+};
 
 pub(super) const LESSON: Lesson = Lesson {
     name: "replacement",
@@ -27,30 +29,40 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "Every machine fails at some time.",
             says: "Here, a new machine replaces an old one, and stays after the lesson. A client sends a book first.",
-            act: Act::Send(Letter::new(Queue::Standard, "book", Through::Former)),
+            act: Action::Send(Message::new(
+                Queue::Standard,
+                "book",
+                EntryNode::FormerLeader,
+            )),
             check: Check::Acknowledged,
             why: "The book is on the old machines. The new one does not exist yet.",
         },
         Step {
             title: "A new machine joins the cluster.",
             says: "It copies all data from the leader.",
-            act: Act::AddNode,
+            act: Action::AddNode,
             check: Check::Joined,
             why: "It may vote only after it has a copy. Otherwise, a majority could include a machine without data. So new machines come first, and old ones go afterwards.",
         },
         Step {
             title: "The new machine gets the vote of an old one.",
             says: "For a moment, there are two sets of voters: one with the old machine, and one with the new one.",
-            act: Act::ReplaceNode,
+            act: Action::ReplaceNode,
             check: Check::Replaced,
             why: "During the change, each election and each entry needed a majority of both sets. So the sets could not have a leader each. This is called joint consensus.",
         },
         Step {
             title: "Later, another machine fails.",
             says: "A client sends a pen.",
-            act: Act::Fault {
-                fault: Fault::TakeAway { who: Who::Follower },
-                send: Some(Letter::new(Queue::Standard, "pen", Through::Former)),
+            act: Action::Fault {
+                fault: Fault::Kill {
+                    who: Target::Follower,
+                },
+                send: Some(Message::new(
+                    Queue::Standard,
+                    "pen",
+                    EntryNode::FormerLeader,
+                )),
             },
             check: Check::Acknowledged,
             why: "Two of three voters are left. If the old machine had failed without a replacement, there would be only one.",
@@ -58,17 +70,17 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "The machine returns.",
             says: "The replaced one does not: it no longer belongs to the cluster.",
-            act: Act::Mend,
-            check: Check::Whole,
+            act: Action::Heal,
+            check: Check::Converged,
             why: "It copies what it has missed.",
         },
         Step {
             title: "Both messages are in the queue.",
             says: "A client receives them.",
-            act: Act::Receive(Receive::All {
+            act: Action::Receive(Receive::All {
                 queue: Queue::Standard,
             }),
-            check: Check::CameAtLeast {
+            check: Check::ReceivedAtLeast {
                 bodies: &["book", "pen"],
             },
             why: "You can replace the other old machines in the same way, and the book will still be there.",

@@ -1,6 +1,6 @@
 //! The visibility timeout.
 
-use crate::{Act, Check, Lesson, Letter, Question, Queue, Receive, Step, Through};
+use crate::{Action, Check, EntryNode, Lesson, Message, Question, Queue, Receive, Step};
 
 pub(super) const LESSON: Lesson = Lesson {
     name: "visibility",
@@ -27,27 +27,31 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "A job waits for a worker.",
             says: "The queue has a visibility timeout of two seconds.",
-            act: Act::Send(Letter::new(Queue::Standard, "job", Through::Former)),
+            act: Action::Send(Message::new(
+                Queue::Standard,
+                "job",
+                EntryNode::FormerLeader,
+            )),
             check: Check::Acknowledged,
             why: "The job stays in the queue until a worker deletes it.",
         },
         Step {
             title: "A worker receives the job, and is busy.",
             says: "At the same moment, a second worker asks for messages.",
-            act: Act::Receive(Receive::Rivals {
+            act: Action::Receive(Receive::Competing {
                 queue: Queue::Standard,
             }),
-            check: Check::OneGot { body: "job" },
+            check: Check::ReceivedByOne { body: "job" },
             why: "The queue hides the job for two seconds, so that no other worker does it at the same time.",
         },
         Step {
             title: "The worker has crashed.",
             says: "It has not deleted the job. The second worker receives it, and crashes too. A third worker waits for a message.",
-            act: Act::Receive(Receive::AfterTimeout {
+            act: Action::Receive(Receive::AfterTimeout {
                 queue: Queue::Standard,
                 wait_seconds: 6,
             }),
-            check: Check::CameAgain {
+            check: Check::Redelivered {
                 body: "job",
                 times: 3,
             },
@@ -57,11 +61,11 @@ pub(super) const LESSON: Lesson = Lesson {
         Step {
             title: "The job is deleted.",
             says: "A worker waits for a message, for longer than the visibility timeout.",
-            act: Act::Receive(Receive::One {
+            act: Action::Receive(Receive::One {
                 queue: Queue::Standard,
                 wait_seconds: 3,
             }),
-            check: Check::NothingCame,
+            check: Check::ReceivedNothing,
             why: "A deleted message never returns.",
         },
     ],

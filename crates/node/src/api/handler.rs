@@ -9,7 +9,7 @@ use hyper::body::Incoming;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::MessageId;
-use zonemq_recording::{What, micros};
+use zonemq_recording::{EventKind, micros};
 use zonemq_sqs::{Denial, Identity, OutcomeCode, transport};
 use zonemq_world::{Clock, Random, World};
 
@@ -78,7 +78,7 @@ pub(crate) async fn handle<W: World>(
     let took = node.world.clock().elapsed().saturating_sub(started);
     let OutcomeCode(outcome) = OutcomeCode::of(&response);
     node.metrics.answered(operation, outcome, took);
-    node.recorder.record(What::Call {
+    node.recorder.record(EventKind::Call {
         operation: operation.into(),
         queue,
         began: micros(started),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
-use zonemq_recording::{Recorder, What};
+use zonemq_recording::{EventKind, Recorder};
 use zonemq_world::Address;
 use zonemq_world::faulty::{FaultRules, SharedFaultRules};
 
@@ -56,7 +56,7 @@ impl FaultBoard {
         let _ = self.recorder.set(recorder.clone());
     }
 
-    fn record(&self, what: What) {
+    fn record(&self, what: EventKind) {
         if let Some(recorder) = self.recorder.get() {
             recorder.record(what);
         }
@@ -79,7 +79,7 @@ impl FaultBoard {
             return Err(FaultError::TooMany);
         }
         tracing::warn!(number, fault = fault.words, "a fault starts");
-        self.record(What::FaultBegan {
+        self.record(EventKind::FaultBegan {
             number,
             words: fault.words.as_str().into(),
             cut: fault.effects.iter().filter_map(Effect::cut_link).collect(),
@@ -114,7 +114,7 @@ impl FaultBoard {
             return false;
         };
         tracing::warn!(number, fault = fault.words, "mended");
-        self.record(What::FaultEnded(number));
+        self.record(EventKind::FaultEnded(number));
         self.put_in_force(&posted);
         true
     }
@@ -126,7 +126,7 @@ impl FaultBoard {
             tracing::warn!(faults = posted.len(), "all mended");
         }
         for number in posted.keys() {
-            self.record(What::FaultEnded(*number));
+            self.record(EventKind::FaultEnded(*number));
         }
         posted.clear();
         self.put_in_force(&posted);
@@ -186,7 +186,7 @@ impl FaultBoard {
             let lasts = fault.until.is_none_or(|until| until > now);
             if !lasts {
                 tracing::warn!(number, fault = fault.words, "over by itself");
-                self.record(What::FaultEnded(*number));
+                self.record(EventKind::FaultEnded(*number));
             }
             lasts
         });

@@ -88,7 +88,7 @@ impl<W: World> Keeper<W> {
     async fn run(self, mut log: RecoveredGroup) -> Ended {
         loop {
             match self.hold(log).await {
-                Ok(vacated) => log = vacated,
+                Ok(removed) => log = removed,
                 Err(ended) => return ended,
             }
         }
@@ -125,8 +125,8 @@ impl<W: World> Keeper<W> {
             group = self.id.0,
             "a queue group has moved to other nodes: its data here is dropped"
         );
-        let vacated = group.vacate(committed).await;
-        vacated.map_err(|error| Ended::Failed(error.to_string()))
+        let removed = group.remove_replica(committed).await;
+        removed.map_err(|error| Ended::Failed(error.to_string()))
     }
 
     async fn start(

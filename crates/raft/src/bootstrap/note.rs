@@ -22,7 +22,7 @@ pub(crate) enum Note {
     /// This node has taken part in the bootstrap of this cluster. If it has no log, no entry has reached it yet.
     Bootstrapped(ClusterId),
     /// This node has given up its replica of a queue group. Nothing that it has stored of the group counts.
-    Vacated,
+    ReplicaRemoved,
 }
 
 impl Note {

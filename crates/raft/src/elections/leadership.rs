@@ -2,7 +2,7 @@
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
-use zonemq_recording::{Recorder, What};
+use zonemq_recording::{EventKind, Recorder};
 use zonemq_wal::GroupId;
 
 use crate::raft::Raft;
@@ -38,7 +38,7 @@ pub(crate) async fn tell_leadership(
         };
         if told_role != Some((role, now.term)) {
             told_role = Some((role, now.term));
-            recorder.record(What::Role(role.into(), now.term));
+            recorder.record(EventKind::Role(role.into(), now.term));
         }
         told.send_if_modified(|known| {
             let changed = *known != now;

@@ -82,12 +82,12 @@ impl VoteGuard {
         let (missing_until, cluster_id) = match note {
             Some(Note::MissingUntil(until)) => (Some(until), None),
             Some(Note::Bootstrapping(id) | Note::Bootstrapped(id)) => (None, Some(id)),
-            Some(Note::Complete | Note::Vacated) | None => (None, None),
+            Some(Note::Complete | Note::ReplicaRemoved) | None => (None, None),
         };
         let completeness = match (missing_until.max(missing), note) {
             // The votes of this node are lost, so it has to ask the peers again, whatever its note says.
             _ if is_empty && !matches!(note, Some(Note::Bootstrapped(_))) => Completeness::Empty,
-            (_, Some(Note::Vacated)) => Completeness::Empty,
+            (_, Some(Note::ReplicaRemoved)) => Completeness::Empty,
             (Some(until), _) => Completeness::MissingUntil(until),
             (None, _) => Completeness::Unknown,
         };

@@ -5,5 +5,5 @@
 
 pub(crate) mod changes;
 pub(crate) mod members;
+pub(crate) mod replica_removal;
 pub(crate) mod tracking;
-pub(crate) mod vacating;

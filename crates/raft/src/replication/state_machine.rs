@@ -15,7 +15,7 @@ use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::state::State;
 use zonemq_queue::state::garbage::Garbage;
 use zonemq_queue::time::Millis;
-use zonemq_recording::{Recorder, What};
+use zonemq_recording::{EventKind, Recorder};
 
 use crate::clock::queue_time::QueueTime;
 use crate::repair::consistency_check::ConsistencyCheck;
@@ -170,7 +170,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             }
         }
         if let Some(last) = last {
-            self.watchers.recorder.record(What::Applied(last));
+            self.watchers.recorder.record(EventKind::Applied(last));
         }
         Ok(())
     }

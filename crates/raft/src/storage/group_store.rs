@@ -184,7 +184,9 @@ async fn loaded_or_fetched(
 ) -> Result<(Option<SnapshotFile>, AppliedState), SnapshotError> {
     let (at_least, contents_through) = match loaded {
         // Whatever is left of a replica that was given up lacks its message bodies.
-        _ if Note::Vacated.is_in(recovered) => (log.purged_index().map(|purged| purged + 1), None),
+        _ if Note::ReplicaRemoved.is_in(recovered) => {
+            (log.purged_index().map(|purged| purged + 1), None)
+        }
         Ok(None) => return Ok(Default::default()),
         Ok(Some(loaded)) => return Ok((Some(loaded.snapshot_file), loaded.applied)),
         Err(error @ (SnapshotError::Disk(_) | SnapshotError::NewerRules(_))) => return Err(error),

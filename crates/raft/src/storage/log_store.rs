@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentPlace;
-use zonemq_recording::{EntryCommand, Recorder, What};
+use zonemq_recording::{EntryCommand, EventKind, Recorder};
 use zonemq_wal::{EntryId, GroupId, ReadError, Record, RecoveredGroup, Wal, WalFailed};
 
 use crate::codec::{self, DecodeError};
@@ -62,8 +62,8 @@ pub(crate) struct LogStore {
     recorder: Recorder,
 }
 
-fn appended(first: LogId, last: LogId) -> What {
-    What::Appended {
+fn appended(first: LogId, last: LogId) -> EventKind {
+    EventKind::Appended {
         from: first.index,
         to: last.index,
         term: last.leader_id.term,
@@ -89,7 +89,7 @@ impl LogStore {
         let last = recovered.entries.back().copied().map(log_id).or(purged);
         let log = Log::recovered(vote.transpose()?, purged, last);
         if let Some(last) = last {
-            recorder.record(What::Opened(last.index));
+            recorder.record(EventKind::Opened(last.index));
         }
         Ok(LogStore {
             group,
@@ -375,7 +375,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             if result.is_ok() {
                 let durable_until = log.locked().became_durable(until, truncations);
                 let last = durable_until.saturating_sub(1);
-                log.recorder.record(What::Durable(last));
+                log.recorder.record(EventKind::Durable(last));
             }
             callback.io_completed(result.map_err(io::Error::other));
         });
@@ -388,7 +388,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let commands = removed.iter().take(MAX_REMOVED);
         let commands = commands.map(|entry| EntryCommand::from(&EntrySummary::of(entry)));
         if !removed.is_empty() {
-            self.recorder.record(What::Removed(commands.collect()));
+            self.recorder.record(EventKind::Removed(commands.collect()));
         }
         self.append_without_waiting(Record::TruncateAfter {
             group: self.group,
@@ -400,7 +400,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         // It is not stored: after a restart, the leader tells it.
         if let Some(committed) = committed {
-            self.recorder.record(What::Committed(committed.index));
+            self.recorder.record(EventKind::Committed(committed.index));
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 //!
 //! A message is identified by its two nodes, service, RPC id, direction, and its number within the RPC.
 
-use zonemq_recording::{MessageStep, Recorder, Says, What};
+use zonemq_recording::{EventKind, MessageStep, Recorder, RpcSummary};
 use zonemq_wal::GroupId;
 
 use crate::transport::frame::Service;
@@ -31,7 +31,7 @@ pub(crate) fn note(
     (exchange, part): (u64, u32),
 ) {
     tracing::trace!(target: TARGET, ?step, peer, ?service, exchange, part);
-    recorder.record(What::Message {
+    recorder.record(EventKind::Message {
         step,
         peer,
         service: service.name().into(),
@@ -47,7 +47,7 @@ pub(crate) fn about_append(
     service: Service,
     request: &AppendRequest,
 ) {
-    let says = Says::Entries {
+    let says = RpcSummary::Entries {
         term: request.vote.leader_id.term,
         from: request.prev_log_id.map_or(0, |id| id.index) + 1,
         count: request.entries.len() as u64,
@@ -63,7 +63,7 @@ pub(crate) fn about_vote(
     service: Service,
     request: &VoteRequest,
 ) {
-    let says = Says::Candidate {
+    let says = RpcSummary::Candidate {
         term: request.vote.leader_id.term,
         last: request.last_log_id.map_or(0, |id| id.index),
     };
@@ -78,12 +78,12 @@ pub(crate) fn about_vote_reply(
     response: &VoteResponse,
 ) {
     let granted = response.vote_granted;
-    about(recorder, peer, service, true, Says::Vote { granted });
+    about(recorder, peer, service, true, RpcSummary::Vote { granted });
 }
 
-fn about(recorder: &Recorder, peer: NodeId, service: Service, is_reply: bool, says: Says) {
+fn about(recorder: &Recorder, peer: NodeId, service: Service, is_reply: bool, says: RpcSummary) {
     tracing::trace!(target: TARGET, peer, ?service, is_reply, about = %says);
-    recorder.record(What::Content {
+    recorder.record(EventKind::Content {
         peer,
         service: service.name().into(),
         is_reply,

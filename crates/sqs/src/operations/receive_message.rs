@@ -18,12 +18,12 @@ use crate::endpoint::Endpoint;
 use crate::envelope::in_envelope;
 use crate::error::Error;
 use crate::limits;
+use crate::md5::shared::{BodyMd5, SharedMd5};
+use crate::md5::{Md5Sum, of_attributes, of_bodies};
 use crate::message_attributes::AttributeOutput;
 use crate::protocol::json::as_text;
 use crate::queue_address::queue_of;
 use crate::shapes::{Integer, Text};
-use crate::sums::shared::{BodySum, SharedSums};
-use crate::sums::{Md5Sum, of_attributes, of_bodies};
 use crate::topic_signatures::{Links, Signatures};
 
 /// `AttributeNames` is the older name of `MessageSystemAttributeNames`. Both are read.
@@ -141,7 +141,7 @@ pub(crate) struct Selection {
     /// Signatures of the envelopes.
     pub(crate) signatures: Signatures,
     /// The sums of the received bodies, if they are shared with other requests.
-    shared_sums: Option<Vec<BodySum>>,
+    shared_sums: Option<Vec<BodyMd5>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -215,9 +215,9 @@ impl Selection {
     }
 
     /// Lets the sums of these messages, which [`Selection::complete`] gets later, be computed together with others.
-    pub(crate) fn share_sums(&mut self, messages: &[ReceivedMessage], shared: &SharedSums) {
+    pub(crate) fn share_sums(&mut self, messages: &[ReceivedMessage], shared: &SharedMd5) {
         let sums = messages.iter().map(|message| {
-            let mut sum = BodySum::Alone(message.content.body.clone());
+            let mut sum = BodyMd5::Alone(message.content.body.clone());
             sum.share(shared);
             sum
         });
@@ -226,7 +226,7 @@ impl Selection {
 
     pub(super) fn complete(mut self, messages: Vec<ReceivedMessage>) -> Output {
         let sums = if let Some(shared) = self.shared_sums.take() {
-            shared.into_iter().map(BodySum::compute).collect()
+            shared.into_iter().map(BodyMd5::compute).collect()
         } else {
             let bodies = messages.iter().map(|message| &*message.content.body);
             of_bodies(&bodies.collect::<Vec<_>>())

@@ -10,6 +10,8 @@ use super::{Completion, Plan};
 use crate::caller::Caller;
 use crate::error::{Error, Subject, message_too_long};
 use crate::limits;
+use crate::md5::shared::BodyMd5;
+use crate::md5::{Md5Sum, of_attributes};
 use crate::message_attributes::{
     AttributesInput, system_attributes, trace_header, user_attributes,
 };
@@ -17,8 +19,6 @@ use crate::message_body;
 use crate::protocol::json::as_text;
 use crate::queue_address::queue_of;
 use crate::shapes::{Integer, Text, given};
-use crate::sums::shared::BodySum;
-use crate::sums::{Md5Sum, of_attributes};
 
 pub(super) const MESSAGE_GROUP_ID: &str = "MessageGroupId";
 
@@ -67,7 +67,7 @@ pub(crate) struct Output {
 /// The MD5 sums in the response, with which the sender checks that the message arrived unchanged.
 #[derive(Debug)]
 pub(crate) struct Sums {
-    pub(crate) body: BodySum,
+    pub(crate) body: BodyMd5,
     attributes: AttributeSums,
 }
 
@@ -84,7 +84,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     if message.content.size_bytes() > limits::MESSAGE_BYTES {
         return Err(message_too_long(limits::MESSAGE_BYTES, &Subject::Request));
     }
-    let body = BodySum::Alone(message.content.body.clone());
+    let body = BodyMd5::Alone(message.content.body.clone());
     let messages = vec![message];
     Ok(Plan {
         command: Some(Command::SendMessages { queue, messages }),
@@ -198,7 +198,7 @@ pub(super) fn token(
 impl Sums {
     pub(super) fn new(body: Md5Sum, attributes: AttributeSums) -> Sums {
         Sums {
-            body: BodySum::Known(body),
+            body: BodyMd5::Known(body),
             attributes,
         }
     }

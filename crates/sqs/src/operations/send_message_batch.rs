@@ -10,9 +10,9 @@ use crate::batch::{self, BatchEntries, BatchOutput, Entry};
 use crate::caller::Caller;
 use crate::error::{Error, ErrorCode, Subject};
 use crate::limits;
+use crate::md5::of_bodies;
 use crate::queue_address::queue_of;
 use crate::shapes::{Structure, Text};
-use crate::sums::of_bodies;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

@@ -57,7 +57,7 @@ fn encoding_of_commands_for_queue_groups_is_stable() {
     for (refusal, bytes) in refusals {
         assert_eq!(encode(&refusal), bytes);
     }
-    assert_eq!(encode(&Note::Vacated), [4]);
+    assert_eq!(encode(&Note::ReplicaRemoved), [4]);
 }
 
 /// Applies a batch with these commands, which send at most one message. Returns the last outcome.

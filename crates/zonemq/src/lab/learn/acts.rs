@@ -1,7 +1,7 @@
 //! Carries out the steps of a lesson.
 
 use anyhow::Context;
-use zonemq_lessons::{Act, COURSE, Fault, Letter, Queue, Receive, Through, Who};
+use zonemq_lessons::{Action, COURSE, EntryNode, Fault, Message, Queue, Receive, Target};
 use zonemq_workload::deduplication_id;
 
 use super::classroom::Classroom;
@@ -13,19 +13,19 @@ use crate::operate::member;
 const NEW_ZONE: &str = "d";
 
 /// The commands with which the learner can carry out the step in another terminal.
-pub(super) fn commands(act: &Act, room: &Classroom) -> Vec<String> {
+pub(super) fn commands(act: &Action, room: &Classroom) -> Vec<String> {
     let data = room.data.as_option();
     let mut commands: Vec<String> = fault_commands(act, room.first_fault)
         .into_iter()
         .map(|words| format!("zonemq fault {words}{data}"))
         .collect();
     let names = &room.client.names;
-    let aws = |through: Through| {
+    let aws = |through: EntryNode| {
         let api = room.api(through);
         let endpoint = api.map(|api| format!(" --endpoint-url http://{api}"));
         format!("aws{} sqs", endpoint.unwrap_or_default())
     };
-    let send = |queue: Queue, body: &str, through: Through| {
+    let send = |queue: Queue, body: &str, through: EntryNode| {
         let order = match queue {
             Queue::Standard => String::new(),
             Queue::Fifo => format!(
@@ -41,31 +41,32 @@ pub(super) fn commands(act: &Act, room: &Classroom) -> Vec<String> {
         )
     };
     match act {
-        Act::Fault { send: None, .. } | Act::Mend => {}
-        Act::AddNode => commands.push(format!("zonemq member add --zone {NEW_ZONE}{data}")),
-        Act::ReplaceNode => {
+        Action::Fault { send: None, .. } | Action::Heal => {}
+        Action::AddNode => commands.push(format!("zonemq member add --zone {NEW_ZONE}{data}")),
+        Action::ReplaceNode => {
             let node = room.notes.leaving.unwrap_or_default();
             commands.push(format!("zonemq member replace n{node}{data}"));
         }
-        Act::Send(letter)
-        | Act::Fault {
-            send: Some(letter), ..
+        Action::Send(message)
+        | Action::Fault {
+            send: Some(message),
+            ..
         } => {
-            let Letter {
+            let Message {
                 queue,
                 body,
                 through,
-            } = *letter;
+            } = *message;
             commands.push(send(queue, body, through));
         }
-        Act::SendAll { queue, bodies } => {
+        Action::SendAll { queue, bodies } => {
             commands.extend(
                 bodies
                     .iter()
-                    .map(|body| send(*queue, body, Through::Former)),
+                    .map(|body| send(*queue, body, EntryNode::FormerLeader)),
             );
         }
-        Act::Receive(how) => {
+        Action::Receive(how) => {
             let most = if matches!(how, Receive::All { .. }) {
                 10
             } else {
@@ -74,14 +75,14 @@ pub(super) fn commands(act: &Act, room: &Classroom) -> Vec<String> {
             let url = names.url(how.queue().name());
             commands.push(format!(
                 "{} receive-message --queue-url {url} --max-number-of-messages {most}",
-                aws(Through::Other)
+                aws(EntryNode::Other)
             ));
         }
-        Act::Delete { queue, .. } => {
+        Action::Delete { queue, .. } => {
             let url = names.url(queue.name());
             commands.push(format!(
                 "{} delete-message --queue-url {url} --receipt-handle ...",
-                aws(Through::Other)
+                aws(EntryNode::Other)
             ));
         }
     }
@@ -89,21 +90,23 @@ pub(super) fn commands(act: &Act, room: &Classroom) -> Vec<String> {
 }
 
 /// Whether another terminal can carry out the step. Sent and received messages must be seen here.
-pub(super) fn works_elsewhere(act: &Act) -> bool {
+pub(super) fn works_elsewhere(act: &Action) -> bool {
     match act {
-        Act::Fault { fault, send } => send.is_none() && *fault != Fault::SwapSides,
-        Act::Mend | Act::AddNode | Act::ReplaceNode => true,
-        Act::Send(_) | Act::SendAll { .. } | Act::Receive(_) | Act::Delete { .. } => false,
+        Action::Fault { fault, send } => send.is_none() && *fault != Fault::SwapSides,
+        Action::Heal | Action::AddNode | Action::ReplaceNode => true,
+        Action::Send(_) | Action::SendAll { .. } | Action::Receive(_) | Action::Delete { .. } => {
+            false
+        }
     }
 }
 
 /// Records the state before the step.
-pub(super) async fn prepare(act: &Act, room: &mut Classroom) -> Result<(), Failure> {
+pub(super) async fn prepare(act: &Action, room: &mut Classroom) -> Result<(), Failure> {
     let views = room.views().await?;
-    if let Act::Fault { .. } = act {
+    if let Action::Fault { .. } = act {
         room.notes.note_leader(&views);
     }
-    if let Act::ReplaceNode = act {
+    if let Action::ReplaceNode = act {
         room.note_leaving().await?;
     }
     room.notes.note_committed(&views);
@@ -111,7 +114,7 @@ pub(super) async fn prepare(act: &Act, room: &mut Classroom) -> Result<(), Failu
 }
 
 /// Carries out the step.
-pub(super) async fn perform(act: &Act, room: &mut Classroom) -> Result<(), Failure> {
+pub(super) async fn perform(act: &Action, room: &mut Classroom) -> Result<(), Failure> {
     for words in fault_commands(act, room.first_fault) {
         match FaultArgs::parse_words(&words)? {
             FaultCommand::Heal { .. } => {
@@ -128,10 +131,10 @@ pub(super) async fn perform(act: &Act, room: &mut Classroom) -> Result<(), Failu
         }
     }
     match act {
-        Act::AddNode => {
+        Action::AddNode => {
             member::start_another(NEW_ZONE.to_owned(), &room.data).await?;
         }
-        Act::ReplaceNode => {
+        Action::ReplaceNode => {
             let node = room.notes.leaving.context("no node can be replaced")?;
             member::replace_here(node, &room.data).await?;
         }
@@ -145,25 +148,25 @@ pub(super) async fn perform(act: &Act, room: &mut Classroom) -> Result<(), Failu
 }
 
 /// The arguments of `zonemq fault` for the step, which the learner can also use.
-pub(super) fn fault_commands(act: &Act, first_fault: Option<u64>) -> Vec<String> {
-    let name = |who: &Who| match who {
-        Who::Leader => "leader",
-        Who::Follower => "follower",
+pub(super) fn fault_commands(act: &Action, first_fault: Option<u64>) -> Vec<String> {
+    let name = |who: &Target| match who {
+        Target::Leader => "leader",
+        Target::Follower => "follower",
     };
     match act {
-        Act::Fault { fault, .. } => match fault {
+        Action::Fault { fault, .. } => match fault {
             // The other nodes lose their connections to a dead process.
-            Fault::TakeAway { who } => vec![format!("kill {}", name(who))],
-            Fault::CutOff { who } => vec![format!("isolate {}", name(who))],
+            Fault::Kill { who } => vec![format!("kill {}", name(who))],
+            Fault::Isolate { who } => vec![format!("isolate {}", name(who))],
             Fault::SwapSides => {
                 let number = first_fault.unwrap_or(1);
                 vec!["isolate leader".to_owned(), format!("undo {number}")]
             }
-            Fault::LoseAnswers => vec!["lose-responses leader".to_owned()],
+            Fault::LoseResponses => vec!["lose-responses leader".to_owned()],
             // Only the simulator runs such a lesson.
             Fault::PowerFailure { .. } => Vec::new(),
         },
-        Act::Mend => vec!["heal".to_owned()],
+        Action::Heal => vec!["heal".to_owned()],
         _ => Vec::new(),
     }
 }

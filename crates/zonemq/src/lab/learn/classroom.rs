@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use reqwest::Client as Asker;
-use zonemq_lessons::{COURSE, Check, Lesson, NodeView, Notes, Outcome, Through};
+use zonemq_lessons::{COURSE, Check, EntryNode, Lesson, NodeView, Notes, Outcome};
 use zonemq_workload::{Contacts, LessonClient, Names, Stopwatch};
 use zonemq_world::real::{RealWorld, Tcp};
 use zonemq_world::{Random, World};
@@ -153,10 +153,10 @@ impl Classroom {
     }
 
     /// The address of the node for a request, which the learner can use too.
-    pub(super) fn api(&self, through: Through) -> Option<SocketAddr> {
+    pub(super) fn api(&self, through: EntryNode) -> Option<SocketAddr> {
         let is_former = |node: &LocalNode| self.notes.former == node.id;
         let nodes = self.nodes();
-        let wanted = |node: &&LocalNode| is_former(node) == (through == Through::Former);
+        let wanted = |node: &&LocalNode| is_former(node) == (through == EntryNode::FormerLeader);
         nodes.iter().find(wanted).map(|node| node.api)
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use zonemq_history::event::What;
+use zonemq_history::event::EventKind;
 use zonemq_scenario::{Kind, Origin, Scenario};
 use zonemq_workload::Recorder;
 
@@ -59,7 +59,7 @@ pub(super) async fn run_steps(
             done: done.map_err(|failure| failure.to_string()),
         };
         if let Ok(set) = &step.done {
-            recorder.note(What::Note {
+            recorder.note(EventKind::Note {
                 text: set.words.clone(),
             });
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use reqwest::Client;
 use serde::Deserialize;
 use tokio::task::JoinSet;
-use zonemq_history::event::What;
+use zonemq_history::event::EventKind;
 use zonemq_report::{Progress, Role, RoleChange};
 use zonemq_workload::Recorder;
 
@@ -144,11 +144,11 @@ impl Look {
         if answer.rules > seen.rules {
             seen.rules = answer.rules;
             let number = answer.rules;
-            self.recorder.note(What::Rules { number });
+            self.recorder.note(EventKind::Rules { number });
         }
         if !answer.queue_groups.is_empty() && !seen.has_queue_groups {
             seen.has_queue_groups = true;
-            self.recorder.note(What::QueueGroups);
+            self.recorder.note(EventKind::QueueGroups);
         }
         if seen.progress.len() < MAX_PROGRESS {
             seen.progress.push(Progress {

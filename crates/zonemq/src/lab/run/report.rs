@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use zonemq_history::event::{Event, What};
+use zonemq_history::event::{Event, EventKind};
 use zonemq_report::{Fault, Measurements, Node, Rpc, Timeline, Verdict};
 use zonemq_scenario::Scenario;
 use zonemq_workload::calls;
@@ -63,7 +63,7 @@ pub(super) fn timeline(
         ));
     }
     let healed = ended.events.iter().find_map(|event| match event.what {
-        What::Healed => Some(event.at),
+        EventKind::Healed => Some(event.at),
         _ => None,
     });
     let end = micros(ended.took);

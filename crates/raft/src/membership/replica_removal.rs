@@ -18,13 +18,13 @@ use crate::types::LogId;
 /// Whether this is the log of a replica that must be started. Otherwise the node has none, or has given it up.
 pub fn is_replica(log: &RecoveredGroup) -> bool {
     let has_data = !log.entries.is_empty() || log.purged.is_some() || log.lost.is_some();
-    has_data && !Note::Vacated.is_in(log)
+    has_data && !Note::ReplicaRemoved.is_in(log)
 }
 
 impl Group {
     /// Stops the replica and drops its data. The group must have committed a membership without this node, and the
     /// entry `committed`. Returns the log with which the group can be started again.
-    pub async fn vacate(&self, committed: u64) -> io::Result<RecoveredGroup> {
+    pub async fn remove_replica(&self, committed: u64) -> io::Result<RecoveredGroup> {
         let (group, host) = (self.id(), self.host());
         host.served.set(group, None);
         self.service().guard.close().await;
@@ -39,7 +39,7 @@ impl Group {
                 index,
                 payload,
             },
-            Note::Vacated.record(group),
+            Note::ReplicaRemoved.record(group),
         ];
         let mut log = RecoveredGroup::default();
         let vote = self

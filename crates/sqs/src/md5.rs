@@ -1,7 +1,7 @@
 //! The MD5 sums with which SDKs verify sent and received messages.
 
 pub(crate) mod shared;
-mod side_by_side;
+mod simd;
 
 use std::fmt;
 
@@ -29,7 +29,7 @@ pub(crate) fn of_bodies(bodies: &[&[u8]]) -> Vec<Md5Sum> {
     let longest = bodies.iter().map(|body| body.len()).max().unwrap_or(0);
     let bytes: usize = bodies.iter().map(|body| body.len()).sum();
     if bytes >= LONG_ENOUGH_TOGETHER * longest {
-        side_by_side::sums(bodies)
+        simd::sums(bodies)
     } else {
         bodies.iter().map(|body| of_body(body)).collect()
     }

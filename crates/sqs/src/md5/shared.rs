@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use bytes::Bytes;
 
-use super::side_by_side::LANES;
+use super::simd::LANES;
 use super::{Md5Sum, of_bodies, of_body};
 
 /// The group that the next body joins.
 #[derive(Debug, Default)]
-pub struct SharedSums(Mutex<Weak<Mutex<Group>>>);
+pub struct SharedMd5(Mutex<Weak<Mutex<Group>>>);
 
 /// Once it has sums, it accepts no more bodies.
 #[derive(Debug, Default)]
@@ -24,15 +24,15 @@ pub(crate) struct Group {
 
 /// The sum of a body, which may not be computed yet.
 #[derive(Debug)]
-pub(crate) enum BodySum {
+pub(crate) enum BodyMd5 {
     Known(Md5Sum),
     Alone(Bytes),
     InGroup(Arc<Mutex<Group>>, usize),
 }
 
-impl BodySum {
-    pub(crate) fn share(&mut self, shared: &SharedSums) {
-        let BodySum::Alone(body) = self else { return };
+impl BodyMd5 {
+    pub(crate) fn share(&mut self, shared: &SharedMd5) {
+        let BodyMd5::Alone(body) = self else { return };
         let mut open = locked(&shared.0);
         let mut group = open.upgrade().unwrap_or_default();
         let index = loop {
@@ -47,14 +47,14 @@ impl BodySum {
             group = Arc::default();
         };
         *open = Arc::downgrade(&group);
-        *self = BodySum::InGroup(group, index);
+        *self = BodyMd5::InGroup(group, index);
     }
 
     pub(crate) fn compute(self) -> Md5Sum {
         match self {
-            BodySum::Known(sum) => sum,
-            BodySum::Alone(body) => of_body(&body),
-            BodySum::InGroup(group, index) => {
+            BodyMd5::Known(sum) => sum,
+            BodyMd5::Alone(body) => of_body(&body),
+            BodyMd5::InGroup(group, index) => {
                 let mut group = locked(&group);
                 if group.sums.is_empty() {
                     let bodies = std::mem::take(&mut group.bodies);
@@ -76,11 +76,11 @@ mod tests {
 
     #[test]
     fn each_send_gets_its_own_sum_whenever_the_others_are_answered_or_given_up() {
-        let shared = SharedSums::default();
+        let shared = SharedMd5::default();
         let mut waiting = Vec::new();
         for number in 0..100_u8 {
             let body = Bytes::from(vec![number; 100 + usize::from(number)]);
-            let mut sum = BodySum::Alone(body.clone());
+            let mut sum = BodyMd5::Alone(body.clone());
             sum.share(&shared);
             match number % 17 {
                 0 => assert_eq!(sum.compute(), of_body(&body)),
