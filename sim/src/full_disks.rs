@@ -47,7 +47,7 @@ pub(crate) fn broken(events: &[Event], faults: &[Fault]) -> Option<String> {
     let mut asked = Vec::new();
     let mut answered = Vec::new();
     for event in events {
-        match &event.what {
+        match &event.kind {
             EventKind::Invoke {
                 call, operation, ..
             } => {
@@ -112,7 +112,7 @@ mod tests {
                 call: second,
                 operation,
             };
-            let what = if second < answered_until {
+            let kind = if second < answered_until {
                 EventKind::Ok {
                     call: second,
                     outcome: Outcome::Done,
@@ -123,7 +123,7 @@ mod tests {
                     why: String::new(),
                 }
             };
-            [Event { at, what: invoke }, Event { at, what }]
+            [Event { at, kind: invoke }, Event { at, kind }]
         });
         calls.collect()
     }

@@ -301,13 +301,13 @@ fn calls_in(history: &Path) -> anyhow::Result<Vec<CallName>> {
     let mut calls: Vec<CallName> = Vec::new();
     let mut numbers = std::collections::BTreeMap::<String, u64>::new();
     for line in std::fs::read_to_string(history)?.lines() {
-        let Event { at, what } = serde_json::from_str(line)?;
-        if what == EventKind::Healed {
+        let Event { at, kind } = serde_json::from_str(line)?;
+        if kind == EventKind::Healed {
             break;
         }
         if let EventKind::Invoke {
             client, operation, ..
-        } = what
+        } = kind
             && !matches!(operation, Operation::CreateQueue { .. })
         {
             let number = numbers.entry(client.clone()).or_default();

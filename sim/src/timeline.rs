@@ -30,7 +30,7 @@ pub(crate) fn timeline(
         "positions of logs",
         &mut left_out,
     );
-    let healed = finished.events.iter().find_map(|event| match event.what {
+    let healed = finished.events.iter().find_map(|event| match event.kind {
         EventKind::Healed => Some(event.at),
         _ => None,
     });

@@ -80,7 +80,7 @@ pub(crate) fn start(
 /// Counts the results of calls.
 pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
     for event in events {
-        let end = match event.what {
+        let end = match event.kind {
             EventKind::Ok { .. } => "client: calls answered",
             EventKind::Failed { .. } => "client: calls failed",
             EventKind::Unknown { .. } => "client: calls without a known result",
@@ -98,7 +98,7 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
 
 /// Describes a call that did not find its queue, although no client deletes one: it was routed to the wrong group.
 pub(crate) fn missed_queue(events: &[Event]) -> Option<String> {
-    events.iter().find_map(|event| match &event.what {
+    events.iter().find_map(|event| match &event.kind {
         EventKind::Failed { call, code } if code.contains("QueueDoesNotExist") => Some(format!(
             "one service: call {call} did not find its queue, {} µs after the start",
             event.at

@@ -93,9 +93,9 @@ impl Recording {
     }
 
     /// Something that is no part of a call.
-    pub fn note(&self, what: EventKind) {
+    pub fn note(&self, kind: EventKind) {
         let mut recorded = lock(&self.recorded);
-        self.push(&mut recorded, what);
+        self.push(&mut recorded, kind);
     }
 
     /// All of it, as the judge reads it from files: one event a line.
@@ -108,10 +108,10 @@ impl Recording {
     }
 
     // The time is taken under the lock: events are in the order of their times.
-    fn push(&self, recorded: &mut Recorded, what: EventKind) {
+    fn push(&self, recorded: &mut Recorded, kind: EventKind) {
         let micros = self.start.elapsed().as_micros();
         let at = u64::try_from(micros).expect("a test of less than centuries");
-        recorded.events.push(Event { at, what });
+        recorded.events.push(Event { at, kind });
     }
 
     /// Makes a request with its invoke and its end on record. An error is told in words.

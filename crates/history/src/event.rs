@@ -9,7 +9,7 @@ pub struct Event {
     pub at: u64,
     /// The event.
     #[serde(flatten)]
-    pub what: EventKind,
+    pub kind: EventKind,
 }
 
 /// The kind of an event.

@@ -75,12 +75,12 @@ pub struct History {
 impl History {
     /// Adds the next event.
     pub fn push(&mut self, event: Event) -> Result<(), Disorder> {
-        let Event { at, what } = event;
+        let Event { at, kind } = event;
         if at < self.last {
             return Err(Disorder::TimeGoesBack { at });
         }
         self.last = at;
-        match what {
+        match kind {
             EventKind::Invoke {
                 client,
                 call,

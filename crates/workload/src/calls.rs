@@ -11,8 +11,8 @@ use crate::words;
 pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
     let mut calls: Vec<Call> = Vec::new();
     let mut places: BTreeMap<u64, usize> = BTreeMap::new();
-    for Event { at, what } in events {
-        let (call, end, told) = match what {
+    for Event { at, kind } in events {
+        let (call, end, told) = match kind {
             EventKind::Invoke {
                 client,
                 call,

@@ -54,13 +54,13 @@ impl Recorder {
     }
 
     /// Records an event that is not part of a call.
-    pub fn note(&self, what: EventKind) {
+    pub fn note(&self, kind: EventKind) {
         let now = u64::try_from(self.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut recorded = self.locked();
         // Between two steps of a simulation, no host has a clock.
         let last = recorded.events.last().map_or(0, |event| event.at);
         let at = now.max(last);
-        recorded.events.push(Event { at, what });
+        recorded.events.push(Event { at, kind });
     }
 
     /// Records the start of a call, and returns its number.

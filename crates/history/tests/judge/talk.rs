@@ -61,9 +61,9 @@ impl Talk {
         self.now += millis * 1000;
     }
 
-    fn event(&mut self, what: EventKind) {
+    fn event(&mut self, kind: EventKind) {
         self.now += 1000;
-        self.events.push(Event { at: self.now, what });
+        self.events.push(Event { at: self.now, kind });
     }
 
     /// A call with its outcome; unknown where there is none.

@@ -296,7 +296,7 @@ async fn join<W: World>(node: &Arc<NodeState<W>>, new_node: NewNode) -> Response
         peer,
         ..
     } = new_node;
-    let place = NodeAddresses { zone, api, peer };
+    let addresses = NodeAddresses { zone, api, peer };
     let Ok(disk) = u128::from_str_radix(&disk, 16) else {
         return error_response(
             StatusCode::BAD_REQUEST,
@@ -304,7 +304,7 @@ async fn join<W: World>(node: &Arc<NodeState<W>>, new_node: NewNode) -> Response
         );
     };
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
-    let zone = &place.zone;
+    let zone = &addresses.zone;
     if zone.is_empty() || zone.len() > MAX_ZONE_LENGTH || !zone.bytes().all(is_plain) {
         return error_response(
             StatusCode::BAD_REQUEST,
@@ -312,15 +312,15 @@ async fn join<W: World>(node: &Arc<NodeState<W>>, new_node: NewNode) -> Response
         );
     }
     let is_wrong = |address: &&String| address.parse::<Address>().is_err();
-    if let Some(wrong) = [&place.api, &place.peer].into_iter().find(is_wrong) {
+    if let Some(wrong) = [&addresses.api, &addresses.peer].into_iter().find(is_wrong) {
         let why = format!("{wrong:?} is not an address with a port");
         return error_response(StatusCode::BAD_REQUEST, &why);
     }
-    if let Some((id, address)) = address_conflict(node, disk, &place).await {
+    if let Some((id, address)) = address_conflict(node, disk, &addresses).await {
         let why = format!("n{id} runs at {address}: give this node addresses of its own");
         return error_response(StatusCode::CONFLICT, &why);
     }
-    let id = match execute(node, MemberCommand::Join { disk, place }).await {
+    let id = match execute(node, MemberCommand::Join { disk, addresses }).await {
         Ok(Outcome::Member(id)) => id,
         Ok(_) => {
             return error_response(
@@ -346,9 +346,9 @@ async fn join<W: World>(node: &Arc<NodeState<W>>, new_node: NewNode) -> Response
 async fn address_conflict<W: World>(
     node: &NodeState<W>,
     disk: u128,
-    place: &NodeAddresses,
+    addresses: &NodeAddresses,
 ) -> Option<(u64, Address)> {
-    let own = [&place.api, &place.peer].map(|address| address.parse::<Address>().ok());
+    let own = [&addresses.api, &addresses.peer].map(|address| address.parse::<Address>().ok());
     let is_same_disk = |id: &u64| {
         node.cluster().read(|state| {
             let known = state.members().nodes().get(id);

@@ -87,7 +87,7 @@ impl MemberList {
         }
         let members = state.nodes().iter();
         let members: Arc<[Member]> = members
-            .filter_map(|(id, member)| member_at(*id, &member.place))
+            .filter_map(|(id, member)| member_at(*id, &member.addresses))
             .collect();
         for member in members.iter() {
             let mut addresses = vec![member.peer.clone()];
@@ -126,12 +126,12 @@ pub(crate) fn initial_members(members: &[Member]) -> MemberCommand {
 }
 
 /// `None` for an invalid address, which is never recorded.
-fn member_at(id: u64, place: &NodeAddresses) -> Option<Member> {
+fn member_at(id: u64, addresses: &NodeAddresses) -> Option<Member> {
     Some(Member {
         id,
-        zone: place.zone.clone(),
-        api: place.api.parse().ok()?,
-        peer: place.peer.parse().ok()?,
+        zone: addresses.zone.clone(),
+        api: addresses.api.parse().ok()?,
+        peer: addresses.peer.parse().ok()?,
     })
 }
 

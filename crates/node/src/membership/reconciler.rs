@@ -118,7 +118,7 @@ impl Reconciler {
         let now = Instant::now();
         let seen = members.nodes().iter().map(|(id, member)| MemberStatus {
             id: *id,
-            zone: member.place.zone.clone(),
+            zone: member.addresses.zone.clone(),
             wanted: member.wanted,
             answers: *id == node.config.id || self.catch_up.has_kept_up(now, *id),
         });
@@ -181,11 +181,11 @@ impl Reconciler {
 
 /// Records the current address of this node, if it has changed.
 fn changed_address<W: World>(node: &NodeState<W>, members: &Members) -> Option<MemberCommand> {
-    let place = place_of(node.config.own()?);
+    let addresses = place_of(node.config.own()?);
     let known = members.nodes().get(&node.config.id)?;
-    (known.place != place).then_some(MemberCommand::Move {
+    (known.addresses != addresses).then_some(MemberCommand::Move {
         node: node.config.id,
-        place,
+        addresses,
     })
 }
 

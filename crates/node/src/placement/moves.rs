@@ -75,7 +75,7 @@ impl<W: World> Mover<'_, W> {
             .iter()
             .copied()
             .collect();
-        let zone_of = |id| Some(members.nodes().get(&id)?.place.zone.as_str());
+        let zone_of = |id| Some(members.nodes().get(&id)?.addresses.zone.as_str());
         let is_silent = |id| id != me && !self.group.answers(id);
         let mut voters = next_voters(&now.all_voters(), &placed, zone_of, is_silent);
         if is_injected(Bug::RemovedBeforeAdded) && !placed.is_superset(&now.all_voters()) {

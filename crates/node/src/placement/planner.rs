@@ -137,7 +137,7 @@ fn placed(before: &Placement, members: &Members, is_ready: impl Fn(u64) -> bool)
     });
     let nodes = eligible.map(|(id, member)| Candidate {
         id: *id,
-        zone: &member.place.zone,
+        zone: &member.addresses.zone,
         is_ready: is_ready(*id),
     });
     let nodes: Vec<Candidate<'_>> = nodes.collect();

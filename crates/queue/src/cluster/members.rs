@@ -41,7 +41,7 @@ pub enum NodeRole {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Member {
     /// Its zone and addresses.
-    pub place: NodeAddresses,
+    pub addresses: NodeAddresses,
     /// Its role.
     pub wanted: NodeRole,
     /// A random id of its disk. `None` for the initial nodes of the cluster.
@@ -68,13 +68,13 @@ pub enum MemberCommand {
         /// The id of its disk. A second request for the same disk returns the same node id.
         disk: u128,
         /// Its zone and addresses.
-        place: NodeAddresses,
+        addresses: NodeAddresses,
     },
     /// Changes the addresses of a node.
     Move {
         node: u64,
         /// Its zone and addresses.
-        place: NodeAddresses,
+        addresses: NodeAddresses,
     },
     /// Changes the roles of several nodes atomically.
     Change {
@@ -164,8 +164,8 @@ impl MembersPart {
         match self {
             MembersPart::Head { .. } => 32,
             MembersPart::Placement { placement, .. } => 16 + 9 * MAX_MEMBERS * placement.len(),
-            MembersPart::Member(_, Member { place, .. }) => {
-                64 + place.zone.len() + place.api.len() + place.peer.len()
+            MembersPart::Member(_, Member { addresses, .. }) => {
+                64 + addresses.zone.len() + addresses.api.len() + addresses.peer.len()
             }
         }
     }
@@ -226,12 +226,12 @@ impl Members {
                     self.bootstrap(nodes);
                 }
             }
-            MemberCommand::Join { disk, place } => return self.join(*disk, place),
-            MemberCommand::Move { node, place } => {
+            MemberCommand::Join { disk, addresses } => return self.join(*disk, addresses),
+            MemberCommand::Move { node, addresses } => {
                 let member = self.nodes.get_mut(node);
                 let member = member.ok_or(MemberError::Unknown(*node))?;
-                if member.place != *place {
-                    member.place = place.clone();
+                if member.addresses != *addresses {
+                    member.addresses = addresses.clone();
                     self.revision += 1;
                 }
             }
@@ -239,7 +239,7 @@ impl Members {
             MemberCommand::Place {
                 revision,
                 placement,
-            } => self.place(*revision, placement)?,
+            } => self.set_placement(*revision, placement)?,
         }
         Ok(Outcome::Done)
     }
@@ -247,9 +247,9 @@ impl Members {
     fn bootstrap(&mut self, nodes: &[(u64, NodeAddresses)]) {
         self.nodes = nodes
             .iter()
-            .map(|(node, place)| {
+            .map(|(node, addresses)| {
                 let member = Member {
-                    place: place.clone(),
+                    addresses: addresses.clone(),
                     wanted: NodeRole::Voter,
                     disk: None,
                 };
@@ -263,7 +263,7 @@ impl Members {
     fn join(
         &mut self,
         disk: u128,
-        place: &NodeAddresses,
+        addresses: &NodeAddresses,
     ) -> Result<Outcome<ContentPlace>, MemberError> {
         if !self.are_known() {
             return Err(MemberError::NotBootstrapped);
@@ -283,7 +283,7 @@ impl Members {
         }
         self.revision += 1;
         let member = Member {
-            place: place.clone(),
+            addresses: addresses.clone(),
             wanted: NodeRole::Learner,
             disk: Some(disk),
         };
@@ -313,7 +313,7 @@ impl Members {
         Ok(())
     }
 
-    fn place(&mut self, revision: u64, placement: &Placement) -> Result<(), MemberError> {
+    fn set_placement(&mut self, revision: u64, placement: &Placement) -> Result<(), MemberError> {
         self.check_unchanged(revision)?;
         let has_valid_length = match self.placement.len() {
             0 => (1..=MAX_QUEUE_GROUPS as usize).contains(&placement.len()),
@@ -383,7 +383,7 @@ impl Members {
 mod tests {
     use super::*;
 
-    fn place(zone: &str) -> NodeAddresses {
+    fn addresses(zone: &str) -> NodeAddresses {
         NodeAddresses {
             zone: zone.to_owned(),
             api: format!("{zone}:1"),
@@ -393,7 +393,11 @@ mod tests {
 
     fn bootstrapped() -> Members {
         let mut members = Members::default();
-        let nodes = vec![(1, place("a")), (2, place("b")), (3, place("c"))];
+        let nodes = vec![
+            (1, addresses("a")),
+            (2, addresses("b")),
+            (3, addresses("c")),
+        ];
         members
             .apply(&MemberCommand::Bootstrap { nodes })
             .expect("the first");
@@ -401,8 +405,8 @@ mod tests {
     }
 
     fn join(members: &mut Members, disk: u128) -> Result<Outcome<ContentPlace>, MemberError> {
-        let place = place("d");
-        members.apply(&MemberCommand::Join { disk, place })
+        let addresses = addresses("d");
+        members.apply(&MemberCommand::Join { disk, addresses })
     }
 
     fn change(
@@ -438,7 +442,7 @@ mod tests {
         );
         let mut members = bootstrapped();
         let other = MemberCommand::Bootstrap {
-            nodes: vec![(9, place("z"))],
+            nodes: vec![(9, addresses("z"))],
         };
         assert_eq!(members.apply(&other), Ok(Outcome::Done));
         assert_eq!(members, bootstrapped());

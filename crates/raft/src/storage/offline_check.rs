@@ -118,7 +118,7 @@ impl StoredGroup {
         }
         stored.apply_entries(log, group, &mut applied).await;
         let members = applied.state.members().nodes().iter();
-        let members = members.map(|(id, member)| (*id, member.place.clone()));
+        let members = members.map(|(id, member)| (*id, member.addresses.clone()));
         stored.members = members.collect();
         stored.queue_groups = applied.state.members().placement().len();
         let queues = applied.state.queues().map(|(key, described)| {

@@ -117,16 +117,16 @@ fn state() -> State {
         sealed_secret: vec![7; 72],
         policy: "{}".repeat(1_000),
     }));
-    let place = || NodeAddresses {
+    let addresses = || NodeAddresses {
         zone: "a".to_owned(),
         api: "10.0.0.1:9324".to_owned(),
         peer: "10.0.0.1:9424".to_owned(),
     };
-    let nodes = vec![(1, place()), (2, place())];
+    let nodes = vec![(1, addresses()), (2, addresses())];
     let bootstrapped = Command::Member(Box::new(MemberCommand::Bootstrap { nodes }));
     let disk = 7;
-    let place = place();
-    let joined = Command::Member(Box::new(MemberCommand::Join { disk, place }));
+    let addresses = addresses();
+    let joined = Command::Member(Box::new(MemberCommand::Join { disk, addresses }));
     let others = [requires, secret, limited, bootstrapped, joined];
     apply(&mut state, 3, keys.chain(others).collect());
     // The policy is one of before them.
@@ -248,7 +248,7 @@ fn the_snapshot_format_of_access_keys_is_stable() {
 #[test]
 fn the_snapshot_format_of_members_is_stable() {
     let member = Member {
-        place: NodeAddresses {
+        addresses: NodeAddresses {
             zone: "z".to_owned(),
             api: "a:1".to_owned(),
             peer: "p:2".to_owned(),

@@ -67,8 +67,7 @@ pub struct CommandSummary {
     /// The number of messages that they send, delete or change.
     pub messages: u64,
     /// The caller, for commands that change queues.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[serde(rename = "asked_by")]
+    #[serde(skip_serializing_if = "Option::is_none", rename = "asked_by")]
     pub requester: Option<String>,
 }
 

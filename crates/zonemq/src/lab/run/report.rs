@@ -62,7 +62,7 @@ pub(super) fn timeline(
             ended.seen.left_out
         ));
     }
-    let healed = ended.events.iter().find_map(|event| match event.what {
+    let healed = ended.events.iter().find_map(|event| match event.kind {
         EventKind::Healed => Some(event.at),
         _ => None,
     });
