@@ -120,7 +120,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "zonemq-world",
         ],
     ),
-    ("zonemq-tests", &["zonemq-history"]),
+    ("zonemq-tests", &[]),
     ("zonemq-checks", &["zonemq-bench", "zonemq-tests"]),
     ("zonemq-conventions", &[]),
 ];

@@ -1,20 +1,27 @@
 //! Whatever was broken, in whatever order: `heal` makes the cluster whole, and clients were told
 //! nothing but the truth.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
 use serde_json::json;
-use zonemq_history::event::EventKind;
-use zonemq_tests::client::connect_for;
+use tokio::task::JoinSet;
+use zonemq_history::event::{EventKind, Operation};
+use zonemq_history::{Verdict, judge};
+use zonemq_scenario::{Load, Workload};
 use zonemq_tests::cluster::TestCluster;
-use zonemq_tests::recorded_load::{RecordedLoad, VISIBILITY_SECONDS};
-use zonemq_tests::recording::Recording;
+use zonemq_workload::{
+    ClientConfig, ClientPool, DRAIN_TIMEOUT, Names, Nodes, QUIET, Recorder, Seeded, Stopwatch,
+};
+use zonemq_world::World;
+use zonemq_world::real::RealWorld;
 
-const QUEUES: [&str; 2] = ["work", "orders.fifo"];
+const WORKLOADS: [Workload; 2] = [Workload::Standard, Workload::Fifo];
 const FAULTS: usize = 20;
 const WHOLE_WITHIN: Duration = Duration::from_secs(5);
-/// A response that was lost on purpose never comes.
-const PATIENCE: Duration = Duration::from_secs(6);
 
 /// Each with a `*` for whom it meets.
 const ON_NODES: [&str; 13] = [
@@ -47,33 +54,74 @@ const ELSE: [&str; 9] = [
     "resume n2",
 ];
 
-/// A small generator of numbers: the same from the same seed.
-struct Dice(u64);
-
-impl Dice {
-    fn below(&mut self, limit: usize) -> usize {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        // The lower bits repeat soon.
-        usize::try_from(self.0 >> 33).expect("31 bits") % limit
+fn random_fault(random: &mut StdRng) -> String {
+    let kind = random.random_range(0..ON_NODES.len() + ELSE.len());
+    let Some(word) = ON_NODES.get(kind) else {
+        return ELSE[kind - ON_NODES.len()].to_owned();
+    };
+    let fault = word.replace('*', NODES.choose(random).expect("a target"));
+    match random.random_range(0..3) {
+        0 => format!("{fault} --for {}ms", random.random_range(200..3200)),
+        _ => fault,
     }
+}
 
-    fn one_of<'a>(&mut self, all: &[&'a str]) -> &'a str {
-        all[self.below(all.len())]
-    }
-
-    fn fault(&mut self) -> String {
-        let kinds = ON_NODES.len() + ELSE.len();
-        let kind = self.below(kinds);
-        let Some(word) = ON_NODES.get(kind) else {
-            return ELSE[kind - ON_NODES.len()].to_owned();
+/// Starts four senders and four receivers for each workload, spread over the nodes.
+fn start_clients(cluster: &TestCluster, seed: u64) -> (ClientPool, JoinSet<()>) {
+    let load = Load {
+        workloads: WORKLOADS.into(),
+        senders: 4,
+        receivers: 4,
+        send_pause_millis: 15,
+    };
+    let start = Instant::now();
+    let pool = ClientPool::new(
+        &load,
+        Recorder::new(Stopwatch::new(move || start.elapsed())),
+    );
+    let nodes = Nodes::from([1, 2, 3].map(|id| cluster.api(id)).to_vec());
+    let mut clients = JoinSet::new();
+    for (number, (workload, role)) in load.roles().into_iter().enumerate() {
+        let name = format!("client-{number}");
+        let config = ClientConfig {
+            network: RealWorld::new().network().clone(),
+            nodes: nodes.clone(),
+            first: number,
+            credentials: None,
+            random: Seeded::new(seed, &name),
+            name,
+            names: Names::default(),
+            kept: None,
         };
-        let fault = word.replace('*', self.one_of(&NODES));
-        match self.below(3) {
-            0 => format!("{fault} --for {}ms", 200 + self.below(3000)),
-            _ => fault,
+        clients.spawn(pool.worker(workload, config).run(role));
+    }
+    (pool, clients)
+}
+
+/// Waits until each queue has acknowledged this many more sends.
+async fn wait_for_sends(recorder: &Recorder, more: usize) {
+    let acknowledged = |workload: Workload| {
+        let mut sends = BTreeSet::new();
+        let events = recorder.events().into_iter();
+        let acknowledgements = events.filter(|event| match &event.kind {
+            EventKind::Invoke {
+                call,
+                operation: Operation::Send { queue, .. },
+                ..
+            } if queue == workload.target() => {
+                sends.insert(*call);
+                false
+            }
+            EventKind::Ok { call, .. } => sends.contains(call),
+            _ => false,
+        });
+        acknowledgements.count()
+    };
+    let deadline = Instant::now() + Duration::from_mins(1);
+    for (workload, before) in WORKLOADS.map(|workload| (workload, acknowledged(workload))) {
+        while acknowledged(workload) < before + more {
+            assert!(Instant::now() < deadline, "sends are not acknowledged");
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 }
@@ -90,26 +138,15 @@ fn seed() -> u64 {
 async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
     let seed = seed();
     println!("ZONEMQ_FAULT_SEED={seed}");
-    let mut dice = Dice(seed);
+    let mut random = StdRng::seed_from_u64(seed);
     let cluster = TestCluster::start_with(&["--request-timeout", "2s"]);
     cluster.leader().await;
-    let recording = Recording::new();
-    let clients: Vec<_> = (1..=3)
-        .map(|id| connect_for(cluster.api(id), PATIENCE))
-        .collect();
-    let mut loads = Vec::new();
-    for queue in QUEUES {
-        let url = recording
-            .create_queue(&clients[0], queue, VISIBILITY_SECONDS)
-            .await;
-        let load = RecordedLoad::start(&recording, &clients, queue, &url);
-        load.acknowledge(50).await;
-        loads.push(load);
-    }
+    let (pool, clients) = start_clients(&cluster, seed);
+    wait_for_sends(&pool.recorder, 50).await;
     let mut set = 0;
     while set < FAULTS {
-        let words = dice.fault();
-        recording.note(EventKind::Note {
+        let words = random_fault(&mut random);
+        pool.recorder.note(EventKind::Note {
             text: words.clone(),
         });
         let output = cluster.fault_words(&format!("{words} --no-watch"));
@@ -128,7 +165,7 @@ async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
             "{words}: {why}"
         );
         set += usize::from(output.status.success());
-        tokio::time::sleep(Duration::from_millis(dice.below(300) as u64)).await;
+        tokio::time::sleep(Duration::from_millis(random.random_range(0..300))).await;
         if !output.status.success() && cluster.status().nodes.iter().all(|node| !node.alive) {
             cluster.fault("restart", "all");
         }
@@ -138,12 +175,19 @@ async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
     let took = began.elapsed();
     println!("healed in {took:?}: {healed}");
     assert!(took < WHOLE_WITHIN, "{took:?}");
-    recording.note(EventKind::Healed);
-    for load in &loads {
-        load.acknowledge(100).await;
-    }
+    pool.recorder.note(EventKind::Healed);
+    wait_for_sends(&pool.recorder, 100).await;
     println!("100 more sends to each queue after {:?}", began.elapsed());
-    RecordedLoad::judged(loads, &recording, &clients[0]).await;
+    pool.begin_drain(QUIET);
+    let drained = tokio::time::timeout(QUIET + DRAIN_TIMEOUT, clients.join_all());
+    drained.await.expect("the queues are drained in time");
+    pool.note_drained();
+    let verdict = judge(&pool.recorder.history().expect("a valid history"));
+    let Verdict::Pass(summary) = verdict else {
+        panic!("{verdict:#?}");
+    };
+    println!("{summary}");
+    assert_eq!(summary.accounted_for, summary.acknowledged, "{summary}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

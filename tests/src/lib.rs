@@ -12,7 +12,5 @@ pub mod pictures;
 pub mod queue;
 pub mod queue_groups;
 pub mod raw_http;
-pub mod recorded_load;
-pub mod recording;
 pub mod senders;
 pub mod single_node;

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use aws_sdk_sqs::types::QueueAttributeName;
 use clap::Args;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use tokio::task::JoinSet;
 use zonemq_tests::cluster::TestCluster;
 
@@ -80,7 +82,7 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     for client in 0..CLIENTS {
         let (load, backlog) = (load.clone(), args.backlog);
-        let mut random = Random(args.seed.wrapping_add(client as u64 + 1));
+        let mut random = StdRng::seed_from_u64(args.seed.wrapping_add(client as u64 + 1));
         tasks.spawn(async move {
             let slack = (backlog / 20).max(BATCH);
             let mut turn = client;
@@ -90,13 +92,13 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
                 let sends = if waiting + slack < backlog {
                     true
                 } else {
-                    waiting <= backlog + slack && random.below(2) == 0
+                    waiting <= backlog + slack && random.random_range(0..2) == 0
                 };
                 let done = if sends {
-                    load.send_batch(turn, 1 + random.below(BATCH))
+                    load.send_batch(turn, 1 + random.random_range(0..BATCH))
                         .await
                         .map(drop)
-                } else if random.below(FORGETFUL) == 0 {
+                } else if random.random_range(0..FORGETFUL) == 0 {
                     load.receive(turn).await.map(drop)
                 } else {
                     load.receive_and_delete(turn).await.map(drop)
@@ -112,7 +114,7 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
 
 /// Kills a node, starts it again, and so on with another; how often.
 async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
-    let mut random = Random(args.seed);
+    let mut random = StdRng::seed_from_u64(args.seed);
     let mut kills = 0;
     loop {
         let pause = Duration::from_secs_f64(args.kill_every);
@@ -121,7 +123,7 @@ async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
             return kills;
         }
         tokio::time::sleep(pause).await;
-        let node = format!("n{}", 1 + random.below(3));
+        let node = format!("n{}", 1 + random.random_range(0..3));
         cluster.fault("kill", &node);
         kills += 1;
         tokio::time::sleep(DEAD_FOR).await;
@@ -173,18 +175,4 @@ fn tell_growth(
     let growth = (last / middle - 1.0) * 100.0;
     let seen = format!("{growth:+.1} % ({middle:.0}, {last:.0} MiB)");
     report.figure(&check, figure, seen, growth <= args.growth);
-}
-
-/// Choices that follow from a seed (SplitMix64).
-struct Random(u64);
-
-impl Random {
-    /// One of so many.
-    fn below(&mut self, count: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % count
-    }
 }
