@@ -15,9 +15,7 @@ use zonemq_tests::cluster::TestCluster;
 
 /// What `zonemq keys` prints: an access key and its secret.
 fn printed(cluster: &TestCluster, words: &[&str]) -> (String, String) {
-    let told = cluster.zonemq(&[&["keys"], words].concat());
-    assert!(told.status.success(), "{told:?}");
-    let told = String::from_utf8(told.stdout).expect("text");
+    let told = cluster.stdout(&[&["keys"], words].concat());
     let value = |name: &str| {
         let line = told.lines().find_map(|line| line.strip_prefix(name));
         line.expect(&told).to_owned()
@@ -83,12 +81,7 @@ async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is
     }
     assert!(entries() < before + 20, "strangers fill the log");
 
-    assert!(
-        cluster
-            .zonemq(&["keys", "disable", &made.0])
-            .status
-            .success()
-    );
+    cluster.stdout(&["keys", "disable", &made.0]);
     let began = Instant::now();
     for api in &nodes {
         // A follower hears of it with the next heartbeat.
@@ -99,8 +92,7 @@ async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is
 }
 
 async fn a_browser_calls_as_the_operator_after_it_has_followed_a_link(cluster: &TestCluster) {
-    let told = cluster.zonemq(&["console"]).stdout;
-    let link = String::from_utf8(told).expect("text").trim().to_owned();
+    let link = cluster.stdout(&["console"]).trim().to_owned();
     let browser = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
     let browser = browser.no_proxy().build().expect("a client");
     let entered = browser.get(&link).send().await.expect("an answer");
@@ -168,8 +160,7 @@ async fn another_account_may_what_the_queue_says_and_a_stranger_nothing(cluster:
         "--account",
         "222222222222",
     ];
-    let told = cluster.zonemq(&[&explain[..], &["--user", "shop"]].concat());
-    let told = String::from_utf8(told.stdout).expect("text");
+    let told = cluster.stdout(&[&explain[..], &["--user", "shop"]].concat());
     assert_eq!(told, "allowed: the statement \"shop\" allows it\n");
 
     let shop = connect_as(nodes[1], &id, &secret);
@@ -232,14 +223,10 @@ async fn an_access_key_may_be_for_less_than_everything(cluster: &TestCluster) {
         Some("AccessDenied")
     );
 
-    let told = |words: &[&str]| {
-        let told = cluster.zonemq(words);
-        assert!(told.status.success(), "{told:?}");
-        String::from_utf8(told.stdout).expect("text")
-    };
-    let list = told(&["keys", "list"]);
+    let list = cluster.stdout(&["keys", "list"]);
     assert!(list.contains("send: queues orders*"), "{list}");
-    let explain = |queue| told(&["policy", "explain", queue, "SendMessage", "--user", "shop"]);
+    let explain =
+        |queue| cluster.stdout(&["policy", "explain", queue, "SendMessage", "--user", "shop"]);
     assert_eq!(
         explain("orders-eu"),
         "allowed: a statement without a Sid of the access key's policy allows it\n"

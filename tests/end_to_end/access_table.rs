@@ -42,8 +42,7 @@ pub(crate) async fn proxy_to(node: SocketAddr) -> SocketAddr {
 
 /// The headers of a browser that was let in by `zonemq console`.
 pub(crate) async fn console_of(cluster: &TestCluster, node: SocketAddr) -> HeaderMap {
-    let told = cluster.zonemq(&["console"]).stdout;
-    let link = String::from_utf8(told).expect("text").trim().to_owned();
+    let link = cluster.stdout(&["console"]).trim().to_owned();
     let browser = Client::builder().redirect(reqwest::redirect::Policy::none());
     let browser = browser.build().expect("a client");
     let entered = browser.get(&link).send().await.expect("an answer");

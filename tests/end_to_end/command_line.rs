@@ -237,8 +237,7 @@ async fn nodes_stop_when_up_is_killed_and_down_stops_a_detached_cluster() {
     }
     // The cluster answers as soon as a majority does.
     cluster.caught_up().await;
-    let down = cluster.zonemq(&["down"]);
-    assert!(down.status.success(), "{down:?}");
+    cluster.stdout(&["down"]);
     assert!(cluster.status().nodes.iter().all(|node| !node.alive));
 }
 

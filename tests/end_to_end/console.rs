@@ -142,8 +142,7 @@ async fn a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queu
     let places = places(&traces);
     assert!(places.iter().all(|place| *place == places[0]), "{traces:#}");
 
-    let told = cluster.zonemq(&["trace", id]);
-    let told = String::from_utf8(told.stdout).expect("text");
+    let told = cluster.stdout(&["trace", id]);
     assert!(
         told.contains("visible in traced, received 0 times"),
         "{told}"
@@ -460,24 +459,20 @@ async fn the_terminal_shows_messages_and_the_cluster(cluster: &TestCluster) {
         .send()
         .await
         .expect("sent");
-    let told = |arguments: &[&str]| {
-        let output = cluster.zonemq(arguments);
-        assert!(output.status.success(), "{arguments:?}: {output:?}");
-        String::from_utf8(output.stdout).expect("text")
-    };
-    let queues = told(&["peek"]);
+    let queues = cluster.stdout(&["peek"]);
     assert!(queues.contains("shown"), "{queues}");
-    let queues: Value = serde_json::from_str(&told(&["peek", "--json"])).expect("JSON");
+    let queues: Value = serde_json::from_str(&cluster.stdout(&["peek", "--json"])).expect("JSON");
     assert_eq!(queues["queues"][0]["visible"], 1);
-    let peeked = told(&["peek", "shown"]);
+    let peeked = cluster.stdout(&["peek", "shown"]);
     assert!(peeked.contains("one⏎and two"), "{peeked}");
-    let peeked: Value = serde_json::from_str(&told(&["peek", "shown", "--json"])).expect("JSON");
+    let peeked: Value =
+        serde_json::from_str(&cluster.stdout(&["peek", "shown", "--json"])).expect("JSON");
     assert_eq!(peeked["messages"][0]["body"], "one\nand two");
-    let top = told(&["top"]);
+    let top = cluster.stdout(&["top"]);
     for part in ["n1", "n2", "n3", "leader", "follower", "shown"] {
         assert!(top.contains(part), "{part} in {top}");
     }
-    let status = told(&["status"]);
+    let status = cluster.stdout(&["status"]);
     assert!(
         status.contains("leader") && !status.contains('\u{1b}'),
         "{status}"

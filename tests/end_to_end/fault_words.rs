@@ -1,12 +1,11 @@
 //! What `zonemq fault` says where nothing is broken: predictions, mistakes and refusals.
 
-use std::net::{SocketAddr, TcpListener};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use zonemq_tests::binary;
 use zonemq_tests::faulted::{FaultSite, SOON};
+use zonemq_tests::single_node::SingleNode;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fault_is_foretold_and_set_from_anywhere() {
@@ -45,7 +44,7 @@ fn a_cluster_is_broken_and_mended_through_the_address_of_one_of_its_nodes(site: 
     let fault = |words: &str| {
         let words: Vec<&str> = words.split(' ').collect();
         let there = ["--endpoint", &endpoint, "--json"];
-        binary::run_of(binary::path(), &[&["fault"], &words[..], &there].concat())
+        binary::run(&[&["fault"], &words[..], &there].concat())
     };
     let told = |words: &str| -> Value {
         let output = fault(words);
@@ -62,19 +61,8 @@ fn a_cluster_is_broken_and_mended_through_the_address_of_one_of_its_nodes(site: 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_not_started_with_faults_says_so() {
-    let home = tempfile::tempdir().expect("a folder");
-    let free = || -> SocketAddr {
-        let free = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        free.local_addr().expect("an address")
-    };
-    let (api, peer) = (free(), free());
-    let mut node = Command::new(binary::path())
-        .args(["node", "--cluster", "alone", "--id", "1", "--bootstrap"])
-        .args(["--member", &format!("1=a@{api}/{peer}"), "--data"])
-        .arg(home.path().join("n1"))
-        .stderr(Stdio::null())
-        .spawn()
-        .expect("zonemq can be started");
+    let node = SingleNode::start(&[], &[]);
+    let api = node.api;
     let url = format!("http://{api}/admin/faults");
     let until = Instant::now() + SOON;
     let answer = loop {
@@ -90,8 +78,6 @@ async fn a_node_that_was_not_started_with_faults_says_so() {
     let through = reqwest::Client::new().post(format!("http://{api}/console/nodes/1"));
     let through = through.json(&call).send().await.expect("an answer");
     let (refused, why) = (through.status(), through.text().await.expect("a sentence"));
-    node.kill().expect("it runs");
-    node.wait().expect("it ends");
     for (status, told) in [(status, told), (refused, why)] {
         assert_eq!(status.as_u16(), 403, "{told}");
         assert!(told.contains("--enable-faults"), "{told}");

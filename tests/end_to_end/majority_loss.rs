@@ -126,8 +126,7 @@ async fn a_copy_of_one_stopped_node_brings_a_cluster_back_that_has_lost_all_disk
 async fn where_the_only_voter_is_lost_it_goes_on_from_the_copy_of_a_node_without_a_vote() {
     let mut cluster = TestCluster::start_with(&["--zones", "a"]);
     let url = create_queue(&cluster.client(1), "orders").await;
-    let added = cluster.zonemq(&["member", "add", "--zone", "b"]);
-    assert!(added.status.success(), "{added:?}");
+    cluster.stdout(&["member", "add", "--zone", "b"]);
     let mut senders = Senders::start(&[cluster.client(1)], &url, 8);
     senders.acknowledge(100).await;
     let sent = senders.finish().await;
@@ -137,7 +136,7 @@ async fn where_the_only_voter_is_lost_it_goes_on_from_the_copy_of_a_node_without
     fs::remove_dir_all(cluster.node_folder(1)).expect("it goes");
     copied(&cluster.node_folder(2), &cluster.node_folder(1));
     let copy = cluster.node_folder(1).display().to_string();
-    let recovered = binary::run_of(binary::path(), &["recover", "n1", "--copy", &copy]);
+    let recovered = binary::run(&["recover", "n1", "--copy", &copy]);
     assert!(recovered.status.success(), "{recovered:?}");
     cluster.up(&[]);
     let all = cluster.clients_except(0);

@@ -12,13 +12,6 @@ use zonemq_tests::faulted::SOON;
 use zonemq_tests::queue::Queue;
 use zonemq_tests::queue_groups::BusyQueues;
 
-/// What a command prints, which must succeed.
-fn printed(cluster: &TestCluster, command: &str) -> String {
-    let output = cluster.zonemq(&command.split(' ').collect::<Vec<_>>());
-    assert!(output.status.success(), "{command}: {output:?}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
 async fn admin(cluster: &TestCluster, node: u64, path: &str) -> Value {
     let answer = reqwest::get(format!("http://{}/admin/{path}", cluster.api(node))).await;
     let answer = answer.expect("the node answers").error_for_status();
@@ -34,7 +27,7 @@ fn groups_on(status: &Status, node: u64) -> usize {
 async fn a_new_node_takes_its_share_of_the_groups_under_load_and_gives_it_back() {
     let mut cluster = TestCluster::start_with(&["--queue-groups", "4"]);
     let mut queues = BusyQueues::start(&cluster.clients_except(0)).await;
-    printed(&cluster, "member add --zone a");
+    cluster.stdout(&["member", "add", "--zone", "a"]);
     let is_spread = |status: &Status| {
         let leaders: BTreeSet<_> = status.queue_groups.iter().map(|it| it.leader).collect();
         status.are_groups_placed() && groups_on(status, 4) == 2 && leaders.len() == 4
@@ -52,7 +45,7 @@ async fn a_new_node_takes_its_share_of_the_groups_under_load_and_gives_it_back()
 
     cluster.end(1).await;
     let folder = cluster.node_folder(1).display().to_string();
-    let stored = binary::run_of(binary::path(), &["check-store", &folder]);
+    let stored = binary::run(&["check-store", &folder]);
     let stored = String::from_utf8_lossy(&stored.stdout);
     assert!(
         stored.contains("of 4 queue groups, only") && stored.contains("intact"),
@@ -60,7 +53,7 @@ async fn a_new_node_takes_its_share_of_the_groups_under_load_and_gives_it_back()
     );
     cluster.fault("restart", "n1");
 
-    printed(&cluster, "member remove n4");
+    cluster.stdout(&["member", "remove", "n4"]);
     let status = cluster
         .wait_until("n1 has all groups", Status::are_groups_placed)
         .await;
@@ -196,5 +189,5 @@ async fn queues_from_before_the_queue_groups_stay_and_exchange_messages_with_new
     assert_eq!(returned.messages()[0].body(), Some("letter"));
     let listed = old.client.list_queues().send().await.expect("listed");
     assert_eq!(listed.queue_urls().len(), 2);
-    assert!(printed(&cluster, "status").contains("has all queue groups"));
+    assert!(cluster.stdout(&["status"]).contains("has all queue groups"));
 }

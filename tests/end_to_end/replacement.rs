@@ -22,11 +22,9 @@ async fn three_nodes_replaced_one_after_the_other_lose_nothing_and_show_no_error
         // A load balancer gives nobody to a node that is about to go.
         let mut senders = Senders::start(&cluster.clients_except(old), &url, SENDERS);
         senders.acknowledge(100).await;
-        let added = cluster.zonemq(&["member", "add", "--zone", zone]);
-        assert!(added.status.success(), "{added:?}");
+        cluster.stdout(&["member", "add", "--zone", zone]);
         let began = Instant::now();
-        let replaced = cluster.zonemq(&["member", "replace", &format!("n{old}")]);
-        assert!(replaced.status.success(), "{replaced:?}");
+        cluster.stdout(&["member", "replace", &format!("n{old}")]);
         senders.acknowledge(100).await;
         let outcome = senders.finish().await;
         assert_eq!(outcome.errors, [""; 0], "while n{old} was replaced");
@@ -61,7 +59,7 @@ fn a_new_node_cannot_take_the_address_of_one_that_runs(cluster: &TestCluster) {
     let [asked, taken] = [1, 2].map(|node| cluster.api(node).to_string());
     let join = ["node", "--join", &asked, "--zone", "b", "--data", &folder];
     let place = ["--listen", &taken, "--cluster-key", &key];
-    let refused = binary::run_of(binary::path(), &[&join[..], &place].concat());
+    let refused = binary::run(&[&join[..], &place].concat());
     let told = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert_eq!(refused.status.code(), Some(2), "{told}");
     assert!(told.contains(&format!("n2 runs at {taken}")), "{told}");
@@ -87,8 +85,7 @@ async fn a_change_that_would_endanger_the_cluster_is_refused_with_what_to_do_fir
     let told = String::from_utf8_lossy(&told.stdout).into_owned();
     assert!(told.contains("`zonemq member replace n2`"), "{told}");
     for words in [["add", "--zone", "b"].as_slice(), &["replace", "n2"]] {
-        let done = cluster.zonemq(&[&["member"], words].concat());
-        assert!(done.status.success(), "{words:?}: {done:?}");
+        cluster.stdout(&[&["member"], words].concat());
     }
     let broken = cluster.zonemq(&["fault", "status"]);
     let told = String::from_utf8_lossy(&broken.stdout).into_owned();

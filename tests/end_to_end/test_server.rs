@@ -3,72 +3,39 @@
 use std::time::Duration;
 
 use aws_sdk_sqs::config::{Config, Region};
-use reqwest::Client;
+use reqwest::{Client, Method};
 use serde_json::{Value, json};
+use zonemq_test::Server;
 use zonemq_tests::binary;
 use zonemq_tests::client::connect;
+use zonemq_tests::raw_http::Api;
 
-/// A test server, as tests in Rust start it.
-struct Server {
-    server: zonemq_test::Server,
-    http: Client,
-}
-
-impl Server {
-    fn start() -> Server {
-        let server = zonemq_test::Server::start_program(binary::path());
-        Server {
-            server: server.expect("it starts"),
-            http: Client::new(),
-        }
-    }
-
-    async fn call(&self, operation: &str, input: Value) -> Value {
-        let request = self.http.post(self.server.endpoint());
-        let request = request
-            .header("X-Amz-Target", format!("AmazonSQS.{operation}"))
-            .header("Content-Type", "application/x-amz-json-1.0");
-        let answer = request.body(input.to_string()).send().await;
-        let answer = answer.expect("an answer");
-        assert!(answer.status().is_success(), "{operation}: {answer:?}");
-        let text = answer.text().await.expect("text");
-        serde_json::from_str(&text).unwrap_or(Value::Null)
-    }
+/// Starts a test server as the tests of other Rust projects do.
+fn start() -> (Server, Api) {
+    let server = Server::start_program(binary::path()).expect("it starts");
+    let address = server.endpoint().trim_start_matches("http://").parse();
+    (server, Api::at(address.expect("an address")))
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_test_server_makes_deleted_queues_again_at_once_and_is_empty_after_a_reset() {
-    let server = Server::start();
+    let (_server, api) = start();
     let orders = json!({ "QueueName": "orders" });
-    let made = server.call("CreateQueue", orders.clone()).await;
+    let made = api.call("CreateQueue", &orders).await.value();
     let url = json!({ "QueueUrl": made["QueueUrl"] });
-    server.call("DeleteQueue", url).await;
-    server.call("CreateQueue", orders).await;
-    let topic = [
-        ("Action", "CreateTopic"),
-        ("Name", "news"),
-        ("Version", "2010-03-31"),
-    ];
-    let topic = topic
-        .map(|(name, value)| format!("{name}={value}"))
-        .join("&");
-    let made = server.http.post(server.server.endpoint()).body(topic);
-    let made = made.header("Content-Type", "application/x-www-form-urlencoded");
-    let made = made.send().await.expect("an answer");
-    assert!(made.status().is_success(), "{made:?}");
+    api.call("DeleteQueue", &url).await.ok();
+    api.call("CreateQueue", &orders).await.ok();
+    api.create_topic("news", &[]).await;
 
-    let path = format!("{}/admin/reset", server.server.endpoint());
-    let from_a_page = server
-        .http
-        .post(&path)
-        .header("Origin", "http://evil.example");
+    let reset = || api.request(Method::POST, "/admin/reset");
+    let from_a_page = reset().header("Origin", "http://evil.example");
     let refused = from_a_page.send().await.expect("an answer");
     assert_eq!(refused.status(), 403);
-    let reset = server.http.post(&path).timeout(Duration::from_secs(20));
+    let reset = reset().timeout(Duration::from_secs(20));
     let reset = reset.send().await.expect("an answer").text().await;
     let told: Value = serde_json::from_str(&reset.expect("text")).expect("JSON");
     assert_eq!(told, json!({ "queues": 1, "topics": 1 }));
-    let left = server.call("ListQueues", json!({})).await;
+    let left = api.call("ListQueues", &json!({})).await.value();
     assert_eq!(
         left["QueueUrls"].as_array().map_or(0, Vec::len),
         0,
@@ -78,22 +45,21 @@ async fn a_test_server_makes_deleted_queues_again_at_once_and_is_empty_after_a_r
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_test_in_rust_advances_the_clock_and_its_server_ends_with_it() {
-    let server = Server::start();
-    let made = server
-        .call("CreateQueue", json!({ "QueueName": "later" }))
-        .await;
+    let (server, api) = start();
+    let later = json!({ "QueueName": "later" });
+    let made = api.call("CreateQueue", &later).await.value();
     let url = &made["QueueUrl"];
     let send = json!({ "QueueUrl": url, "MessageBody": "pay", "DelaySeconds": 900 });
-    server.call("SendMessage", send).await;
+    api.call("SendMessage", &send).await.ok();
     let receive = json!({ "QueueUrl": url });
-    let early = server.call("ReceiveMessage", receive.clone()).await;
+    let early = api.call("ReceiveMessage", &receive).await.value();
     assert_eq!(early["Messages"], Value::Null);
-    let advanced = server.server.advance(Duration::from_mins(15));
+    let advanced = server.advance(Duration::from_mins(15));
     advanced.expect("the server allows it");
-    let due = server.call("ReceiveMessage", receive).await;
+    let due = api.call("ReceiveMessage", &receive).await.value();
     assert_eq!(due["Messages"][0]["Body"], "pay");
-    server.server.reset().expect("the server allows it");
-    let address = server.server.endpoint().to_owned();
+    server.reset().expect("the server allows it");
+    let address = server.endpoint().to_owned();
     drop(server);
     let gone = Client::new().get(address).send().await;
     assert!(gone.is_err(), "{gone:?}");
@@ -101,14 +67,9 @@ async fn a_test_in_rust_advances_the_clock_and_its_server_ends_with_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_queue_of_another_region_is_found_by_its_name() {
-    let server = Server::start();
-    let address = server.server.endpoint();
-    let client = connect(
-        address
-            .trim_start_matches("http://")
-            .parse()
-            .expect("an address"),
-    );
+    let (server, api) = start();
+    let address = server.endpoint();
+    let client = connect(api.address);
     let create = async |region: &'static str| {
         let elsewhere = Config::builder().region(Region::new(region));
         let create = client.create_queue().queue_name("orders").customize();

@@ -10,6 +10,8 @@ use aws_sdk_sqs::config::{
     BehaviorVersion, Config, Credentials, Region, StalledStreamProtectionConfig,
 };
 
+use crate::queue::Queue;
+
 /// Longer than the longest long poll; a request that takes this long is lost.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -64,12 +66,5 @@ fn client(
 
 /// Creates a queue and returns its URL.
 pub async fn create_queue(client: &Client, name: &str) -> String {
-    client
-        .create_queue()
-        .queue_name(name)
-        .send()
-        .await
-        .expect("a queue can be created")
-        .queue_url
-        .expect("a created queue has a URL")
+    Queue::create(client, name, &[]).await.url
 }

@@ -38,6 +38,12 @@ enum Home {
     Lent(PathBuf),
 }
 
+impl Home {
+    fn temporary() -> Home {
+        Home::Own(TempDir::with_prefix("zonemq-test-").expect("a temporary folder"))
+    }
+}
+
 /// What `zonemq status --json` prints.
 #[derive(Debug, Deserialize)]
 pub struct Status {
@@ -123,11 +129,7 @@ impl TestCluster {
 
     /// Starts a new cluster with more arguments for `zonemq up`.
     pub fn start_with(arguments: &[&str]) -> TestCluster {
-        let home = tempfile::Builder::new()
-            .prefix("zonemq-test-")
-            .tempdir()
-            .expect("a folder can be made");
-        TestCluster::start_at(Home::Own(home), arguments)
+        TestCluster::start_at(Home::temporary(), arguments)
     }
 
     /// Starts a new cluster in a folder that stays when it is dropped: `data` below `home`.
@@ -142,12 +144,7 @@ impl TestCluster {
 
     /// The same with one node in each of these zones.
     pub fn started_in_zones(program: &Path, zones: &str) -> TestCluster {
-        let home = tempfile::Builder::new()
-            .prefix("zonemq-test-")
-            .tempdir()
-            .expect("a folder can be made");
-        let home = Home::Own(home);
-        let cluster = TestCluster::at(home);
+        let cluster = TestCluster::at(Home::temporary());
         let started = cluster.run(
             program,
             &["up", "--port", "0", "--detach", "--zones", zones],
@@ -176,7 +173,7 @@ impl TestCluster {
         std::thread::scope(|scope| {
             let up = scope.spawn(|| self.up(&[]));
             let recover = ["recover", &node, "--data", &data];
-            while !binary::run_of(binary::path(), &recover).status.success() {
+            while !binary::run(&recover).status.success() {
                 assert!(!up.is_finished(), "nothing was to be decided");
                 std::thread::sleep(Duration::from_millis(50));
             }
@@ -213,8 +210,7 @@ impl TestCluster {
 
     /// Stops the cluster gracefully; its data stays.
     pub fn down(&mut self) {
-        let output = self.zonemq(&["down"]);
-        assert!(output.status.success(), "down: {output:?}");
+        self.stdout(&["down"]);
         let up = self.up.take().expect("the cluster runs");
         let ended = up.wait_with_output().expect("`up` can be waited for");
         assert!(ended.status.success(), "up: {ended:?}");
@@ -222,11 +218,7 @@ impl TestCluster {
 
     /// Breaks or mends nodes: `zonemq fault ACTION TARGET`, without a look at what follows.
     pub fn fault(&self, action: &str, target: &str) {
-        let output = self.zonemq(&["fault", action, target, "--no-watch"]);
-        assert!(
-            output.status.success(),
-            "fault {action} {target}: {output:?}"
-        );
+        self.stdout(&["fault", action, target, "--no-watch"]);
     }
 
     /// Does what `zonemq fault WORDS` does, and returns what it tells as JSON.
@@ -250,16 +242,6 @@ impl TestCluster {
                 self.fault(action, &format!("n{id}"));
             }
         }
-        self.caught_up().await;
-    }
-
-    /// Kills the leader, waits until another node leads, and starts the killed one again.
-    pub async fn kill_and_restart_leader(&self) {
-        let killed = self.leader().await;
-        self.fault("kill", &format!("n{killed}"));
-        self.wait_until("another node leads", |status| status.leader().is_some())
-            .await;
-        self.fault("restart", &format!("n{killed}"));
         self.caught_up().await;
     }
 
@@ -311,6 +293,13 @@ impl TestCluster {
         self.run(binary::path(), arguments)
     }
 
+    /// Runs a `zonemq` command that must succeed, and returns its standard output.
+    pub fn stdout(&self, arguments: &[&str]) -> String {
+        let output = self.zonemq(arguments);
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        String::from_utf8(output.stdout).expect("UTF-8")
+    }
+
     /// Runs a command of this program on this cluster.
     pub fn run(&self, program: &Path, arguments: &[&str]) -> Output {
         let data = self.data().display().to_string();
@@ -332,9 +321,7 @@ impl TestCluster {
 
     /// What the nodes say about themselves.
     pub fn status(&self) -> Status {
-        let output = self.zonemq(&["status", "--json"]);
-        assert!(output.status.success(), "status: {output:?}");
-        serde_json::from_slice(&output.stdout).expect("status prints JSON of the promised shape")
+        serde_json::from_str(&self.stdout(&["status", "--json"])).expect("the documented JSON")
     }
 
     /// Waits until all nodes have applied all that any of them has, and returns the status.

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use aws_sdk_sqs::Client;
-use aws_sdk_sqs::types::{DeleteMessageBatchRequestEntry, QueueAttributeName};
+use aws_sdk_sqs::types::DeleteMessageBatchRequestEntry;
 use tokio::task::JoinSet;
 
+use crate::queue::{Counts, Queue};
 use crate::senders::Acknowledged;
 
 /// Receives and deletes through all clients at once until nothing is visible for a second.
@@ -86,25 +87,9 @@ pub fn assert_exactly_as_sent(acknowledged: &[Acknowledged], received: &[(String
 
 /// Nothing is visible, in flight or delayed.
 pub async fn assert_empty(client: &Client, queue_url: &str) {
-    let counters = [
-        QueueAttributeName::ApproximateNumberOfMessages,
-        QueueAttributeName::ApproximateNumberOfMessagesNotVisible,
-        QueueAttributeName::ApproximateNumberOfMessagesDelayed,
-    ];
-    let attributes = client
-        .get_queue_attributes()
-        .queue_url(queue_url)
-        .set_attribute_names(Some(counters.to_vec()))
-        .send()
-        .await
-        .expect("attributes can be read")
-        .attributes
-        .unwrap_or_default();
-    for counter in counters {
-        assert_eq!(
-            attributes.get(&counter).map(String::as_str),
-            Some("0"),
-            "{counter} of a queue that was emptied"
-        );
-    }
+    let queue = Queue {
+        client: client.clone(),
+        url: queue_url.to_owned(),
+    };
+    assert_eq!(queue.counts().await, Counts::NONE);
 }

@@ -1,7 +1,6 @@
 //! A queue as one client sees it: the SDK's calls with the queue's URL filled in.
 
 use aws_sdk_sqs::Client;
-use aws_sdk_sqs::operation::delete_message::builders::DeleteMessageFluentBuilder;
 use aws_sdk_sqs::operation::receive_message::builders::ReceiveMessageFluentBuilder;
 use aws_sdk_sqs::operation::send_message::SendMessageOutput;
 use aws_sdk_sqs::operation::send_message::builders::SendMessageFluentBuilder;
@@ -92,14 +91,6 @@ impl Queue {
             .message_system_attribute_names(MessageSystemAttributeName::All)
     }
 
-    /// The beginning of a delete of a delivery.
-    pub fn deletion(&self, delivery: &Message) -> DeleteMessageFluentBuilder {
-        self.client
-            .delete_message()
-            .queue_url(&self.url)
-            .receipt_handle(delivery.receipt_handle().expect("a handle"))
-    }
-
     /// Sends a message of a standard queue.
     pub async fn send(&self, body: &str) -> SendMessageOutput {
         self.message(body).send().await.expect("sent")
@@ -131,7 +122,9 @@ impl Queue {
 
     /// Deletes a delivery.
     pub async fn delete(&self, delivery: &Message) {
-        self.deletion(delivery).send().await.expect("deleted");
+        let handle = delivery.receipt_handle().expect("a handle");
+        let delete = self.client.delete_message().queue_url(&self.url);
+        delete.receipt_handle(handle).send().await.expect("deleted");
     }
 
     /// Makes a delivery's message visible after so many seconds.

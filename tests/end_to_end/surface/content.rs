@@ -84,8 +84,7 @@ impl Content {
         // The contract of the topic demands an id.
         topics.publish(TOPIC, "{}").await;
         let key = ["keys", "create", "our-client", "--may", "send"];
-        let made = cluster.zonemq(&[&key[..], &["--queue", "our-orders"]].concat());
-        assert!(made.status.success(), "{made:?}");
+        cluster.stdout(&[&key[..], &["--queue", "our-orders"]].concat());
         let of_queues = [dead, delayed, step].map(|sent| sent.message_id);
         let ids = of_queues.into_iter().chain([Some(published)]);
         wait_for_history(cluster).await;
