@@ -35,25 +35,8 @@ async fn refusal(api: SocketAddr, (id, secret): &(String, String)) -> Option<Str
 }
 
 #[tokio::test]
-async fn each_node_knows_who_may_do_what() {
-    let cluster = TestCluster::start_with(&["--auth", "on"]);
-    a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is_disabled(&cluster)
-        .await;
-    another_account_may_what_the_queue_says_and_a_stranger_nothing(&cluster).await;
-}
-
-#[tokio::test]
-async fn a_node_serves_those_who_sign_with_a_key_that_counts() {
-    let cluster = TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
-    a_browser_calls_as_the_operator_after_it_has_followed_a_link(&cluster).await;
-    an_access_key_may_be_for_less_than_everything(&cluster).await;
-    a_client_goes_on_with_the_access_key_that_it_has_had(&cluster).await;
-    who_has_no_key_that_counts_need_not_send_what_he_wants(&cluster).await;
-}
-
-async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is_disabled(
-    cluster: &TestCluster,
-) {
+async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is_disabled() {
+    let cluster = &TestCluster::start_with(&["--auth", "on"]);
     let nodes: Vec<SocketAddr> = cluster.status().nodes.iter().map(|node| node.api).collect();
     let made = printed(cluster, &["create", "billing"]);
     let root = printed(cluster, &["root"]);
@@ -91,7 +74,9 @@ async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is
     }
 }
 
-async fn a_browser_calls_as_the_operator_after_it_has_followed_a_link(cluster: &TestCluster) {
+#[tokio::test]
+async fn a_browser_calls_as_the_operator_after_it_has_followed_a_link() {
+    let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let link = cluster.stdout(&["console"]).trim().to_owned();
     let browser = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
     let browser = browser.no_proxy().build().expect("a client");
@@ -119,7 +104,9 @@ async fn a_browser_calls_as_the_operator_after_it_has_followed_a_link(cluster: &
     assert_eq!(refused.status().as_u16(), 403);
 }
 
-async fn another_account_may_what_the_queue_says_and_a_stranger_nothing(cluster: &TestCluster) {
+#[tokio::test]
+async fn another_account_may_what_the_queue_says_and_a_stranger_nothing() {
+    let cluster = &TestCluster::start_with(&["--auth", "on"]);
     let nodes: Vec<SocketAddr> = cluster.status().nodes.iter().map(|node| node.api).collect();
     let (id, secret) = printed(cluster, &["root"]);
     let owner = connect_as(nodes[0], &id, &secret);
@@ -192,7 +179,9 @@ async fn another_account_may_what_the_queue_says_and_a_stranger_nothing(cluster:
     );
 }
 
-async fn an_access_key_may_be_for_less_than_everything(cluster: &TestCluster) {
+#[tokio::test]
+async fn an_access_key_may_be_for_less_than_everything() {
+    let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let (id, secret) = printed(cluster, &["root"]);
     let owner = connect_as(api, &id, &secret);
@@ -237,7 +226,9 @@ async fn an_access_key_may_be_for_less_than_everything(cluster: &TestCluster) {
     );
 }
 
-async fn a_client_goes_on_with_the_access_key_that_it_has_had(cluster: &TestCluster) {
+#[tokio::test]
+async fn a_client_goes_on_with_the_access_key_that_it_has_had() {
+    let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let key = ("AKIDEXAMPLE".to_owned(), "a/secret+of=his".to_owned());
     assert_eq!(
@@ -266,7 +257,9 @@ async fn a_client_goes_on_with_the_access_key_that_it_has_had(cluster: &TestClus
     assert_eq!(refusal(api, &root).await, None);
 }
 
-async fn who_has_no_key_that_counts_need_not_send_what_he_wants(cluster: &TestCluster) {
+#[tokio::test]
+async fn who_has_no_key_that_counts_need_not_send_what_he_wants() {
+    let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let mut stranger = TcpStream::connect(api).await.expect("a node listens");
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).expect("later");

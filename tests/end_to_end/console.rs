@@ -30,27 +30,6 @@ fn all_seen(picture: &Value) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_shown_of_a_cluster_is_the_truth() {
-    let cluster = TestCluster::start();
-    // Each begins and ends without a queue, so that the only one is its own.
-    a_look_at_messages_receives_nothing_and_writes_nothing(&cluster).await;
-    a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queue(&cluster).await;
-    a_picture_of_all_nodes_is_pushed_soon_after_something_happened(&cluster).await;
-    a_message_that_was_given_up_counts_as_waiting_though_nobody_touches_its_queue(&cluster).await;
-    the_leader_counts_what_passes_through_a_queue_by_whichever_node_it_comes(&cluster).await;
-    the_terminal_shows_messages_and_the_cluster(&cluster).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_page_does_what_it_may_and_nothing_else() {
-    let cluster = TestCluster::start();
-    a_fault_is_set_on_all_nodes_seen_across_the_cut_and_undone(&cluster).await;
-    no_more_watch_than_there_is_room_for_and_who_goes_makes_room(&cluster).await;
-    a_call_of_the_page_goes_to_the_node_that_it_names_and_no_further(&cluster).await;
-    nothing_is_shown_or_broken_for_a_page_that_is_not_ours(&cluster).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_lagging_follower_shows_a_queue_as_soon_as_its_creation_is_acknowledged() {
     let cluster = TestCluster::start();
     let leader = cluster.leader().await;
@@ -61,12 +40,9 @@ async fn a_lagging_follower_shows_a_queue_as_soon_as_its_creation_is_acknowledge
     assert_eq!(shown["name"], "new");
 }
 
-async fn remove(client: &aws_sdk_sqs::Client, queue: String) {
-    let removed = client.delete_queue().queue_url(queue).send().await;
-    removed.expect("the queue is there");
-}
-
-async fn a_look_at_messages_receives_nothing_and_writes_nothing(cluster: &TestCluster) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_look_at_messages_receives_nothing_and_writes_nothing() {
+    let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "orders").await;
     let long = "é".repeat(300 << 10);
@@ -108,12 +84,11 @@ async fn a_look_at_messages_receives_nothing_and_writes_nothing(cluster: &TestCl
     assert_eq!(of_queue, None, "no entry was written for a queue");
     let gone = reqwest::get(url(cluster, leader, "/admin/queues/other/messages")).await;
     assert_eq!(gone.expect("an answer").status(), 404);
-    remove(&client, queue).await;
 }
 
-async fn a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queue(
-    cluster: &TestCluster,
-) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queue() {
+    let cluster = &TestCluster::start();
     let client = cluster.client(2);
     let queue = create_queue(&client, "traced").await;
     let sent = client.send_message().queue_url(&queue).message_body("one");
@@ -168,10 +143,11 @@ async fn a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queu
 
     let wrong = reqwest::get(url(cluster, 1, "/admin/messages/17")).await;
     assert_eq!(wrong.expect("an answer").status(), 400);
-    remove(&client, queue).await;
 }
 
-async fn a_picture_of_all_nodes_is_pushed_soon_after_something_happened(cluster: &TestCluster) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_picture_of_all_nodes_is_pushed_soon_after_something_happened() {
+    let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "pushed").await;
     let mut pictures = Pictures::of(cluster, 3).await;
@@ -198,12 +174,11 @@ async fn a_picture_of_all_nodes_is_pushed_soon_after_something_happened(cluster:
         median <= TOLD_WITHIN,
         "half took longer than {median:?}: {took:?}"
     );
-    remove(&client, queue).await;
 }
 
-async fn a_message_that_was_given_up_counts_as_waiting_though_nobody_touches_its_queue(
-    cluster: &TestCluster,
-) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_that_was_given_up_counts_as_waiting_though_nobody_touches_its_queue() {
+    let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "given-up").await;
     let send = client.send_message().queue_url(&queue).message_body("one");
@@ -236,10 +211,11 @@ async fn a_message_that_was_given_up_counts_as_waiting_though_nobody_touches_its
             assert!(received_at.elapsed() < Duration::from_secs(9), "n{id}");
         }
     }
-    remove(&client, queue).await;
 }
 
-async fn no_more_watch_than_there_is_room_for_and_who_goes_makes_room(cluster: &TestCluster) {
+#[tokio::test(flavor = "multi_thread")]
+async fn no_more_watch_than_there_is_room_for_and_who_goes_makes_room() {
+    let cluster = &TestCluster::start();
     let mut watching = Vec::new();
     for _ in 0..16 {
         let mut pictures = Pictures::of(cluster, 2).await;
@@ -262,7 +238,9 @@ async fn no_more_watch_than_there_is_room_for_and_who_goes_makes_room(cluster: &
     }
 }
 
-async fn a_fault_is_set_on_all_nodes_seen_across_the_cut_and_undone(cluster: &TestCluster) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fault_is_set_on_all_nodes_seen_across_the_cut_and_undone() {
+    let cluster = &TestCluster::start();
     let mut pictures = Pictures::of(cluster, 1).await;
     pictures.until("all nodes are seen", all_seen).await;
     let held = json!({ "passage": "held" });
@@ -305,9 +283,9 @@ async fn a_fault_is_set_on_all_nodes_seen_across_the_cut_and_undone(cluster: &Te
     pictures.until("nothing is broken", is_whole).await;
 }
 
-async fn the_leader_counts_what_passes_through_a_queue_by_whichever_node_it_comes(
-    cluster: &TestCluster,
-) {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_leader_counts_what_passes_through_a_queue_by_whichever_node_it_comes() {
+    let cluster = &TestCluster::start();
     let queue = create_queue(&cluster.client(1), "counted").await;
     for id in 1..=3 {
         let client = cluster.client(id);
@@ -327,10 +305,11 @@ async fn the_leader_counts_what_passes_through_a_queue_by_whichever_node_it_come
     assert_eq!(told["sent"], 3, "{told}");
     assert_eq!(told["received"], received.messages().len(), "{told}");
     assert_eq!(told["deleted"], 1, "{told}");
-    remove(&client, queue).await;
 }
 
-async fn a_call_of_the_page_goes_to_the_node_that_it_names_and_no_further(cluster: &TestCluster) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_of_the_page_goes_to_the_node_that_it_names_and_no_further() {
+    let cluster = &TestCluster::start();
     cluster.leader().await;
     let http = Client::new();
     let call = async |id: u64, operation: &str, input: &Value| {
@@ -375,7 +354,9 @@ async fn a_call_of_the_page_goes_to_the_node_that_it_names_and_no_further(cluste
     }
 }
 
-async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours(cluster: &TestCluster) {
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours() {
+    let cluster = &TestCluster::start();
     let http = Client::new();
     let paths = [
         "/admin/overview",
@@ -451,7 +432,9 @@ async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours(cluster: &TestCl
     }
 }
 
-async fn the_terminal_shows_messages_and_the_cluster(cluster: &TestCluster) {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_terminal_shows_messages_and_the_cluster() {
+    let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "shown").await;
     let send = client.send_message().queue_url(&queue);
@@ -482,5 +465,4 @@ async fn the_terminal_shows_messages_and_the_cluster(cluster: &TestCluster) {
     assert_eq!(no_queue.status.code(), Some(2), "{no_queue:?}");
     let no_id = cluster.zonemq(&["trace", "not-an-id"]);
     assert_eq!(no_id.status.code(), Some(2), "{no_id:?}");
-    remove(&client, queue).await;
 }

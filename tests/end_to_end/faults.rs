@@ -7,60 +7,19 @@ use zonemq_tests::cluster::Status;
 use zonemq_tests::faulted::{FaultSite, PROMPT, SOON, assert_expected, assert_unavailable};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn links_that_are_cut_keep_nodes_apart() {
-    let site = FaultSite::new().await;
-    a_fault_that_ends_before_an_election_changes_nothing(&site);
-    let site = site.again().await;
-    a_partition_leaves_the_leader_alone_and_the_majority_elects_another(&site).await;
-    let site = site.again().await;
-    an_isolated_zone_serves_nobody_until_its_fault_ends_by_itself(&site).await;
-    let site = site.again().await;
-    a_link_that_is_cut_one_way_cuts_a_follower_off_from_its_leader_only(&site).await;
-    let site = site.again().await;
-    a_leader_that_hears_nobody_is_replaced_when_its_connections_count_as_silent(&site).await;
-    let site = site.again().await;
-    half_open_and_refused_links_keep_a_follower_from_its_leader(&site).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn what_is_slow_makes_clients_wait() {
-    let site = FaultSite::new().await;
-    slow_links_slow_writes_down_by_a_question_and_its_answer(&site).await;
-    let site = site.again().await;
-    jitter_and_loss_make_some_writes_wait(&site).await;
-    let site = site.again().await;
-    a_narrow_link_takes_its_time_for_large_messages(&site).await;
-    let site = site.again().await;
-    slow_disks_slow_writes_down_where_they_are_a_majority(&site).await;
-    let site = site.again().await;
-    a_leader_whose_followers_are_busy_with_their_disks_is_well(&site).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_are_full_silent_or_dead_are_done_without() {
-    let site = FaultSite::new().await;
-    a_leader_with_a_full_disk_hands_over_to_a_node_with_space(&site).await;
-    let site = site.again().await;
-    while_two_of_three_disks_are_full_sends_are_refused_by_name_and_receives_go_on(&site).await;
-    let site = site.again().await;
-    clients_that_are_cut_off_wait_while_their_node_follows(&site).await;
-    let site = site.again().await;
-    a_lost_response_leaves_the_message_sent(&site).await;
-    let site = site.again().await;
-    processes_that_are_stopped_for_a_time_come_back_by_themselves(&site).await;
-    let site = site.again().await;
-    a_restarted_leader_hands_over_and_a_restarted_node_keeps_to_the_faults(&site).await;
-}
-
-fn a_fault_that_ends_before_an_election_changes_nothing(site: &FaultSite) {
+async fn a_fault_that_ends_before_an_election_changes_nothing() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("isolate leader --for 20ms");
     let observation = &told["observation"];
     assert_eq!(observation["before"], observation["after"], "{told}");
     assert_eq!(observation["ended_early"], true, "{told}");
     assert_expected(&told);
+    site.wait_until_whole().await;
 }
 
-async fn a_partition_leaves_the_leader_alone_and_the_majority_elects_another(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_leaves_the_leader_alone_and_the_majority_elects_another() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("partition leader rest");
     assert_expected(&told);
     assert_eq!(told["prediction"]["leadership"]["outlook"], "changes");
@@ -76,14 +35,21 @@ async fn a_partition_leaves_the_leader_alone_and_the_majority_elects_another(sit
     let told = site.cluster.told("partition a b c");
     assert_expected(&told);
     assert_eq!(told["prediction"]["leadership"]["outlook"], "nobody");
-    for id in 1..=3 {
-        assert_unavailable(&site.send(id, PROMPT).await);
+    let sent = tokio::join!(
+        site.send(1, PROMPT),
+        site.send(2, PROMPT),
+        site.send(3, PROMPT)
+    );
+    for sent in <[_; 3]>::from(sent) {
+        assert_unavailable(&sent);
     }
     site.undo(&told);
     site.wait_until_whole().await;
 }
 
-async fn an_isolated_zone_serves_nobody_until_its_fault_ends_by_itself(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn an_isolated_zone_serves_nobody_until_its_fault_ends_by_itself() {
+    let site = &FaultSite::new().await;
     let away = site.followers[0];
     let zone = ["a", "b", "c"][usize::try_from(away).expect("small") - 1];
     let told = site.cluster.told(&format!("isolate zone:{zone} --for 4s"));
@@ -100,9 +66,12 @@ async fn an_isolated_zone_serves_nobody_until_its_fault_ends_by_itself(site: &Fa
     assert!(began.elapsed() > Duration::from_secs(2));
     let active = site.cluster.told("status");
     assert_eq!(active["faults"], Value::Array(vec![]));
+    site.wait_until_whole().await;
 }
 
-async fn a_link_that_is_cut_one_way_cuts_a_follower_off_from_its_leader_only(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_link_that_is_cut_one_way_cuts_a_follower_off_from_its_leader_only() {
+    let site = &FaultSite::new().await;
     let [away, other] = site.followers;
     let told = site.cluster.told(&format!("cut n{}->n{away}", site.leader));
     assert_expected(&told);
@@ -113,9 +82,9 @@ async fn a_link_that_is_cut_one_way_cuts_a_follower_off_from_its_leader_only(sit
     site.wait_until_whole().await;
 }
 
-async fn a_leader_that_hears_nobody_is_replaced_when_its_connections_count_as_silent(
-    site: &FaultSite,
-) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_hears_nobody_is_replaced_when_its_connections_count_as_silent() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("cut all->leader");
     assert_expected(&told);
     let gap = told["observation"]["leaderless_millis"].as_u64();
@@ -125,7 +94,9 @@ async fn a_leader_that_hears_nobody_is_replaced_when_its_connections_count_as_si
     site.wait_until_whole().await;
 }
 
-async fn half_open_and_refused_links_keep_a_follower_from_its_leader(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn half_open_and_refused_links_keep_a_follower_from_its_leader() {
+    let site = &FaultSite::new().await;
     let [away, other] = site.followers;
     for word in ["half-open", "refuse", "cut"] {
         let words = format!("{word} n{away}-n{}", site.leader);
@@ -144,7 +115,9 @@ async fn half_open_and_refused_links_keep_a_follower_from_its_leader(site: &Faul
     site.wait_until_whole().await;
 }
 
-async fn slow_links_slow_writes_down_by_a_question_and_its_answer(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_links_slow_writes_down_by_a_question_and_its_answer() {
+    let site = &FaultSite::new().await;
     let usual = site.sends(site.leader, 10).await;
     // Beyond 25 ms the leader loses its lease, and takes no writes.
     let told = site.cluster.told("slow leader --latency 22ms");
@@ -166,9 +139,12 @@ async fn slow_links_slow_writes_down_by_a_question_and_its_answer(site: &FaultSi
     let fast = site.sends(site.leader, 10).await;
     assert!(fast[0] < Duration::from_millis(200), "{fast:?}");
     site.cluster.told("heal");
+    site.wait_until_whole().await;
 }
 
-async fn jitter_and_loss_make_some_writes_wait(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn jitter_and_loss_make_some_writes_wait() {
+    let site = &FaultSite::new().await;
     let usual = site.sends(site.leader, 20).await;
     let told = site.cluster.told("slow leader --jitter 24ms");
     assert_expected(&told);
@@ -187,7 +163,9 @@ async fn jitter_and_loss_make_some_writes_wait(site: &FaultSite) {
     site.wait_until_whole().await;
 }
 
-async fn a_narrow_link_takes_its_time_for_large_messages(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_narrow_link_takes_its_time_for_large_messages() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("slow leader --bytes-per-second 100000");
     assert_expected(&told);
     let client = site.client(site.leader, SOON);
@@ -202,7 +180,9 @@ async fn a_narrow_link_takes_its_time_for_large_messages(site: &FaultSite) {
     site.wait_until_whole().await;
 }
 
-async fn slow_disks_slow_writes_down_where_they_are_a_majority(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_disks_slow_writes_down_where_they_are_a_majority() {
+    let site = &FaultSite::new().await;
     let one = format!("slow-disk n{} --fsync 400ms", site.followers[0]);
     assert_expected(&site.cluster.told(&one));
     let fast = site.sends(site.leader, 10).await;
@@ -214,9 +194,12 @@ async fn slow_disks_slow_writes_down_where_they_are_a_majority(site: &FaultSite)
     site.cluster.told("heal");
     let after = site.sends(site.leader, 10).await;
     assert!(after[0] < Duration::from_millis(400), "{after:?}");
+    site.wait_until_whole().await;
 }
 
-async fn a_leader_whose_followers_are_busy_with_their_disks_is_well(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_whose_followers_are_busy_with_their_disks_is_well() {
+    let site = &FaultSite::new().await;
     let health = format!("http://{}/health", site.cluster.api(site.leader));
     assert_expected(&site.cluster.told("slow-disk all --fsync 3s"));
     let watch = async {
@@ -232,9 +215,12 @@ async fn a_leader_whose_followers_are_busy_with_their_disks_is_well(site: &Fault
         () = watch => {}
     }
     site.cluster.told("heal");
+    site.wait_until_whole().await;
 }
 
-async fn a_leader_with_a_full_disk_hands_over_to_a_node_with_space(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_with_a_full_disk_hands_over_to_a_node_with_space() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("full-disk leader");
     assert_expected(&told);
     assert_eq!(told["prediction"]["leadership"]["outlook"], "changes");
@@ -246,9 +232,9 @@ async fn a_leader_with_a_full_disk_hands_over_to_a_node_with_space(site: &FaultS
     site.wait_until_whole().await;
 }
 
-async fn while_two_of_three_disks_are_full_sends_are_refused_by_name_and_receives_go_on(
-    site: &FaultSite,
-) {
+#[tokio::test(flavor = "multi_thread")]
+async fn while_two_of_three_disks_are_full_sends_are_refused_by_name_and_receives_go_on() {
+    let site = &FaultSite::new().await;
     site.send(site.leader, PROMPT).await.expect("acknowledged");
     let [one, other] = site.followers;
     let told = site.cluster.told(&format!("full-disk n{one},n{other}"));
@@ -282,7 +268,9 @@ async fn while_two_of_three_disks_are_full_sends_are_refused_by_name_and_receive
     site.wait_until_whole().await;
 }
 
-async fn clients_that_are_cut_off_wait_while_their_node_follows(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_that_are_cut_off_wait_while_their_node_follows() {
+    let site = &FaultSite::new().await;
     let away = site.followers[0];
     let told = site.cluster.told(&format!("clients-only n{away}"));
     assert_expected(&told);
@@ -298,9 +286,12 @@ async fn clients_that_are_cut_off_wait_while_their_node_follows(site: &FaultSite
         site.undo(&told);
     });
     assert!(sent.expect("acknowledged") >= held_for);
+    site.wait_until_whole().await;
 }
 
-async fn a_lost_response_leaves_the_message_sent(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_response_leaves_the_message_sent() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("lose-responses leader");
     assert_expected(&told);
     let lost = site.send(site.leader, Duration::from_secs(1)).await;
@@ -310,9 +301,12 @@ async fn a_lost_response_leaves_the_message_sent(site: &FaultSite) {
     assert_eq!(received.expect("a receive").messages().len(), 1);
     site.undo(&told);
     site.serves_again(site.leader).await;
+    site.wait_until_whole().await;
 }
 
-async fn processes_that_are_stopped_for_a_time_come_back_by_themselves(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn processes_that_are_stopped_for_a_time_come_back_by_themselves() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("pause leader --for 3s");
     assert_expected(&told);
     assert_ne!(told["observation"]["after"]["leader"], site.leader);
@@ -344,7 +338,9 @@ async fn processes_that_are_stopped_for_a_time_come_back_by_themselves(site: &Fa
     site.wait_until_whole().await;
 }
 
-async fn a_restarted_leader_hands_over_and_a_restarted_node_keeps_to_the_faults(site: &FaultSite) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restarted_leader_hands_over_and_a_restarted_node_keeps_to_the_faults() {
+    let site = &FaultSite::new().await;
     let told = site.cluster.told("restart leader");
     assert_expected(&told);
     let gap = told["observation"]["leaderless_millis"].as_u64();

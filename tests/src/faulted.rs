@@ -31,27 +31,14 @@ impl FaultSite {
     /// Starts one.
     pub async fn new() -> FaultSite {
         let cluster = TestCluster::start_with(&["--request-timeout", "2s"]);
-        let leader = cluster.leader().await;
-        let url = create_queue(&cluster.client(leader), "work").await;
+        let url = create_queue(&cluster.client(1), "work").await;
+        let status = cluster.caught_up().await;
+        let leader = status.leader().expect("a leader").id;
         FaultSite {
             cluster,
             url,
             leader,
             followers: all_but(leader),
-        }
-    }
-
-    /// The same cluster for the next fault: whole, with an empty queue, and with the leader that it has now.
-    pub async fn again(self) -> FaultSite {
-        self.wait_until_whole().await;
-        let leader = self.cluster.leader().await;
-        let purge = self.cluster.client(leader).purge_queue();
-        let purged = purge.queue_url(&self.url).send().await;
-        purged.expect("the queue is there");
-        FaultSite {
-            leader,
-            followers: all_but(leader),
-            ..self
         }
     }
 
