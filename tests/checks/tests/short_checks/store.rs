@@ -1,5 +1,7 @@
 //! The store on real processes: short forms of the long checks, and the check of what is stored.
 
+use std::fs::File;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use zonemq_checks::report::Report;
@@ -15,6 +17,17 @@ const BODY_BYTES: usize = 1_000;
 
 fn assert_holds(report: &Report) {
     assert!(report.end(), "{:#?}", report.missed());
+}
+
+/// Reports a test that cannot run here, also in the file that `ZONEMQ_SKIPPED` names.
+fn skip(test: &str) {
+    let line = format!("{test}: mounting a tmpfs is not allowed here\n");
+    eprint!("skipped {line}");
+    if let Some(path) = std::env::var_os("ZONEMQ_SKIPPED") {
+        let file = File::options().create(true).append(true).open(path);
+        let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
+        written.expect("ZONEMQ_SKIPPED names a writable file");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -64,7 +77,7 @@ async fn nothing_is_lost_at_a_backlog_while_nodes_die() {
 async fn full_disks_refuse_sends_in_words_and_are_forgiven_when_they_have_space() {
     if !full_disk::can_mount() {
         // The simulator's scenario failing-disks shows the same where nobody may mount.
-        eprintln!("no small disk can be mounted here");
+        skip("full_disks_refuse_sends_in_words_and_are_forgiven_when_they_have_space");
         return;
     }
     let mut report = Report::begin("full disks");
@@ -84,7 +97,7 @@ async fn full_disks_refuse_sends_in_words_and_are_forgiven_when_they_have_space(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_whose_disk_was_full_catches_up_when_the_queue_is_empty() {
     if !full_disk::can_mount() {
-        eprintln!("no small disk can be mounted here: this needs root");
+        skip("a_node_whose_disk_was_full_catches_up_when_the_queue_is_empty");
         return;
     }
     let filled = full_disk::fill_one(160, 65_536).await;
