@@ -1,4 +1,4 @@
-//! The addresses of nodes as their operator knows them, who passes them to each node that starts.
+//! The addresses of nodes, which the simulated operator passes to each node when it starts.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

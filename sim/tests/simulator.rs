@@ -1,5 +1,5 @@
-//! What the simulator promises: every scenario passes, a seed is a run, and bugs are caught. The
-//! long run is `scripts/explore`.
+//! Tests of the simulator: every scenario passes, a seed determines its run, and injected bugs are found.
+//! `scripts/explore` runs many more seeds.
 
 use std::process::{Command, Output};
 use std::sync::Mutex;
@@ -29,7 +29,7 @@ fn scenarios() -> Vec<String> {
     names.map(str::to_owned).collect()
 }
 
-/// Scenarios that a test of its own plays, which asks for more than that every promise is kept.
+/// Scenarios that have their own tests, with additional assertions.
 const PLAYED_ELSEWHERE: [&str; 5] = [
     "partial-partition",
     "leader-kill",
@@ -38,8 +38,8 @@ const PLAYED_ELSEWHERE: [&str; 5] = [
     "far-apart",
 ];
 
-/// Scenarios whose faults come again and again, and the second at which the first rounds are over: what they teach
-/// has happened by then. `cargo sim explore` plays all rounds.
+/// Scenarios with repeating faults, and the second at which their first rounds end. `cargo sim explore` runs all
+/// rounds.
 const FIRST_ROUNDS: [(&str, &str); 23] = [
     ("addresses-changed", "12"),
     ("all-apart", "16"),
@@ -94,8 +94,8 @@ fn every_scenario_keeps_every_promise() {
     });
 }
 
-/// When somebody began to lead in a run of so many seconds. Behind its end all nodes get the newest build,
-/// and are restarted for that.
+/// The times of the elections in a run. Later ones are left out, because all nodes are upgraded and restarted at the
+/// end.
 fn elections(scenario: &str, seconds: u32) -> Vec<f64> {
     elections_with(scenario, seconds, &[], " leads in term ")
 }
@@ -126,7 +126,7 @@ fn a_leader_whom_no_majority_hears_keeps_nobody_from_another_one() {
 fn a_killed_leader_is_replaced_sooner_than_its_silence_would_tell() {
     let elected_at = elections("leader-kill", 12);
     for killed_at in [2.0, 6.0] {
-        // Who only hears nothing waits for 0.32 s at least.
+        // The election timeout is at least 0.32 s.
         let soon = killed_at..killed_at + 0.3;
         assert!(
             elected_at.iter().any(|at| soon.contains(at)),
@@ -162,7 +162,7 @@ fn a_leader_far_away_is_replaced_when_it_dies_and_not_before() {
     assert!(elected_at.len() > 1, "{elected_at:?}");
 }
 
-/// When the first of three queue groups got a leader, in a run of twelve seconds that keeps every promise.
+/// The times of the elections in the first of three queue groups, in a passing run of twelve seconds.
 fn elections_of_a_queue_group(scenario: &str) -> Vec<f64> {
     elections_with(scenario, 12, &["--queue-groups", "3"], " leads group 1 ")
 }
@@ -240,7 +240,7 @@ fn the_same_seed_is_the_same_run_byte_for_byte() {
 fn planted_bugs_are_caught() {
     let (code, text) = simulate(&[
         "bugs",
-        // The promise is 200. A change of timing alone moves a bug by a few.
+        // The documented limit is 200 seeds. A change of timing alone shifts the result by a few.
         "--seeds",
         "20",
         "--jobs",
@@ -297,7 +297,7 @@ fn a_failing_run_is_made_small_and_its_file_replays_it() {
     let file = folder.path().join("small.failure.toml");
     let file = file.display().to_string();
     let arguments = ["shrink", SHORT, "--plant", "group-lock-lost"];
-    // Until it is small, and not for some time: machines are not equally fast.
+    // The limit is a size, not a time, because machines differ in speed.
     let until = ["--enough", "20", "--within-seconds", "3600"];
     let (code, text) = simulate(&[&arguments[..], &["--out", &file], &until].concat());
     assert_eq!(code, Some(0), "{text}");

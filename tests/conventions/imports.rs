@@ -1,4 +1,4 @@
-//! Files that import each other can only be understood together. This test keeps such circles small.
+//! Limits import cycles, because files that import each other can only be understood together.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,13 +6,13 @@ use std::path::Path;
 
 const CRATES: [&str; 4] = ["node", "queue", "raft", "zonemq"];
 const LARGEST_CIRCLE_FILES: usize = 4;
-/// A re-export may lead to another one. No chain of them is longer.
+/// The maximum length of a chain of re-exports.
 const LONGEST_CHAIN: usize = 8;
 
-/// Where a module lies in its crate: `["members", "plan"]`; the crate's root is empty.
+/// The path of a module in its crate, such as `["members", "plan"]`. It is empty for the root.
 type ModulePath = Vec<String>;
 
-/// What a file says of other files.
+/// The imports and re-exports of a file.
 #[derive(Default)]
 struct Module {
     /// Paths that the file names, from the crate's root on.
@@ -176,7 +176,7 @@ fn modules_of(source: &Path) -> Modules {
     found.iter().map(read).collect()
 }
 
-/// The module that has what a path names, behind all re-exports.
+/// The module that defines the item of a path, after following all re-exports.
 fn owner<'a>(modules: &'a Modules, path: &[String], chain: usize) -> Option<&'a ModulePath> {
     let mut ends = (0..=path.len()).rev();
     let (end, (module, read)) =

@@ -1,5 +1,4 @@
-//! The house keeps itself: which crate may know which, what code below the binary may touch, how
-//! long a file may be, and which names say nothing.
+//! Checks the dependencies between crates, direct use of I/O and clocks, and the length, header and name of each file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,7 +9,7 @@ use serde_json::Value;
 
 use crate::root;
 
-/// The picture of crates/README.md: each crate, and the crates of ours that it may depend on.
+/// The layers of crates/README.md: each crate, and the workspace crates that it may depend on.
 const ARROWS: &[(&str, &[&str])] = &[
     ("zonemq-contracts", &[]),
     ("zonemq-bug-injection", &[]),
@@ -163,7 +162,7 @@ const HIDDEN: [(&str, &str); 3] = [
     ("bincode", "zonemq-raft"),
 ];
 
-/// What reaches around `world`. The binary and the tests are the edge: they may.
+/// I/O, time and randomness that bypass `world`, which the simulator could not control.
 const AROUND_THE_WORLD: [&str; 14] = [
     "std::env",
     "std::fs",
@@ -299,7 +298,7 @@ fn arrows_between_crates_point_down() {
     assert_eq!(
         ours,
         allowed.keys().copied().collect(),
-        "each crate has its place in the picture of crates/README.md"
+        "every crate must be listed here and in crates/README.md"
     );
     let wrong: Vec<String> = crates
         .iter()
@@ -315,7 +314,7 @@ fn arrows_between_crates_point_down() {
                 .map(|to| format!("{} -> {to}", from.name))
         })
         .collect();
-    nothing_found("arrows that the picture does not have", &wrong);
+    nothing_found("forbidden dependencies", &wrong);
 }
 
 #[test]
@@ -331,7 +330,7 @@ fn pure_crates_know_no_runtime_no_socket_and_no_chance() {
                 .map(|(to, _)| format!("{} -> {to}", known.name))
         })
         .collect();
-    nothing_found("a pure crate depends on the outside", &wrong);
+    nothing_found("pure crates with impure dependencies", &wrong);
 }
 
 #[test]
@@ -349,7 +348,7 @@ fn openraft_and_bincode_are_named_by_one_crate_only() {
                 .map(|(hidden, _)| format!("{} -> {hidden}", known.name))
         })
         .collect();
-    nothing_found("a hidden dependency is named elsewhere", &wrong);
+    nothing_found("wrapped libraries that other crates use", &wrong);
 }
 
 #[test]
@@ -363,7 +362,7 @@ fn code_below_the_binary_reaches_the_outside_through_world_alone() {
             if is_test_file(&file) || relative(&file) == THE_REAL_WORLD {
                 continue;
             }
-            // Unit tests in the file itself come last, by our order of a file.
+            // By convention, unit tests are at the end of a file.
             for (number, line) in code_lines(&file)
                 .into_iter()
                 .take_while(|(_, line)| !line.contains("#[cfg(test)]"))
@@ -385,7 +384,7 @@ fn code_below_the_binary_reaches_the_outside_through_world_alone() {
             }
         }
     }
-    nothing_found("reaches around crates/world", &wrong);
+    nothing_found("code that bypasses crates/world", &wrong);
 }
 
 #[test]
@@ -414,7 +413,7 @@ fn every_file_opens_with_a_sentence_that_says_what_it_is_for() {
         })
         .map(|file| relative(&file))
         .collect();
-    nothing_found("has no opening sentence", &wrong);
+    nothing_found("files without a module comment", &wrong);
 }
 
 #[test]
@@ -423,7 +422,7 @@ fn no_file_of_these_tests_is_left_out_of_their_program() {
     let program = fs::read_to_string(folder.join("main.rs")).expect("readable");
     let forgotten: Vec<String> = rust_files(&folder)
         .iter()
-        // What lies deeper is named by the module above it.
+        // Files in subfolders are declared by their parent modules.
         .filter(|file| file.parent() == Some(folder.as_path()))
         .filter_map(|file| file.file_stem()?.to_str())
         .filter(|stem| *stem != "main" && !program.contains(&format!("mod {stem};")))
@@ -445,7 +444,7 @@ fn no_file_has_a_name_that_says_nothing() {
         })
         .map(|file| relative(&file))
         .collect();
-    nothing_found("a name that says nothing", &wrong);
+    nothing_found("files with generic names", &wrong);
 }
 
 #[test]
@@ -462,5 +461,5 @@ fn no_source_file_holds_a_path_of_one_machine() {
                 .map(move |(number, _)| format!("{name}:{number}"))
         })
         .collect();
-    nothing_found("a path of one machine", &wrong);
+    nothing_found("machine-specific paths", &wrong);
 }

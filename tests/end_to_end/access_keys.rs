@@ -1,4 +1,4 @@
-//! With --auth on, only those are served who sign with an access key of the cluster.
+//! Authentication with access keys, and authorization with policies.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use zonemq_tests::binary;
 use zonemq_tests::client::{connect_as, create_queue};
 use zonemq_tests::cluster::TestCluster;
 
-/// What `zonemq keys` prints: an access key and its secret.
+/// Runs `zonemq keys`, and returns the access key and the secret that it prints.
 fn printed(cluster: &TestCluster, words: &[&str]) -> (String, String) {
     let told = cluster.stdout(&[&["keys"], words].concat());
     let value = |name: &str| {
@@ -26,7 +26,7 @@ fn printed(cluster: &TestCluster, words: &[&str]) -> (String, String) {
     )
 }
 
-/// The code with which a node refuses a key; `None` if it takes it.
+/// The error code with which a node rejects a key, or `None` if it accepts the key.
 async fn refusal(api: SocketAddr, (id, secret): &(String, String)) -> Option<String> {
     let listed = connect_as(api, id, secret).list_queues().send().await;
     listed
@@ -67,7 +67,7 @@ async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is
     cluster.stdout(&["keys", "disable", &made.0]);
     let began = Instant::now();
     for api in &nodes {
-        // A follower hears of it with the next heartbeat.
+        // A follower learns of the change with the next heartbeat.
         while refusal(*api, &made).await.is_none() {
             assert!(began.elapsed() < Duration::from_secs(5));
         }

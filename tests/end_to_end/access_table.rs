@@ -1,5 +1,5 @@
-//! The paths of a node are open to those whom `docs/security.md` names, and to nobody else: on the node's own machine,
-//! too, and through a proxy there.
+//! Each HTTP path is accessible only to the callers that `docs/security.md` lists, even from localhost or through a
+//! proxy.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use zonemq_tests::cluster::TestCluster;
 
 const PAGE: &str = include_str!("../../docs/security.md");
 
-/// What the first cell of a row names in code, and its other cells.
+/// The table rows of the page: the first cell, the code spans in it, and the other cells.
 pub(crate) fn rows() -> impl Iterator<Item = (&'static str, Vec<&'static str>, Vec<&'static str>)> {
     let rows = PAGE.lines().filter_map(|line| line.strip_prefix("| "));
     rows.filter_map(|row| {
@@ -25,7 +25,7 @@ pub(crate) fn rows() -> impl Iterator<Item = (&'static str, Vec<&'static str>, V
     })
 }
 
-/// Passes on every byte from a port of its own, as a tunnel does, until the test ends.
+/// Starts a TCP proxy for a node, and returns its address.
 pub(crate) async fn proxy_to(node: SocketAddr) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("its address");
@@ -40,7 +40,7 @@ pub(crate) async fn proxy_to(node: SocketAddr) -> SocketAddr {
     address
 }
 
-/// The headers of a browser that was let in by `zonemq console`.
+/// The headers of a browser that has logged in with the link from `zonemq console`.
 pub(crate) async fn console_of(cluster: &TestCluster, node: SocketAddr) -> HeaderMap {
     let link = cluster.stdout(&["console"]).trim().to_owned();
     let browser = Client::builder().redirect(reqwest::redirect::Policy::none());
@@ -55,7 +55,7 @@ pub(crate) async fn console_of(cluster: &TestCluster, node: SocketAddr) -> Heade
     ])
 }
 
-/// One path of a node, with something in the place of its parts.
+/// Fills the parameters of a path with example values.
 fn example(path: &str) -> String {
     let id = "123e4567-e89b-42d3-a456-426614174000";
     path.replace("{certificate}", "SimpleNotificationService.pem")
@@ -94,7 +94,7 @@ async fn nobody_but_the_operator_uses_the_inner_paths_of_a_node_whose_clients_mu
                 if who[0] == "everyone" {
                     assert_ne!(status, 403, "{method} {path}");
                 } else {
-                    // A method that a path does not have tells nothing.
+                    // Status 405 reveals nothing.
                     assert!([403, 405].contains(&status), "{method} {path}: {status}");
                     closed += usize::from(status == 403);
                 }
@@ -131,7 +131,7 @@ async fn a_proxy_that_says_so_is_no_local_caller_where_nobody_signs() {
     }
 }
 
-/// A node by itself, which ends with the test.
+/// A node that is killed when this is dropped.
 struct Node(Child);
 
 impl Drop for Node {
@@ -151,7 +151,7 @@ async fn commands_ask_the_node_that_is_named_where_it_was_named_and_sign_with_it
     let (api, peer) = (free(), free());
     let key = home.path().join("cluster.key");
     fs::write(&key, binary::run(&["cluster-key"]).stdout).expect("written");
-    // Its other address answers nobody, as those of other machines may.
+    // Its advertised address is unreachable, as that of a remote machine may be.
     let node = Command::new(binary::path())
         .args([
             "node",

@@ -1,4 +1,4 @@
-//! `zonemq bench` on a real cluster: what it tells, what it draws, and that it leaves nothing behind.
+//! The results, plots and cleanup of `zonemq bench` on a real cluster.
 
 use std::net::TcpListener;
 use std::process::{Command, Output, Stdio};
@@ -182,7 +182,7 @@ async fn a_load_that_is_interrupted_tells_what_it_has_and_removes_its_queues(
         .stderr(Stdio::piped())
         .spawn()
         .expect("zonemq can be started");
-    // Its clients wait for messages: then it runs.
+    // The benchmark is running once one of its clients has received a message.
     let url = loop {
         let listed = cluster.client(1).list_queues().send().await;
         if let Some(url) = listed.expect("a list").queue_urls().first() {
@@ -224,7 +224,7 @@ fn what_cannot_be_measured_is_told_in_one_sentence() {
         assert_eq!(told.trim().lines().count(), 1, "one sentence: {told}");
         told
     };
-    // Nobody listens there once this is dropped.
+    // The port is closed once the listener is dropped.
     let free = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let nobody = format!("http://{}", free.local_addr().expect("an address"));
     drop(free);

@@ -1,4 +1,4 @@
-//! What the `zonemq` command promises to people and scripts: sentences, exit codes, JSON.
+//! The error messages, exit codes and JSON output of the `zonemq` command.
 
 use std::io::{self, BufRead, BufReader};
 use std::net::TcpListener;
@@ -36,7 +36,7 @@ fn a_mistake_is_answered_with_one_sentence_and_exit_code_2() {
     assert_refused(&zonemq("fault kill n1"), "there is no cluster");
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = taken.local_addr().expect("an address").port();
-    // The peer ports lie above; near the end there is no room for them.
+    // The peer ports are higher, and must also be valid.
     if port < u16::MAX - 200 {
         let up = zonemq(&format!("up --port {port}"));
         assert_refused(&up, &format!("port {port}"));
@@ -212,7 +212,7 @@ async fn the_status_has_the_promised_shape(cluster: &TestCluster) {
 async fn nodes_stop_when_up_is_killed_and_down_stops_a_detached_cluster() {
     let cluster = TestCluster::start();
     let before = cluster.status();
-    // A node that was started anew is no child of `up`; it follows it all the same.
+    // A restarted node is not a child of `up`, but must still stop with it.
     cluster.fault("kill", "n2");
     cluster.fault("restart", "n2");
     assert_ne!(cluster.status().nodes[1].pid, before.nodes[1].pid);
@@ -283,7 +283,7 @@ async fn a_leader_that_hears_no_majority_is_told_from_one_that_does(cluster: &Te
     assert!(!told(&["status"]).contains("majority"));
 }
 
-/// An output that nobody reads any more, as behind `head`.
+/// A closed pipe, as when `head` has exited.
 fn unread() -> Stdio {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
@@ -319,7 +319,7 @@ async fn a_command_whose_reader_has_gone_does_what_it_should_and_ends_without_a_
     let broken = String::from_utf8_lossy(&broken.stdout);
     assert!(broken.contains("slow n1-n2"), "it was done: {broken}");
     cluster.told("heal");
-    // A mistake keeps its exit code, though nobody reads the sentence either.
+    // A usage error keeps its exit code, even if standard error is closed too.
     let mistake = zonemq("peek nowhere")
         .stdout(unread())
         .stderr(unread())

@@ -1,4 +1,4 @@
-//! What can be seen of a cluster is the truth, costs nothing, and is shown to nobody else.
+//! The console and the admin API report the cluster state, do not change it, and reject foreign origins.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::pictures::Pictures;
 
 const PATIENCE: Duration = Duration::from_secs(10);
-/// What the page promises: from what happens to what it is told.
+/// The maximum median time from a send until the console shows it.
 const TOLD_WITHIN: Duration = Duration::from_millis(250);
 
 fn url(cluster: &TestCluster, id: u64, path: &str) -> String {
@@ -48,7 +48,7 @@ async fn a_look_at_messages_receives_nothing_and_writes_nothing() {
     let long = "é".repeat(300 << 10);
     for body in ["<b>one</b>", "two\u{1}", &long] {
         let send = client.send_message().queue_url(&queue).message_body(body);
-        // A control character is none that SQS takes.
+        // SQS rejects the body with the control character.
         let _ = send.send().await;
     }
     let leader = cluster.leader().await;
@@ -187,7 +187,7 @@ async fn a_message_that_was_given_up_counts_as_waiting_though_nobody_touches_its
     let received = receive.visibility_timeout(2).send().await;
     assert_eq!(received.expect("an answer").messages().len(), 1);
     let received_at = Instant::now();
-    // Only the leader tells the queues: they are the same everywhere.
+    // Only the leader reports the queues.
     let are = |picture: &Value, expected: (u64, u64)| {
         let nodes = picture["nodes"].as_array().expect("a list");
         let queues = nodes.iter().map(|node| &node["seen"]["queues"][0]);
@@ -270,7 +270,7 @@ async fn a_fault_is_set_on_all_nodes_seen_across_the_cut_and_undone() {
         let has = |node: &Value| node["seen"]["faults"][0]["words"] == "isolate n1";
         nodes.iter().all(has)
     };
-    // Every node is seen from the one that none of them reaches.
+    // The isolated node still shows all nodes.
     pictures.until("the cut is seen", shows_fault).await;
     let undone = http.delete(format!("{faults}/1")).send().await;
     let undone: Value = undone.expect("an answer").json().await.expect("JSON");
@@ -379,7 +379,7 @@ async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours() {
             .header(HOST, "evil.example:9324");
         let refused = asked.send().await.expect("an answer");
         assert_eq!(refused.status(), 403, "{path}");
-        // Asked by another origin, a browser would need to be told that it may read.
+        // Without CORS headers, a browser does not let another origin read the response.
         let asked = http
             .get(url(cluster, 1, path))
             .header(ORIGIN, "http://evil.example");
@@ -403,7 +403,7 @@ async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours() {
         let refused = asked.body("{}").send().await.expect("an answer");
         assert_eq!(refused.status(), 403, "{path}");
     }
-    // What a form of another page can send without being asked back.
+    // A form on another site can send this without a CORS preflight.
     for path in ["/console/faults", "/console/nodes/1"] {
         let form = http.post(url(cluster, 1, path));
         let form = form.header(CONTENT_TYPE, "text/plain").body("{}");

@@ -1,4 +1,4 @@
-//! What the disks of nodes tell of messages.
+//! Encryption of message bodies at rest.
 
 use std::path::Path;
 use std::process::Command;

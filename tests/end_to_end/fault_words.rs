@@ -1,4 +1,4 @@
-//! What `zonemq fault` says where nothing is broken: predictions, mistakes and refusals.
+//! The predictions, remote use and errors of `zonemq fault`.
 
 use std::time::{Duration, Instant};
 
@@ -73,7 +73,7 @@ async fn a_node_that_was_not_started_with_faults_says_so() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
     let (status, told) = (answer.status(), answer.text().await.expect("a sentence"));
-    // Nor does a page get to any node through it.
+    // The console cannot forward calls through this node either.
     let call = serde_json::json!({ "operation": "ListQueues", "input": {} });
     let through = reqwest::Client::new().post(format!("http://{api}/console/nodes/1"));
     let through = through.json(&call).send().await.expect("an answer");

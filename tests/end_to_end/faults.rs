@@ -1,4 +1,4 @@
-//! Every kind of fault on real processes, and that it really does what its word says.
+//! Each kind of injected fault has its predicted effect on real processes.
 
 use std::time::{Duration, Instant};
 
@@ -31,7 +31,7 @@ async fn a_partition_leaves_the_leader_alone_and_the_majority_elects_another() {
     site.undo(&told);
     site.wait_until_whole().await;
 
-    // Each alone: nobody leads, and nothing is acknowledged.
+    // With each node isolated, there is no leader, and no send is acknowledged.
     let told = site.cluster.told("partition a b c");
     assert_expected(&told);
     assert_eq!(told["prediction"]["leadership"]["outlook"], "nobody");
@@ -61,7 +61,7 @@ async fn an_isolated_zone_serves_nobody_until_its_fault_ends_by_itself() {
     let (health, why) = site.cluster.health(away, "/health").await;
     assert_eq!(health, 503);
     assert!(why.contains("nothing of its leader"), "{why}");
-    // Whoever set it is gone; the nodes keep its time.
+    // The command has exited, so the nodes themselves must end the fault.
     site.wait_until_whole().await;
     assert!(began.elapsed() > Duration::from_secs(2));
     let active = site.cluster.told("status");
@@ -210,7 +210,7 @@ async fn a_leader_whose_followers_are_busy_with_their_disks_is_well() {
         }
     };
     tokio::select! {
-        // It takes longer than a client waits, which is told to it.
+        // The sync takes longer than the request timeout, so the send fails.
         sent = site.send(site.leader, SOON) => assert!(sent.is_err(), "{sent:?}"),
         () = watch => {}
     }
@@ -279,7 +279,7 @@ async fn clients_that_are_cut_off_wait_while_their_node_follows() {
     site.send(site.leader, PROMPT).await.expect("acknowledged");
     let wait = site.cluster.wait_until("it follows", Status::all_caught_up);
     wait.await;
-    // What waits goes on when they hear each other again.
+    // A waiting request continues when the fault is removed.
     let held_for = Duration::from_millis(500);
     let (sent, ()) = tokio::join!(site.send(away, SOON), async {
         tokio::time::sleep(held_for).await;
@@ -328,7 +328,7 @@ async fn processes_that_are_stopped_for_a_time_come_back_by_themselves() {
     });
     wait.await;
 
-    // And by their numbers.
+    // The same faults can be removed by their numbers.
     let killed = site.cluster.told("kill follower");
     let paused = site.cluster.told("pause follower");
     assert_eq!(paused["prediction"]["leadership"]["outlook"], "nobody");
@@ -355,7 +355,7 @@ async fn a_restarted_leader_hands_over_and_a_restarted_node_keeps_to_the_faults(
     let active = site.cluster.told("status");
     assert_eq!(told_to(&active), Some(3), "{active:#}");
 
-    // What is set or undone while a node stands still, it hears when it goes on.
+    // A paused node learns of added and removed faults when it resumes.
     site.cluster.fault("pause", &format!("n{away}"));
     site.undo(&cut);
     let slow = site.cluster.told("slow all --latency 10ms --no-watch");

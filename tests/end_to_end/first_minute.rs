@@ -1,4 +1,4 @@
-//! What a newcomer does in the first minute, on any node, with the SDK as it is.
+//! The first steps of a new user, with the unmodified SDK on any node.
 
 use aws_sdk_sqs::types::{MessageAttributeValue, MessageSystemAttributeName};
 use zonemq_tests::client::create_queue;

@@ -1,5 +1,4 @@
-//! Whatever was broken, in whatever order: `heal` makes the cluster whole, and clients were told
-//! nothing but the truth.
+//! `zonemq fault heal` restores the cluster after any sequence of faults, and the history of the clients is valid.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -23,7 +22,7 @@ const WORKLOADS: [Workload; 2] = [Workload::Standard, Workload::Fifo];
 const FAULTS: usize = 20;
 const WHOLE_WITHIN: Duration = Duration::from_secs(5);
 
-/// Each with a `*` for whom it meets.
+/// `*` stands for the target.
 const ON_NODES: [&str; 13] = [
     "isolate *",
     "cut *",
@@ -151,7 +150,7 @@ async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
         });
         let output = cluster.fault_words(&format!("{words} --no-watch"));
         let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-        // Where nobody leads there is no leader to break, and a dead node is not killed again.
+        // A fault can fail: there may be no leader, or the node may be dead already.
         println!(
             "{words}: {}",
             if output.status.success() {
@@ -201,8 +200,8 @@ async fn heal_and_the_end_of_a_fault_at_the_same_moment_do_not_disturb_each_othe
     cluster: &TestCluster,
 ) {
     cluster.leader().await;
-    // The end of its time starts a killed node under the faults that are active, and `heal` ends
-    // those: whichever comes first, nothing stays broken.
+    // When the kill expires, the node restarts with the active faults, which `heal` removes. In either order, no fault
+    // may remain.
     for early in [0, 50, 100, 150, 200, 250, 300, 350] {
         let set = Instant::now();
         cluster.told("isolate n2 --no-watch");
@@ -219,7 +218,7 @@ async fn a_node_starts_again_however_soon_after_its_death(cluster: &TestCluster)
     const DEATHS: usize = 8;
     cluster.leader().await;
     for _ in 0..DEATHS {
-        // Connections that a dying process has to end hold its ports a little longer.
+        // Open connections make a dying process hold its ports a little longer.
         let open: Vec<_> = (0..100)
             .map(|_| std::net::TcpStream::connect(cluster.api(1)).expect("it listens"))
             .collect();

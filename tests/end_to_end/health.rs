@@ -1,4 +1,4 @@
-//! What supervisors and load balancers see of a node while it starts and stops.
+//! Health checks while a node starts and stops, as supervisors and load balancers use them.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! What only HTTP knows: bodies that are too large, in chunks or broken off, and whose page asks. What is in
-//! a request is the business of `sqs`.
+//! The HTTP layer: oversized, chunked and truncated bodies, and cross-origin requests. The crate `sqs` tests the
+//! content of requests.
 
 use reqwest::header::{HOST, ORIGIN};
 use reqwest::{Method, StatusCode};
@@ -54,8 +54,8 @@ async fn a_request_that_is_too_large_is_refused(cluster: &TestCluster) {
         400,
     );
 
-    // Larger than any message in any protocol: refused before it is understood. The client reads
-    // that, though it has much to send still.
+    // Larger than any valid request, so it is rejected without parsing. The client gets the response although it is
+    // still sending.
     for mebibytes in [9, 40] {
         let refused = send(mebibytes * MIB).await;
         assert_eq!(refused.status, 413, "{refused:#?}");
@@ -64,7 +64,7 @@ async fn a_request_that_is_too_large_is_refused(cluster: &TestCluster) {
     assert_eq!(alive.value()["QueueUrls"], json!([url_at(&api, &url)]));
 }
 
-/// The URL of a queue as this node tells it: the host is the one that the caller used.
+/// The URL of a queue on this node, whose host is the one that the caller used.
 fn url_at(api: &Api, url: &str) -> String {
     format!("http://{}{}", api.address, path_of(url))
 }
@@ -96,7 +96,7 @@ async fn a_body_may_come_in_chunks(cluster: &TestCluster) {
     // No body at all, in chunks.
     let answer = api.exchange((head.clone() + "0\r\n\r\n").as_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
-    // A chunk without a size: no request at all. The connection ends, with or without a word.
+    // A chunk without a size is malformed. The connection closes, with or without a response.
     let answer = api
         .exchange((head + "many\r\n{}\r\n0\r\n\r\n").as_bytes())
         .await;
@@ -116,7 +116,7 @@ async fn a_body_that_breaks_off_is_never_called_too_large(cluster: &TestCluster)
         api.address
     );
     let answer = api.break_off(request.as_bytes()).await;
-    // Nobody may be there any more to read an answer; but one that is given is right.
+    // The node need not respond, but if it does, the status is 400.
     assert!(
         answer.is_empty() || answer.starts_with("HTTP/1.1 400 "),
         "{answer}"

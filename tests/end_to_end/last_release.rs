@@ -1,7 +1,7 @@
-//! The new build answers as the last release did, values included.
+//! This build gives the same responses as the last release, including their values.
 //!
-//! `tests/surface/last-release/` has the requests, the answers of that release, and the differences that are meant. If
-//! `ZONEMQ_LAST_RELEASE` names its program, that is asked instead, and `REWRITE=1` records its answers.
+//! `tests/surface/last-release/` contains the requests, the responses of that release, and the intended differences. If
+//! `ZONEMQ_LAST_RELEASE` names its program, that program is tested instead, and `REWRITE=1` records its responses.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -169,7 +169,7 @@ impl Transcript {
     fn add_json(&mut self, place: &str, json: &Value) {
         match json {
             Value::Object(members) if !members.is_empty() => {
-                // An envelope has an id and a time in it, so its sum varies.
+                // An SNS envelope contains an id and a time, so its MD5 varies.
                 let is_envelope = json["Body"]
                     .as_str()
                     .is_some_and(|it| it.contains("TopicArn"));
@@ -248,7 +248,7 @@ async fn answers_are_those_of_the_last_release_except_for_the_listed_differences
     let new = Transcript::of(binary::path()).await;
     let mut meant = read("differences.txt");
     let mut problems = String::new();
-    // Additions are free.
+    // New fields are allowed.
     for (place, was) in &old {
         let is = new.get(place).map_or("absent", String::as_str);
         if is != was && meant.remove(place).as_deref() != Some(is) {

@@ -1,5 +1,4 @@
-//! The leader dies under load, again and again, and no client of another node notices more than
-//! a pause.
+//! When the leader is killed repeatedly under load, clients of the other nodes see only a pause.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +9,7 @@ use zonemq_tests::senders::Senders;
 
 const KILLS: usize = 5;
 const SENDERS: usize = 16;
-/// The promise: sends go on within this, in the median of all kills.
+/// The limit for the median pause over all kills.
 const LONGEST_MEDIAN_GAP: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,11 +1,11 @@
-//! `zonemq learn`: each lesson is played without a person, on a real cluster, and sees what it says.
+//! The tutorial lessons of `zonemq learn` run unattended on a real cluster, and show the expected results.
 
 use std::process::Output;
 
 use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
 
-/// Plays a lesson; what it said.
+/// Runs a lesson, and returns its output.
 fn played(cluster: &TestCluster, lesson: &str) -> String {
     let output = cluster.zonemq(&["learn", lesson, "--demo"]);
     let told = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -28,7 +28,7 @@ async fn every_lesson_shows_what_it_teaches_and_leaves_the_cluster_as_it_was() {
     cluster.leader().await;
     let listed = binary::run(&["learn"]);
     let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
-    // What each must have seen, beyond what it checks itself.
+    // Expected output of each lesson, in addition to its own checks.
     let seen = [
         ("quorum", "did not acknowledge \"cheese\""),
         ("leader-loss", "is the leader in term"),

@@ -1,4 +1,4 @@
-//! A receiver that waits is woken by what happens anywhere in the cluster.
+//! Long polls wake up on events at any node of the cluster.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::{Api, JSON};
 
-/// Starts a long poll at this node, the only one of the cluster, and returns when it waits.
+/// Starts the only long poll of the cluster, and returns once it is waiting.
 async fn waiting_receiver(
     cluster: &TestCluster,
     client: &Client,

@@ -1,5 +1,4 @@
-//! Two of three nodes, or all of them, are gone: nothing is promised that cannot be kept, and
-//! everything that was promised comes back.
+//! Without a majority, no send is acknowledged. After a restart or a recovery, all acknowledged messages are there.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! What `docs/migrate.md` promises to teams that keep their files, scripts, wait loops and queue URLs.
+//! Compatibility with the files, scripts, readiness checks and queue URLs of ElasticMQ and LocalStack
+//! (`docs/migrate.md`).
 
 use std::fmt::Write as _;
 use std::fs;

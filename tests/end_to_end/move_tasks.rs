@@ -1,7 +1,6 @@
-//! A move task goes on through the death of leaders, and moves each message once.
+//! A message move task survives leader failures, and moves each message once.
 //!
-//! `ZONEMQ_MOVED_MESSAGES` says how many messages are moved through leader kills, 3000 if it is
-//! not set, so that every commit can afford it; the long run moves 100000.
+//! `ZONEMQ_MOVED_MESSAGES` sets the number of messages. The default is 3000, and a long run uses 100000.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -17,8 +16,8 @@ use zonemq_tests::queue::Queue;
 
 const DEFAULT_MOVED_MESSAGES: usize = 3000;
 const LEADER_KILLS: usize = 3;
-/// Without a rate, all would be over before a leader dies. It follows the clock, and catches up after a
-/// time without a leader: a busy machine takes seconds to bring back each of those that die meanwhile.
+/// Without a rate limit, the task would finish before the first kill. The task catches up after a time without a
+/// leader, and a busy machine needs seconds for each restart.
 const MOVED_PER_SECOND: i32 = 150;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 

@@ -1,4 +1,4 @@
-//! The leader stands still for longer than an election, and wakes up deposed.
+//! The leader is paused for longer than an election takes, and has been replaced when it resumes.
 
 use aws_sdk_sqs::types::QueueAttributeName;
 use zonemq_tests::client::create_queue;
@@ -32,7 +32,7 @@ async fn a_leader_that_wakes_up_deposed_repeats_nothing_and_tells_no_old_news() 
         .await
         .expect("set");
 
-    // Asked while it sleeps: the first thing that it does when it wakes up is to answer this.
+    // These requests are the first that it handles when it resumes.
     let (client, queue_url) = (old_client.clone(), url.clone());
     let asked_asleep = tokio::spawn(async move {
         client
@@ -51,7 +51,7 @@ async fn a_leader_that_wakes_up_deposed_repeats_nothing_and_tells_no_old_news() 
             .send()
             .await
     });
-    // Both lie in the sleeper's sockets by the time that the others did all this.
+    // After these sends, both requests are in the socket buffers of the paused node.
     senders.acknowledge(50).await;
     cluster.fault("resume", &format!("n{old}"));
 

@@ -1,4 +1,4 @@
-//! Queues spread over queue groups, and the groups over the nodes. Clients and operators still see one service.
+//! Queues are sharded over several Raft groups (queue groups), but clients and operators still see one service.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -117,7 +117,7 @@ async fn a_dead_letter_queue_shows_its_sources_on_other_nodes(
     let redrive = client.set_queue_attributes().queue_url(url);
     let redrive = redrive.attributes(QueueAttributeName::RedrivePolicy, policy);
     redrive.send().await.expect("the other group has the queue");
-    // Nodes keep what they have found for a second.
+    // Nodes cache this list for a second.
     let until = Instant::now() + SOON;
     while admin(cluster, 2, "queues?show=dead-letters").await["queues"][0]["name"] != **target {
         assert!(Instant::now() < until, "{target} is no dead-letter queue");

@@ -1,4 +1,4 @@
-//! A queue URL has no region in it, and still leads to its queue on every node.
+//! A queue URL contains no region, but still identifies its queue on every node.
 
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! What the nodes record: messages between them with both ends, entries of their logs, and calls of clients.
+//! The nodes record their Raft messages, log entries and client calls for the console.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! All machines of a cluster are replaced under load, one after the other, until none of the first is left.
+//! Membership changes: replacing all nodes under load, and rejecting unsafe changes.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use zonemq_tests::drain::{assert_empty, assert_exactly_as_sent, drain};
 use zonemq_tests::senders::Senders;
 
 const SENDERS: usize = 8;
-/// The promise is half a second. Here other tests run beside it.
+/// The documented limit is half a second, but other tests run at the same time.
 const LONGEST_MEDIAN_GAP: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -19,7 +19,7 @@ async fn three_nodes_replaced_one_after_the_other_lose_nothing_and_show_no_error
     let mut acknowledged = Vec::new();
     let mut gaps = Vec::new();
     for (old, zone) in [(1, "a"), (2, "b"), (3, "c")] {
-        // A load balancer gives nobody to a node that is about to go.
+        // A load balancer sends no clients to a node that is being replaced.
         let mut senders = Senders::start(&cluster.clients_except(old), &url, SENDERS);
         senders.acknowledge(100).await;
         cluster.stdout(&["member", "add", "--zone", zone]);

@@ -1,5 +1,5 @@
-//! What queues remember through the deaths of leaders, and of all nodes at once: duplicates, attempts, dead letters,
-//! cooldowns and their clock. The rules themselves are told in `crates/queue/tests/rules`.
+//! Deduplication ids, receive attempts, dead letters, cooldowns and the clock survive failovers and a restart of all
+//! nodes. The rules themselves are tested in the crate `queue`.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const HOUR_IN_SECONDS: &str = "3600";
 async fn queues_remember_everything_through_the_deaths_of_leaders_and_of_all_nodes() {
     let cluster = TestCluster::start_with(&["--aws-cooldowns", "on"]);
     let client = cluster.client(1);
-    // All that follows is stamped with a time that no clock of a machine shows.
+    // From here on, queue time differs from the time of every machine.
     cluster.advance_clock(1, 100 * DAY).await;
     let duplicates = Duplicates::send(&client).await;
     let attempt = Attempt::receive(&client).await;
@@ -128,7 +128,7 @@ impl Duplicates {
     }
 }
 
-/// A receive whose answer was lost: under its id, its messages come again with the same handles.
+/// A receive whose response was lost: repeating its attempt id returns the same messages and receipt handles.
 struct Attempt {
     queue: Queue,
     first: Vec<Message>,
@@ -164,7 +164,7 @@ impl Attempt {
     }
 }
 
-/// A message that was received too often, and the queue for such.
+/// A message that was received too often, and its dead-letter queue.
 struct DeadLetter {
     orders: Queue,
     graves: Queue,
@@ -207,7 +207,7 @@ impl DeadLetter {
     }
 }
 
-/// With the cooldowns of AWS, a name and a purge wait for a minute, whichever nodes die meanwhile.
+/// With AWS cooldowns, recreating or purging a queue again must wait for a minute, even across restarts.
 struct Cooldowns {
     purged: Queue,
 }

@@ -1,4 +1,4 @@
-//! `zonemq run` and `zonemq sweep`: the simulator's scenarios on real processes, and what they refuse.
+//! `zonemq run` and `zonemq sweep` run fault scenarios on real processes, and reject invalid ones.
 
 use std::fs;
 use std::path::Path;
@@ -174,7 +174,7 @@ async fn a_running_cluster_keeps_its_own_queues_and_loses_those_of_the_run() {
     let output = run(home.path(), calm, &arguments);
     let told = String::from_utf8_lossy(&output.stdout);
     println!("{told}");
-    // What it could not remove, it says there.
+    // It would report queues that it could not delete on standard error.
     assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{told}");
     assert_eq!(output.status.code(), Some(0), "{told}");
     assert!(told.contains("pass: "), "{told}");
@@ -237,7 +237,7 @@ fn a_file_that_is_no_scenario_is_refused_with_its_line() {
 #[test]
 fn the_simulator_is_a_program_of_its_own_that_must_be_built() {
     let home = tempfile::tempdir().expect("a folder");
-    // Alone, so that nothing lies beside it, in a target folder of its own.
+    // A copy in its own target folder has no simulator next to it.
     let alone = home.path().join("release/zonemq");
     for profile in ["release", "simulator"] {
         fs::create_dir(home.path().join(profile)).expect("a folder");
@@ -256,7 +256,7 @@ fn the_simulator_is_a_program_of_its_own_that_must_be_built() {
         &["`cargo build --profile simulator -p zonemq-sim`"],
     );
 
-    // Whatever has its name is it: this one says what it was told.
+    // Any program with that name is run. This one prints its arguments.
     for place in ["simulator/zonemq-sim", "release/zonemq-sim"] {
         let stand_in = home.path().join(place);
         let says = format!("#!/bin/sh\necho {place} \"$@\"\nexit 2\n");

@@ -1,6 +1,5 @@
-//! What programs and people rely on stays. The lists in `tests/surface` have one line for each command, flag, variable,
-//! exit code, metric, key in JSON and key in a file. These tests write them from what zonemq says and answers: after an
-//! addition, run them with `REWRITE=1`.
+//! The public interface stays compatible. The lists in `tests/surface` have one line for each command, flag, variable,
+//! exit code, metric, JSON key and file key. After an addition, run these tests with `REWRITE=1` to update the lists.
 
 mod answers;
 mod commands;

@@ -1,4 +1,4 @@
-//! `zonemq test`: a server that each test finds empty, and can look into.
+//! `zonemq test`: a server for the tests of other projects, which can be reset, inspected and moved forward in time.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Clients that speak TLS with a node whose certificate lies in files.
+//! TLS for clients, with certificate files that are renewed or expire.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -17,11 +17,11 @@ use tokio_rustls::TlsConnector;
 use zonemq_tests::single_node::SingleNode;
 
 const SOON: Duration = Duration::from_secs(30);
-/// Who is silent within a handshake is let go after ten seconds.
+/// Connections that stall in the handshake. The node closes them after ten seconds.
 const SILENT: usize = 100;
 const CALLERS: usize = 4;
 
-/// A certificate and its key, as files have them.
+/// A certificate and its key in PEM.
 struct Issued {
     der: CertificateDer<'static>,
     certificate: String,
@@ -54,14 +54,14 @@ fn start_node(shown: &Issued) -> SingleNode {
     SingleNode::start(&["--tls-cert", "./cert", "--tls-key", "./key"], &files)
 }
 
-/// Puts a file into the place of another one, as whoever renews certificates does.
+/// Replaces a file atomically, as tools for certificate renewal do.
 fn replace(file: &Path, text: &str) {
     let new = file.with_extension("new");
     fs::write(&new, text).expect("written");
     fs::rename(new, file).expect("renamed");
 }
 
-/// Asks on a new connection; returns the certificate that was shown, once the answer was good.
+/// Makes a successful request on a new connection, and returns the server's certificate.
 async fn call(api: SocketAddr, tls: &TlsConnector) -> Result<CertificateDer<'static>, String> {
     let told = |error: std::io::Error| error.to_string();
     let stream = TcpStream::connect(api).await.map_err(told)?;
@@ -97,7 +97,7 @@ async fn a_renewed_certificate_counts_at_once_and_a_wrong_one_never_and_no_call_
         .expect("TLS is known")
         .with_root_certificates(roots)
         .with_no_client_auth();
-    // A session that goes on shows no certificate.
+    // A resumed session presents no certificate.
     trusting.resumption = Resumption::disabled();
     let tls = TlsConnector::from(Arc::new(trusting));
 
@@ -111,7 +111,7 @@ async fn a_renewed_certificate_counts_at_once_and_a_wrong_one_never_and_no_call_
     })
     .await;
 
-    // They have begun to shake hands, and say nothing more.
+    // These start a handshake, and then stall.
     let mut silent = Vec::new();
     for _ in 0..SILENT {
         let mut stream = TcpStream::connect(node.api).await.expect("connected");

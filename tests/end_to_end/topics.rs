@@ -18,7 +18,7 @@ use tokio_rustls::TlsAcceptor;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::Api;
 
-/// A web server that answers one request at a time, as the test wants it.
+/// An HTTP endpoint that handles one request at a time, with the status that the test chooses.
 struct WebServer {
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
@@ -32,7 +32,7 @@ impl WebServer {
         (WebServer { listener, tls }, address)
     }
 
-    /// With a certificate for `localhost`, which it tells.
+    /// Also returns its self-signed certificate for `localhost`.
     async fn start_with_tls() -> (WebServer, SocketAddr, String) {
         let certified = generate_simple_self_signed(["localhost".to_owned()]).expect("made");
         let key = PrivatePkcs8KeyDer::from(certified.signing_key.serialize_der());
@@ -52,7 +52,7 @@ impl WebServer {
         (server, address, certified.cert.pem())
     }
 
-    /// What the next caller posts.
+    /// Responds to the next request, and returns its body.
     async fn answer(&self, status: &str) -> Value {
         let (stream, _) = self.listener.accept().await.expect("a caller");
         match &self.tls {
@@ -69,7 +69,7 @@ async fn answer_on(stream: impl AsyncRead + AsyncWrite + Unpin, status: &str) ->
     body
 }
 
-/// What is posted next on a connection, unless it is closed.
+/// The body of the next request, or `None` if the connection is closed.
 async fn read_post(stream: &mut BufReader<impl AsyncRead + Unpin>) -> Option<Value> {
     let mut length = 0;
     loop {
@@ -92,7 +92,7 @@ async fn read_post(stream: &mut BufReader<impl AsyncRead + Unpin>) -> Option<Val
 
 async fn answer_post(stream: &mut (impl AsyncWrite + Unpin), status: &str) {
     let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
-    // Who was killed meanwhile does not hear it.
+    // The node may have been killed meanwhile.
     let _ = stream.write_all(answer.as_bytes()).await;
     let _ = stream.flush().await;
 }
@@ -148,7 +148,7 @@ async fn a_message_that_a_web_server_answers_slowly_holds_up_no_other(cluster: &
     let mut server = JoinSet::new();
     server.spawn(take_posts(listener, posted));
     let topic = topics.create_topic("orders", &[]).await;
-    // Not by the name that the node has for itself: links lead to where the service was called.
+    // Links must use the host name of the request, not the node's own address.
     let called = format!("http://localhost:{}/", cluster.api(1).port());
     let subscribe = format!(
         "{called}?Action=Subscribe&Version=2010-03-31&TopicArn={topic}&Protocol=http&Endpoint=http://{address}/"

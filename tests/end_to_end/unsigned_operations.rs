@@ -1,5 +1,5 @@
-//! Where clients must sign, a request without a signature gets what `docs/security.md` says, and nothing else: from the
-//! node's own machine, too, and through a proxy there.
+//! With authentication on, unsigned requests get only the access that `docs/security.md` lists, even from localhost or
+//! through a proxy.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -15,7 +15,7 @@ use super::access_table::{console_of, proxy_to, rows};
 
 const ACCOUNT: &str = "000000000000";
 
-/// A request for an operation, and what it needs to be one that the operator may make.
+/// A valid request for one operation.
 struct Asked {
     operation: &'static str,
     is_of_topics: bool,
@@ -97,7 +97,7 @@ fn operations() -> impl Iterator<Item = (&'static str, bool)> {
     })
 }
 
-/// Something of each kind that operations are about.
+/// One resource of each kind that operations refer to.
 struct Things {
     queue: String,
     dead_letters: String,
@@ -369,7 +369,7 @@ async fn an_operation_without_a_signature_is_for_those_whom_a_policy_lets_in() {
     let things = Things::made_by(&operator).await;
     let requests = things.requests();
     for (name, is_of_topics) in operations() {
-        // Whoever has the link that a message brings may follow it.
+        // The link in a notification is its own authorization.
         let is_linked = said(name, is_of_topics) == "with the link in a message";
         let mut asked = requests.iter().map(|it| (it.operation, it.is_of_topics));
         assert!(

@@ -1,4 +1,4 @@
-//! Files and variables of users: limits, messages, and what reaches the terminal.
+//! Size limits, error messages and terminal safety for users' files and environment variables.
 
 use std::fs::{self, File};
 use std::io::Write;

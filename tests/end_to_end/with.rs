@@ -1,4 +1,4 @@
-//! `zonemq with`: a cluster for one command, and nothing of it afterwards.
+//! `zonemq with` runs a command with a temporary cluster, and removes the cluster afterwards.
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -12,7 +12,7 @@ use zonemq_tests::binary;
 const GONE_WITHIN: Duration = Duration::from_secs(30);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// What `zonemq with` does in a folder of temporary files of its own.
+/// `zonemq with`, using this folder for its temporary files.
 fn with(temporary: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(binary::path());
     command

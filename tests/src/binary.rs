@@ -31,7 +31,7 @@ pub fn run(arguments: &[&str]) -> Output {
     run_of(path(), arguments)
 }
 
-/// The same with another program.
+/// Runs another program to its end.
 pub fn run_of(program: &Path, arguments: &[&str]) -> Output {
     Command::new(program)
         .args(arguments)

@@ -1,4 +1,4 @@
-//! SDK clients that say what happened: plain HTTP, one endpoint, and no retries but where they are asked for.
+//! Creates SQS SDK clients for one node, over plain HTTP. They do not retry unless that is requested.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use aws_sdk_sqs::config::{
 
 use crate::queue::Queue;
 
-/// Longer than the longest long poll; a request that takes this long is lost.
+/// Longer than the longest long poll.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A client of the node at this address.
@@ -20,7 +20,7 @@ pub fn connect(api: SocketAddr) -> Client {
     connect_for(api, REQUEST_TIMEOUT)
 }
 
-/// A client that gives a request up after so long.
+/// A client with this timeout for each request.
 pub fn connect_for(api: SocketAddr, request_timeout: Duration) -> Client {
     client(api, request_timeout, RetryConfig::disabled(), any_key())
 }
@@ -31,12 +31,12 @@ pub fn connect_as(api: SocketAddr, access_key: &str, secret: &str) -> Client {
     client(api, REQUEST_TIMEOUT, RetryConfig::disabled(), key)
 }
 
-/// A client that tries again as SDKs do by themselves.
+/// A client with the SDK's standard retries.
 pub fn connect_as_users_do(api: SocketAddr) -> Client {
     client(api, REQUEST_TIMEOUT, RetryConfig::standard(), any_key())
 }
 
-/// Where nobody looks at signatures.
+/// Credentials for a cluster that does not verify signatures.
 fn any_key() -> Credentials {
     Credentials::new("zonemq", "zonemq", None, None, "tests")
 }

@@ -1,4 +1,4 @@
-//! A cluster of real processes in a folder of its own, driven through the `zonemq` command.
+//! A cluster of real processes in its own folder, controlled through the `zonemq` command.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
@@ -17,24 +17,24 @@ use tempfile::TempDir;
 
 use crate::{binary, client};
 
-/// A debug build on a small, busy machine comes up within this.
+/// Enough for a debug build on a small, busy machine.
 const UP_WITHIN: Duration = Duration::from_mins(1);
-/// Each look is a process.
+/// Each poll starts a process.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Three zones with one node each. All processes end, and the folder goes, when it is dropped.
+/// By default, three zones with one node each. Dropping it kills all processes and removes the folder.
 pub struct TestCluster {
     home: Home,
     up: Option<Child>,
-    /// Where clients reach nodes, as far as it was asked for: that never changes.
+    /// A cache of the API addresses, which never change.
     apis: Mutex<BTreeMap<u64, SocketAddr>>,
 }
 
-/// Where the folder of a cluster is.
+/// The folder that contains a cluster.
 enum Home {
-    /// It goes with the cluster.
+    /// Removed with the cluster.
     Own(TempDir),
-    /// Somebody else cares for it.
+    /// Owned by the caller.
     Lent(PathBuf),
 }
 
@@ -47,7 +47,6 @@ impl Home {
 /// What `zonemq status --json` prints.
 #[derive(Debug, Deserialize)]
 pub struct Status {
-    /// The cluster's name.
     pub cluster: String,
     /// One for each node, in the order of the ids.
     pub nodes: Vec<NodeStatus>,
@@ -60,9 +59,8 @@ pub struct Status {
 pub struct QueueGroup {
     /// The node that leads it with a majority.
     pub leader: Option<u64>,
-    /// Its voters.
     pub voters: BTreeSet<u64>,
-    /// Nodes that come or go.
+    /// Nodes that are being added or removed.
     pub learners: BTreeSet<u64>,
     /// The nodes that should vote; the first one should lead.
     pub wanted: Vec<u64>,
@@ -77,30 +75,23 @@ pub struct QueueGroup {
 pub struct NodeStatus {
     /// Counted from 1.
     pub id: u64,
-    /// Its zone.
     pub zone: String,
-    /// Its process, while it lives.
+    /// `None` if the node is dead.
     pub pid: Option<i32>,
-    /// Where clients reach it.
     pub api: SocketAddr,
-    /// Whether its process lives.
     pub alive: bool,
     /// Its role in the Raft group, if it answers.
     pub role: Option<String>,
-    /// Its Raft term.
     pub term: Option<u64>,
-    /// Of a leader: whether a majority answers it.
+    /// For a leader: whether a majority responds to it.
     pub hears_majority: Option<bool>,
-    /// Its last log index.
     pub last_log_index: Option<u64>,
-    /// Up to where it knows the log to be committed.
     pub committed_index: Option<u64>,
-    /// Up to where it has applied the log.
     pub applied_index: Option<u64>,
 }
 
 impl Status {
-    /// The node that leads: of those that believe so, the one in the latest term.
+    /// The leader with the highest term.
     pub fn leader(&self) -> Option<&NodeStatus> {
         self.nodes
             .iter()
@@ -108,7 +99,7 @@ impl Status {
             .max_by_key(|node| node.term)
     }
 
-    /// Whether all nodes live, one leads, and all have applied what it committed.
+    /// Whether all nodes are in the leader's term, and have applied its committed entries.
     pub fn all_caught_up(&self) -> bool {
         let Some(leader) = self.leader() else {
             return false;
@@ -137,7 +128,7 @@ impl TestCluster {
         TestCluster::start_at(Home::Lent(home.to_owned()), arguments)
     }
 
-    /// Starts a new cluster with another program, an earlier release. It does not end with its starter.
+    /// Starts a detached cluster with another program, such as an earlier release.
     pub fn started_by(program: &Path) -> TestCluster {
         TestCluster::started_in_zones(program, "a,b,c")
     }
@@ -180,7 +171,7 @@ impl TestCluster {
         });
     }
 
-    /// Runs `zonemq up` on the folder and waits until it says that the cluster is ready.
+    /// Runs `zonemq up` on the folder, and waits until the cluster is ready.
     pub fn up(&mut self, arguments: &[&str]) {
         assert!(self.up.is_none(), "the cluster runs already");
         let mut up = Command::new(binary::path())
@@ -216,19 +207,19 @@ impl TestCluster {
         assert!(ended.status.success(), "up: {ended:?}");
     }
 
-    /// Breaks or mends nodes: `zonemq fault ACTION TARGET`, without a look at what follows.
+    /// Runs `zonemq fault ACTION TARGET` without waiting for its effect.
     pub fn fault(&self, action: &str, target: &str) {
         self.stdout(&["fault", action, target, "--no-watch"]);
     }
 
-    /// Does what `zonemq fault WORDS` does, and returns what it tells as JSON.
+    /// Runs `zonemq fault WORDS --json`, which must succeed, and returns its JSON.
     pub fn told(&self, words: &str) -> Value {
         let output = self.fault_words(words);
         assert!(output.status.success(), "fault {words}: {output:?}");
         serde_json::from_slice(&output.stdout).expect("it prints JSON")
     }
 
-    /// The same, however it ends.
+    /// Runs `zonemq fault WORDS --json`, which may fail.
     pub fn fault_words(&self, words: &str) -> Output {
         let words: Vec<&str> = words.split_whitespace().collect();
         self.zonemq(&[&["fault"], &words[..], &["--json"]].concat())
@@ -245,7 +236,7 @@ impl TestCluster {
         self.caught_up().await;
     }
 
-    /// Moves the clock of the queues forward, through this node's administration.
+    /// Advances the clock of the queues through this node's admin API.
     pub async fn advance_clock(&self, id: u64, by: Duration) {
         let advance = serde_json::json!({ "millis": by.as_millis() });
         let url = format!("http://{}/admin/clock/advance", self.api(id));
@@ -254,7 +245,7 @@ impl TestCluster {
         assert!(answer.status().is_success(), "advance: {answer:?}");
     }
 
-    /// What a node answers at a path of health: the status, and the words.
+    /// The status and the body of a node's health endpoint.
     pub async fn health(&self, id: u64, path: &str) -> (u16, String) {
         let answer = reqwest::get(format!("http://{}{path}", self.api(id))).await;
         let answer = answer.expect("the node answers");
@@ -262,7 +253,7 @@ impl TestCluster {
         (status, answer.text().await.expect("words"))
     }
 
-    /// What all nodes together say of a metric, whatever its labels.
+    /// The sum of a metric over all nodes and labels.
     pub async fn metric(&self, name: &str) -> f64 {
         let mut sum = 0.0;
         for node in self.status().nodes {
@@ -278,7 +269,7 @@ impl TestCluster {
         sum
     }
 
-    /// Where clients reach this node, counted from 1.
+    /// The API address of a node. Ids start at 1.
     pub fn api(&self, id: u64) -> SocketAddr {
         let mut apis = self.apis.lock().expect("no panic");
         if !apis.contains_key(&id) {
@@ -306,7 +297,7 @@ impl TestCluster {
         binary::run_of(program, &[arguments, &["--data", &data]].concat())
     }
 
-    /// Ends a node in good order, as a supervisor does, and waits until it is gone.
+    /// Stops a node with SIGTERM, and waits until it has exited.
     pub async fn end(&self, id: u64) {
         let status = self.status();
         let pid = status.nodes.iter().find(|node| node.id == id);
@@ -319,7 +310,7 @@ impl TestCluster {
         self.wait_until("the node is gone", is_gone).await;
     }
 
-    /// What the nodes say about themselves.
+    /// The result of `zonemq status --json`.
     pub fn status(&self) -> Status {
         serde_json::from_str(&self.stdout(&["status", "--json"])).expect("the documented JSON")
     }
@@ -330,12 +321,12 @@ impl TestCluster {
             .await
     }
 
-    /// Waits until the status is like this, and returns it.
+    /// Polls the status until the condition holds, and returns it.
     pub async fn wait_until(&self, what: &str, is_so: impl Fn(&Status) -> bool) -> Status {
         let deadline = Instant::now() + UP_WITHIN;
         loop {
             let status = self.status();
-            // Looking stops the runtime of this test. Its clients see only now which of their connections have ended.
+            // `status` blocks the runtime. Yielding lets clients notice which connections have closed.
             tokio::task::yield_now().await;
             if is_so(&status) {
                 return status;
@@ -348,7 +339,7 @@ impl TestCluster {
         }
     }
 
-    /// The node that leads, as soon as there is one.
+    /// Waits for a leader, and returns its id.
     pub async fn leader(&self) -> u64 {
         let status = self
             .wait_until("a node leads", |status| status.leader().is_some())
@@ -392,7 +383,7 @@ impl Drop for TestCluster {
                 show_end_of(&self.node_folder(id).join("node.log"));
             }
         }
-        // The kernel's locks say which processes are ours; none is met by an old number.
+        // `status` finds processes by their file locks, so a reused process id is never killed.
         let output = self.zonemq(&["status", "--json"]);
         if let Ok(status) = serde_json::from_slice::<Status>(&output.stdout) {
             for pid in status.nodes.iter().filter_map(|node| node.pid) {
@@ -407,7 +398,7 @@ impl Drop for TestCluster {
 }
 
 fn show_end_of(log: &Path) {
-    // The backtrace of a panic, and what was before it.
+    // Enough for the backtrace of a panic and the lines before it.
     const LINES: usize = 60;
     let text = std::fs::read_to_string(log).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();

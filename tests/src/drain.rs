@@ -1,4 +1,4 @@
-//! Empties a queue, and compares what came out with what went in.
+//! Drains a queue, and compares the received messages with the acknowledged sends.
 
 use std::collections::BTreeMap;
 
@@ -57,7 +57,7 @@ async fn drain_by_one(client: &Client, queue_url: &str) -> Vec<(String, String)>
     }
 }
 
-/// Every acknowledged message came out once, exactly as sent, and nothing else did.
+/// Asserts that each acknowledged message was received exactly once and unchanged, and that nothing else was received.
 pub fn assert_exactly_as_sent(acknowledged: &[Acknowledged], received: &[(String, String)]) {
     let sent: BTreeMap<&str, &str> = acknowledged
         .iter()
@@ -85,7 +85,7 @@ pub fn assert_exactly_as_sent(acknowledged: &[Acknowledged], received: &[(String
     assert!(unknown.is_empty(), "never acknowledged: {unknown:?}");
 }
 
-/// Nothing is visible, in flight or delayed.
+/// Asserts that no message is visible, in flight or delayed.
 pub async fn assert_empty(client: &Client, queue_url: &str) {
     let queue = Queue {
         client: client.clone(),

@@ -1,4 +1,4 @@
-//! A cluster to be broken, with a queue whose sends show what is.
+//! A cluster for fault injection, with a queue whose sends show the effects of faults.
 
 use std::time::{Duration, Instant};
 
@@ -9,26 +9,25 @@ use serde_json::Value;
 use crate::client::{connect_for, create_queue};
 use crate::cluster::{Status, TestCluster};
 
-/// Longer than any send takes that is not held up on purpose, and than a request's timeout.
+/// Longer than an undisturbed send, and than the server's request timeout.
 pub const PROMPT: Duration = Duration::from_secs(4);
-/// Until connections that lost something are given up, and a little more.
+/// A little longer than it takes to give up a connection that loses data.
 pub const SOON: Duration = Duration::from_secs(10);
 const ASK_EVERY: Duration = Duration::from_millis(20);
 
 /// A cluster with one queue, whose requests wait 2 s for a majority.
 pub struct FaultSite {
-    /// The cluster.
     pub cluster: TestCluster,
-    /// The queue.
+    /// The URL of the queue.
     pub url: String,
-    /// Who led before the fault.
+    /// The leader before the first fault.
     pub leader: u64,
     /// The others, in the order of their ids.
     pub followers: [u64; 2],
 }
 
 impl FaultSite {
-    /// Starts one.
+    /// Starts the cluster, and waits until all nodes have caught up.
     pub async fn new() -> FaultSite {
         let cluster = TestCluster::start_with(&["--request-timeout", "2s"]);
         let url = create_queue(&cluster.client(1), "work").await;
@@ -42,12 +41,12 @@ impl FaultSite {
         }
     }
 
-    /// A client of a node, which gives up after a moment.
+    /// A client of a node, with a timeout for each request.
     pub fn client(&self, id: u64, patience: Duration) -> Client {
         connect_for(self.cluster.api(id), patience)
     }
 
-    /// Sends one message through a node: how long it took, or why not.
+    /// Sends one message through a node, and returns the latency or the error.
     pub async fn send(&self, through: u64, patience: Duration) -> Result<Duration, String> {
         let client = self.client(through, patience);
         let began = Instant::now();
@@ -57,7 +56,7 @@ impl FaultSite {
             .map_err(|error| DisplayErrorContext(&error).to_string())
     }
 
-    /// How long so many acknowledged sends through a node took, from the shortest to the longest.
+    /// The sorted latencies of this many successful sends through a node.
     pub async fn sends(&self, through: u64, count: usize) -> Vec<Duration> {
         let mut took = Vec::new();
         let until = Instant::now() + 6 * SOON;
@@ -80,7 +79,7 @@ impl FaultSite {
         }
     }
 
-    /// Waits until all nodes have what is committed, and serve.
+    /// Waits until all nodes have caught up and accept sends.
     pub async fn wait_until_whole(&self) {
         let wait = self.cluster.wait_until("whole", Status::all_caught_up);
         wait.await;
@@ -98,12 +97,12 @@ impl FaultSite {
         }
     }
 
-    /// Undoes what was told.
+    /// Removes a fault, given the JSON of its injection.
     pub fn undo(&self, told: &Value) {
         self.cluster.told(&format!("undo {}", told["number"]));
     }
 
-    /// Sends through the leader, and checks that this node does not hear of it.
+    /// Sends through the leader, and asserts that this node does not apply the messages.
     pub async fn leaves_behind(&self, node: u64) {
         for _ in 0..3 {
             let sent = self.send(self.leader, SOON).await;
@@ -124,13 +123,13 @@ fn all_but(leader: u64) -> [u64; 2] {
     followers.try_into().expect("three nodes")
 }
 
-/// Checks that what was predicted was seen.
+/// Asserts that the observed effect of a fault matches its prediction.
 pub fn assert_expected(told: &Value) {
     assert_eq!(told["observation"]["as_expected"], true, "{told:#}");
     println!("{}: {}", told["fault"], told["observation"]);
 }
 
-/// A request that waited for its time was not acknowledged.
+/// Asserts that a send failed with status 503.
 pub fn assert_unavailable(sent: &Result<Duration, String>) {
     let why = sent.as_ref().expect_err("nothing was acknowledged");
     assert!(why.contains("503"), "{why}");

@@ -3,6 +3,11 @@
 //! Start with [`cluster::TestCluster`], which runs the built `zonemq` program as a user would. [`client`] creates SDK
 //! clients that never retry, and [`raw_http`] talks to a node without an SDK.
 
+#![allow(
+    missing_docs,
+    reason = "a comment on plain data would only repeat its name"
+)]
+
 pub mod binary;
 pub mod client;
 pub mod cluster;

@@ -1,4 +1,4 @@
-//! The pictures of a cluster that a node pushes to consoles.
+//! Reads the views of the cluster that a node pushes to consoles as server-sent events.
 
 use std::time::{Duration, Instant};
 
@@ -10,14 +10,14 @@ use crate::cluster::TestCluster;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The pictures that a node pushes.
+/// An open stream of `/console/events`.
 pub struct Pictures {
     answer: Response,
     part: String,
 }
 
 impl Pictures {
-    /// Asks a node for them.
+    /// Opens the stream of a node.
     pub async fn of(cluster: &TestCluster, id: u64) -> Pictures {
         let answer = reqwest::get(format!("http://{}/console/events", cluster.api(id))).await;
         let answer = answer.expect("the node answers");
@@ -28,7 +28,7 @@ impl Pictures {
         }
     }
 
-    /// The next one.
+    /// Waits for the next view.
     pub async fn next(&mut self) -> Value {
         loop {
             if let Some(end) = self.part.find("\n\n") {
@@ -43,7 +43,7 @@ impl Pictures {
         }
     }
 
-    /// The first picture that is like this.
+    /// Waits for the first view that meets the condition.
     pub async fn until(&mut self, what: &str, is_so: impl Fn(&Value) -> bool) -> Value {
         let deadline = Instant::now() + PATIENCE;
         loop {

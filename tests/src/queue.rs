@@ -1,4 +1,4 @@
-//! A queue as one client sees it: the SDK's calls with the queue's URL filled in.
+//! Shorthands for the SDK's calls on one queue.
 
 use aws_sdk_sqs::Client;
 use aws_sdk_sqs::operation::receive_message::builders::ReceiveMessageFluentBuilder;
@@ -9,20 +9,15 @@ use aws_sdk_sqs::types::{Message, MessageSystemAttributeName, QueueAttributeName
 /// A queue, reached through one client.
 #[derive(Clone, Debug)]
 pub struct Queue {
-    /// Who calls.
     pub client: Client,
-    /// What the cluster calls it.
     pub url: String,
 }
 
 /// How many messages a queue holds, by the state they are in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counts {
-    /// Ready to be received.
     pub visible: u64,
-    /// Received and not yet deleted.
     pub in_flight: u64,
-    /// Not yet to be received for the first time.
     pub delayed: u64,
 }
 
@@ -30,7 +25,7 @@ impl Counts {
     /// No message at all.
     pub const NONE: Counts = Counts::visible(0);
 
-    /// So many messages, all ready to be received.
+    /// Only visible messages.
     pub const fn visible(visible: u64) -> Counts {
         Counts {
             visible,
@@ -58,7 +53,7 @@ impl Queue {
         }
     }
 
-    /// Creates a FIFO queue with these attributes, too.
+    /// Creates a FIFO queue with these additional attributes.
     pub async fn create_fifo(
         client: &Client,
         name: &str,
@@ -77,13 +72,13 @@ impl Queue {
         }
     }
 
-    /// The beginning of a send.
+    /// A request builder for a send.
     pub fn message(&self, body: impl Into<String>) -> SendMessageFluentBuilder {
         let send = self.client.send_message().queue_url(&self.url);
         send.message_body(body)
     }
 
-    /// The beginning of a receive that asks for all system attributes.
+    /// A request builder for a receive with all system attributes.
     pub fn receiver(&self) -> ReceiveMessageFluentBuilder {
         self.client
             .receive_message()
@@ -91,19 +86,19 @@ impl Queue {
             .message_system_attribute_names(MessageSystemAttributeName::All)
     }
 
-    /// Sends a message of a standard queue.
+    /// Sends a message to a standard queue.
     pub async fn send(&self, body: &str) -> SendMessageOutput {
         self.message(body).send().await.expect("sent")
     }
 
-    /// Sends a message of a group.
+    /// Sends a message to a FIFO queue.
     pub async fn send_to(&self, group: &str, body: &str, deduplication: &str) -> SendMessageOutput {
         let send = self.message(body).message_group_id(group);
         let send = send.message_deduplication_id(deduplication).send();
         send.await.expect("sent")
     }
 
-    /// Receives what is there now, up to ten messages.
+    /// A short poll for up to ten messages.
     pub async fn receive(&self) -> Vec<Message> {
         let receive = self.receiver().max_number_of_messages(10).send();
         receive
@@ -113,21 +108,21 @@ impl Queue {
             .unwrap_or_default()
     }
 
-    /// Receives the one message that is there.
+    /// A short poll that must return exactly one message.
     pub async fn receive_one(&self) -> Message {
         let mut received = self.receive().await;
         assert_eq!(received.len(), 1, "one message is there: {received:#?}");
         received.remove(0)
     }
 
-    /// Deletes a delivery.
+    /// Deletes a received message.
     pub async fn delete(&self, delivery: &Message) {
         let handle = delivery.receipt_handle().expect("a handle");
         let delete = self.client.delete_message().queue_url(&self.url);
         delete.receipt_handle(handle).send().await.expect("deleted");
     }
 
-    /// Makes a delivery's message visible after so many seconds.
+    /// Changes the visibility timeout of a received message.
     pub async fn change_visibility(&self, delivery: &Message, seconds: i32) {
         self.client
             .change_message_visibility()
@@ -189,7 +184,7 @@ pub fn system<'m>(message: &'m Message, name: &MessageSystemAttributeName) -> &'
     value.unwrap_or_else(|| panic!("{name} is told"))
 }
 
-/// A sequence number as a number: as texts, they would sort wrongly once they grow longer.
+/// Parses a sequence number, because strings of different lengths would sort incorrectly.
 pub fn sequence(number: &str) -> u128 {
     number.parse().expect("a sequence number is a number")
 }

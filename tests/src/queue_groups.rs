@@ -88,7 +88,7 @@ impl BusyQueues {
     }
 }
 
-/// Queues, and what they have acknowledged.
+/// Queues with their acknowledged messages.
 pub struct FilledQueues(Vec<(String, Outcome)>);
 
 impl FilledQueues {
@@ -100,7 +100,7 @@ impl FilledQueues {
             .sum()
     }
 
-    /// Empties the queues, which must hold exactly that.
+    /// Drains the queues, which must contain exactly the acknowledged messages.
     pub async fn drain(self, clients: &[Client]) {
         let mut draining = tokio::task::JoinSet::new();
         for (url, sent) in self.0 {

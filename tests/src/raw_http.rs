@@ -1,4 +1,4 @@
-//! A node's API without an SDK between, for requests that no SDK would send.
+//! Calls a node's API without an SDK: for SNS, and for requests that no SDK would send.
 
 use std::net::SocketAddr;
 
@@ -19,17 +19,16 @@ pub const FORM: &str = "application/x-www-form-urlencoded";
 #[derive(Debug)]
 pub struct Api {
     http: reqwest::Client,
-    /// Where it is.
     pub address: SocketAddr,
 }
 
 impl Api {
-    /// That of this node, counted from 1.
+    /// The API of a node. Ids start at 1.
     pub fn of(cluster: &TestCluster, id: u64) -> Api {
         Api::at(cluster.api(id))
     }
 
-    /// That at this address.
+    /// The API at this address.
     pub fn at(address: SocketAddr) -> Api {
         Api {
             http: reqwest::Client::new(),
@@ -37,7 +36,7 @@ impl Api {
         }
     }
 
-    /// The same for a caller with this access key and region. Its signatures are not valid.
+    /// A client that claims this access key, region and service. Its signatures are not valid.
     #[must_use]
     pub fn claiming(&self, access_key: &str, region: &str, service: &str) -> Api {
         let scope = format!("{access_key}/20261226/{region}/{service}/aws4_request");
@@ -55,14 +54,14 @@ impl Api {
         self.json(operation, input.to_string()).await
     }
 
-    /// The status and the body of a path of the node itself.
+    /// The status and the body of a path outside SQS and SNS.
     pub async fn page(&self, method: Method, path: &str) -> (u16, String) {
         let response = self.request(method, path).send().await.expect("an answer");
         let status = response.status().as_u16();
         (status, response.text().await.expect("a body"))
     }
 
-    /// The beginning of a request.
+    /// A request builder for a path.
     pub fn request(&self, method: Method, path: &str) -> reqwest::RequestBuilder {
         let url = format!("http://{}{path}", self.address);
         self.http.request(method, url)
@@ -145,20 +144,20 @@ impl Api {
         self.sns(action, &all).await
     }
 
-    /// Sends these bytes on a connection of their own, and returns all that comes back.
+    /// Sends raw bytes on a new connection, and returns the whole response.
     pub async fn exchange(&self, request: &[u8]) -> String {
         let mut connection = self.connect_and_send(request).await;
         read_to_end(&mut connection).await
     }
 
-    /// Sends these bytes, says that nothing follows, and returns all that comes back.
+    /// Sends raw bytes, closes the sending half of the connection, and returns the whole response.
     pub async fn break_off(&self, request: &[u8]) -> String {
         let mut connection = self.connect_and_send(request).await;
         connection.shutdown().await.expect("said");
         read_to_end(&mut connection).await
     }
 
-    /// Sends these bytes, and goes without waiting for an answer.
+    /// Sends raw bytes, and disconnects without reading the response.
     pub async fn send_and_go(&self, request: &[u8]) {
         drop(self.connect_and_send(request).await);
     }
@@ -177,18 +176,15 @@ async fn read_to_end(connection: &mut TcpStream) -> String {
     answer
 }
 
-/// What came back. That a request has an id is so for all.
+/// A response of SQS or SNS.
 #[derive(Debug)]
 pub struct Answer {
-    /// The status code.
     pub status: u16,
-    /// All headers.
     pub headers: HeaderMap,
-    /// The whole body.
     pub body: String,
 }
 
-/// Sends a request. Whatever comes back has the id of the request.
+/// Sends a request, and asserts that the response has a request id.
 pub async fn answer(request: reqwest::RequestBuilder) -> Answer {
     let response = request.send().await.expect("an answer");
     let answer = Answer {
@@ -220,7 +216,7 @@ impl Answer {
         serde_json::from_str(&self.ok().body).unwrap_or_else(|_| panic!("no JSON: {self:#?}"))
     }
 
-    /// It is this error of AWS JSON: the shape's name, the code that SDKs report, the status.
+    /// Asserts an AWS JSON error with this shape, SDK error code and status.
     pub fn assert_json_error(&self, shape: &str, code: &str, status: u16) {
         assert_eq!(self.status, status, "{self:#?}");
         assert_eq!(self.header("content-type"), JSON);
@@ -235,7 +231,7 @@ impl Answer {
         assert!(body["message"].is_string(), "{self:#?}");
     }
 
-    /// It is this error of the query protocol.
+    /// Asserts an error of the query protocol.
     pub fn assert_xml_error(&self, code: &str, status: u16) {
         assert_eq!(self.status, status, "{self:#?}");
         assert_eq!(self.header("content-type"), "text/xml");

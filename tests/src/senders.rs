@@ -1,4 +1,4 @@
-//! A steady load of sends that remembers every acknowledgement and every error.
+//! A steady load of sends through the SDK, which records every acknowledgement and every error.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -9,14 +9,12 @@ use aws_sdk_sqs::error::DisplayErrorContext;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// A send that the cluster answered with success.
+/// A successful send.
 #[derive(Clone, Debug)]
 pub struct Acknowledged {
-    /// What was sent.
     pub body: String,
-    /// The id that the cluster gave it.
     pub message_id: String,
-    /// When the answer came.
+    /// When the response arrived.
     pub at: Instant,
 }
 
@@ -28,12 +26,11 @@ pub struct Senders {
     acknowledgements: watch::Receiver<usize>,
 }
 
-/// What a load came to.
+/// The results of a load.
 #[derive(Debug, Default)]
 pub struct Outcome {
-    /// All sends that were acknowledged, in the order of the answers.
+    /// In the order of the responses.
     pub acknowledged: Vec<Acknowledged>,
-    /// All errors, in words.
     pub errors: Vec<String>,
 }
 
@@ -54,7 +51,7 @@ impl Senders {
             tasks.spawn(async move {
                 while !stop.load(Ordering::Relaxed) {
                     let number = NEXT_BODY.fetch_add(1, Ordering::Relaxed);
-                    // Not only ASCII: exactly as sent means every byte.
+                    // Non-ASCII characters show that every byte is preserved.
                     let body = format!("message {number} · naïve ✓");
                     let sent = client
                         .send_message()
@@ -103,17 +100,17 @@ impl Senders {
         .expect("the senders send");
     }
 
-    /// Lets each sender finish its last send, and says what came of all.
+    /// Lets each sender finish its last send, and returns the results.
     pub async fn finish(self) -> Outcome {
         self.stop.store(true, Ordering::Relaxed);
-        // A panic of a sender is a panic of the test.
+        // Propagates panics of the senders.
         self.tasks.join_all().await;
         std::mem::take(&mut *lock(&self.seen))
     }
 }
 
 impl Outcome {
-    /// The longest time without an acknowledgement from one that came before `since` on.
+    /// The longest gap between two acknowledgements, starting with the last one before `since`.
     pub fn longest_gap(&self, since: Instant) -> Duration {
         let first = self
             .acknowledged

@@ -1,4 +1,4 @@
-//! One `zonemq node` that is a cluster by itself, started as a service manager would start it.
+//! A single-node cluster, started with `zonemq node` as a service manager would start it.
 
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener};
@@ -13,9 +13,7 @@ use crate::binary;
 #[derive(Debug)]
 pub struct SingleNode {
     home: TempDir,
-    /// The address for clients.
     pub api: SocketAddr,
-    /// The process.
     pub process: Child,
 }
 
@@ -45,7 +43,7 @@ impl SingleNode {
         self.home.path().join(name)
     }
 
-    /// How often its log contains these words.
+    /// How often this text occurs in the node's log.
     pub fn says(&self, words: &str) -> usize {
         let log = fs::read_to_string(self.file("log")).expect("a log");
         log.matches(words).count()

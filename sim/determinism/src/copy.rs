@@ -1,5 +1,4 @@
-//! Copies of the whole process: each goes on from the same moment, to the byte, and none knows of
-//! what another does.
+//! Forks the process, so that independent trials continue from exactly the same state.
 
 use std::io::{self, BufRead, BufReader, PipeReader, PipeWriter};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// The exit code of a copy that panicked.
 const PANICKED: i32 = 101;
 
-/// A copy of this process that is at work. What it writes can be read here, line by line.
+/// A running fork of this process, whose output can be read line by line.
 #[derive(Debug)]
 pub struct ProcessCopy {
     id: libc::pid_t,
@@ -15,10 +14,10 @@ pub struct ProcessCopy {
 }
 
 impl ProcessCopy {
-    /// Copies this process, which must have one thread only. The copy does its work, writes what
-    /// it has to tell, and ends; it also ends with the process that it was copied from.
+    /// Forks this process, which must be single-threaded. The child runs `work` and exits. It also exits if the parent
+    /// dies.
     pub fn begin(work: impl FnOnce(&mut PipeWriter)) -> io::Result<ProcessCopy> {
-        // A copy has one thread; what others held locked would stay so for ever.
+        // The child has one thread, so locks of other threads would never be released.
         if std::fs::read_dir("/proc/self/task")?.count() != 1 {
             let problem = "a process with several threads cannot be copied";
             return Err(io::Error::other(problem));
@@ -47,14 +46,14 @@ impl ProcessCopy {
         }
     }
 
-    /// The next line that it writes; `None` when it has no more to tell.
+    /// The next line of the child's output, or `None` at its end.
     pub fn next_line(&mut self) -> io::Result<Option<String>> {
         let mut line = String::new();
         let length = self.told.read_line(&mut line)?;
         Ok((length > 0).then(|| line.trim_end_matches('\n').to_owned()))
     }
 
-    /// Waits for its end, which must be a good one.
+    /// Waits for the child, which must exit with code 0.
     pub fn finish(self) -> io::Result<()> {
         let mut status = 0;
         loop {

@@ -1,13 +1,12 @@
-//! Takes the system's randomness and clock away from a simulated process.
+//! Replaces the system's random numbers and clock in a simulated process.
 //!
-//! Libraries below the node draw random numbers (openraft's election time-outs, the keys of
-//! `HashMap`, tokio's `select!`) and read the time (the `Date` header). Linked into a program, this
-//! crate answers `getrandom`, `getentropy` and `clock_gettime` in the C library's place: like the
-//! system at first, and from a seed and a simulated clock once [`begin`] was called.
+//! Libraries use random numbers (openraft's election timeouts, the keys of `HashMap`, tokio's `select!`) and read the
+//! time (the `Date` header). This crate overrides `getrandom`, `getentropy` and `clock_gettime` of the C library. They
+//! behave normally until [`begin`] is called, and then use a seed and a simulated clock.
 //!
-//! A [`ProcessCopy`] gives one simulated past another future.
+//! A [`ProcessCopy`] continues a simulation in a fork.
 //!
-//! Never link it into the server.
+//! Never link this crate into the server.
 
 mod copy;
 #[cfg(target_os = "linux")]

@@ -1,4 +1,4 @@
-//! The functions that take the place of those of the C library, which can be done only on Linux.
+//! Overrides functions of the C library, which is possible only on Linux.
 
 use std::ffi::{c_int, c_long, c_uint, c_void};
 use std::sync::atomic::Ordering;

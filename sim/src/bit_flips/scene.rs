@@ -88,7 +88,7 @@ impl Scripted for Scene {
 }
 
 impl Scene {
-    /// Runs all chapters of the story with an election between them, and kills the node.
+    /// Runs all steps of the setup with an election between them, and kills the node.
     pub(super) fn play(node: &str, seed: u64, observer: Observer) -> anyhow::Result<Scene> {
         run::watch_panics();
         let (sim, size) = (run::simulation(seed), Size::default());

@@ -42,7 +42,7 @@ pub(super) struct Story {
 }
 
 impl Story {
-    /// Starts the client on its host. It waits for its first chapter.
+    /// Starts the client on its host, where it waits for its first step.
     pub(super) fn start(cluster: &mut Cluster, seed: u64) -> Story {
         let recorder = workload::recorder();
         let (chapter, chapters) = watch::channel(None);
@@ -75,12 +75,12 @@ impl Story {
         }
     }
 
-    /// Starts a chapter.
+    /// Starts a step.
     pub(super) fn begin(&self, chapter: Chapter) {
         self.chapter.send_replace(Some(chapter));
     }
 
-    /// Whether the client has finished this chapter.
+    /// Whether the client has finished this step.
     pub(super) fn is_done(&self, chapter: Chapter) -> bool {
         *self.done.borrow() == Some(chapter)
     }

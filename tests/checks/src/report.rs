@@ -1,10 +1,9 @@
-//! Figures as they are measured, each held against what it must be.
+//! Prints the results of a check, and compares each with its target.
 
 use std::fmt::Display;
 use std::time::Duration;
 
-/// The lines of one check. Each is printed when it is known: a check of half an hour that fails at
-/// its end has told what it saw.
+/// The results of one check. Each is printed at once, so a long check that fails late still shows its earlier results.
 #[derive(Debug)]
 pub struct Report {
     figures: u32,
@@ -12,7 +11,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// An empty report, whose head is printed.
+    /// Prints the title and the header of the table.
     pub fn begin(title: &str) -> Report {
         println!("{title}");
         line("check", "figure", "seen", "");
@@ -22,7 +21,7 @@ impl Report {
         }
     }
 
-    /// A figure that must hold.
+    /// Adds a result with its target, and whether it meets the target.
     pub fn figure(&mut self, check: &str, figure: impl Display, seen: impl Display, holds: bool) {
         self.figures += 1;
         let seen = seen.to_string();
@@ -37,24 +36,24 @@ impl Report {
         }
     }
 
-    /// A number that must not exceed this one.
+    /// Adds a number with its upper limit.
     pub fn at_most(&mut self, check: &str, limit: f64, seen: f64, unit: &str) {
         let figure = format!("at most {} {unit}", Short(limit));
         let holds = seen <= limit;
         self.figure(check, figure, format!("{} {unit}", Short(seen)), holds);
     }
 
-    /// Something worth knowing that nothing is asked of.
+    /// Adds a result that has no target.
     pub fn note(&mut self, check: &str, seen: impl Display) {
         line(check, "-", &seen.to_string(), "");
     }
 
-    /// What was missed, one figure each.
+    /// One line for each missed target.
     pub fn missed(&self) -> &[String] {
         &self.missed
     }
 
-    /// Tells the verdict, and whether every figure holds. A check without figures shows nothing.
+    /// Prints the verdict, and returns whether all targets were met. A report without results fails.
     pub fn end(&self) -> bool {
         let (figures, missed) = (self.figures, self.missed.len());
         if missed == 0 && figures > 0 {
@@ -70,7 +69,7 @@ fn line(check: &str, figure: &str, seen: &str, verdict: &str) {
     println!("{check:<52} {figure:<24} {seen:<24} {verdict}");
 }
 
-/// A number with as many digits as tell something.
+/// A number with decimals only if it is below ten.
 struct Short(f64);
 
 impl Display for Short {
@@ -80,13 +79,12 @@ impl Display for Short {
     }
 }
 
-/// Bytes in MiB.
 #[expect(clippy::cast_precision_loss, reason = "far below 2^52 bytes")]
 pub fn mib(bytes: u64) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }
 
-/// So many of something in a second.
+/// A count per second.
 #[expect(clippy::cast_precision_loss, reason = "far below 2^52 messages")]
 pub fn rate(count: u64, took: Duration) -> f64 {
     count as f64 / took.as_secs_f64()

@@ -25,8 +25,8 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     ("events", "events"),
 ];
-/// The same for a load, after which the log does not tell of other requests any more, and for faults. All that inject one
-/// print the same keys.
+/// The same for a benchmark, which pushes other requests out of the log, and for faults. All fault commands print the
+/// same keys.
 const FAULTS: &[(&str, &str)] = &[
     (
         "bench --json",
@@ -54,7 +54,7 @@ const FAULTS: &[(&str, &str)] = &[
     ("fault heal --json", "fault heal --json"),
 ];
 const INJECT: &str = "fault ACTION --json";
-/// Clusters that tell where they are, and end with their input.
+/// Commands that start a cluster, print its address, and stop when standard input closes.
 const STARTS: &[(&str, &str)] = &[
     ("up --json", "up --port 0 --zones a --temporary --json"),
     (

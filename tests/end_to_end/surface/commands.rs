@@ -1,4 +1,4 @@
-//! Commands, as their help texts describe them.
+//! Lists the commands, flags, variables and exit codes in the help texts.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ pub(super) fn describe(command: &str, lines: &mut BTreeSet<String>) {
 fn subcommands(help: &str) -> Vec<&str> {
     let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
     let list = list.take_while(|line| !line.is_empty());
-    // A command is two spaces from the edge, and its description further.
+    // Commands are indented by two spaces, and descriptions by more.
     let commands = list.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
     let names = commands.filter_map(|line| line.split_whitespace().next());
     names.filter(|name| *name != "help").collect()
@@ -37,7 +37,7 @@ fn subcommands(help: &str) -> Vec<&str> {
 
 fn flags_and_variables(help: &str) -> impl Iterator<Item = &str> {
     help.lines().flat_map(|line| {
-        // Descriptions are further from the edge.
+        // Descriptions are indented further.
         let is_option = line.trim_start().starts_with('-') && !line.starts_with("        ");
         let mut words = line.split(|letter| !is_part_of_name(letter));
         let flag = words.find(|word| word.starts_with("--") && is_option);

@@ -1,4 +1,4 @@
-//! What a cluster holds, so that its answers have all of their keys.
+//! Fills a cluster with enough data for every optional JSON key to appear.
 
 use std::fs;
 use std::path::Path;
@@ -110,7 +110,7 @@ impl Content {
     }
 }
 
-/// Curves have no numbers until the nodes have recorded the queues, which they do every few seconds.
+/// The history of a queue is empty until the nodes sample it, which they do every few seconds.
 async fn wait_for_history(cluster: &TestCluster) {
     let api = Api::of(cluster, cluster.leader().await);
     let mut polls = tokio::time::interval(Duration::from_millis(100));

@@ -1,4 +1,4 @@
-//! The keys of files that people write. zonemq itself tells them: the error for an unknown key lists the known ones.
+//! Lists the keys of configuration and scenario files, from the error for an unknown key, which names all known ones.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use zonemq_tests::cluster::TestCluster;
 
-/// What operators are given to watch a cluster.
+/// The alerts and the dashboard that are shipped with zonemq.
 const MONITORING: [&str; 2] = [
     include_str!("../../../packaging/monitoring/alerts.yaml"),
     include_str!("../../../packaging/monitoring/dashboard.json"),

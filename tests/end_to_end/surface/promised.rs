@@ -1,4 +1,4 @@
-//! Compares what there is with a list in `tests/surface`.
+//! Compares the current interface with its baseline in `tests/surface`.
 
 use std::collections::BTreeSet;
 use std::fs;

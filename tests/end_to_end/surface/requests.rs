@@ -1,4 +1,4 @@
-//! The JSON of all paths that a node has beside SQS and SNS.
+//! Lists the JSON keys of all HTTP paths outside SQS and SNS.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -93,7 +93,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
         r#"{"action": "drain", "node": 3}"#,
     ),
 ];
-/// It disturbs nobody.
+/// A fault without any effect.
 const FAULT: &str = r#"{"words": "our-fault", "left_millis": 600000, "effects": [
     {"on": "link", "from": 1, "to": 2, "rule":
         {"latency_millis": 1, "jitter_millis": 1, "loss": 0.001, "bytes_per_second": 1000000000}},

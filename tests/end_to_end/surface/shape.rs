@@ -7,7 +7,7 @@ use serde_json::Value;
 /// Names of everything that this test creates begin with it. In JSON, a key with such a name is not part of the shape.
 pub(super) const OURS: &str = "our-";
 
-/// What answers to the same question have in common.
+/// The combined shape of several responses to the same request.
 #[derive(Default)]
 pub(crate) struct Shape {
     /// Paths with types. An array and its elements are `[]`, and keys that are names or numbers are `*`.

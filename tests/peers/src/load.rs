@@ -1,4 +1,4 @@
-//! The same load for every peer: so many clients, each with one message under way.
+//! The load for all brokers: a number of clients, each with one message in flight.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,18 +10,17 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use zonemq_bench::{Results, cpu_seconds, resident_bytes};
 
-/// What is asked of a queue.
+/// The parameters of a load.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Load {
-    /// Messages that are under way at any time.
+    /// Messages in flight at any time.
     pub(crate) in_flight: usize,
-    /// Whether half of the clients receive and acknowledge. Then these messages count.
+    /// Whether half of the clients receive and acknowledge. If so, only received messages are counted.
     pub(crate) receive: bool,
     /// Queues among which the clients are distributed.
     pub(crate) queues: usize,
-    /// Not measured.
     pub(crate) warm_up: Duration,
-    /// Measured.
+    /// The measured time, after the warm-up.
     pub(crate) duration: Duration,
 }
 
@@ -41,11 +40,11 @@ impl Load {
     }
 }
 
-/// What came of it. Latencies are those of sends.
+/// The results of a load. Latencies are those of sends.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Measured {
     pub(crate) seconds: f64,
-    /// Acknowledged in this time.
+    /// Messages that were acknowledged in the measured time.
     pub(crate) messages: u64,
     pub(crate) messages_per_second: f64,
     pub(crate) p50_ms: f64,
@@ -54,7 +53,7 @@ pub(crate) struct Measured {
     pub(crate) server_cpu_seconds: f64,
     /// Of all servers together, at the end.
     pub(crate) server_resident_bytes: u64,
-    /// What the load itself took.
+    /// CPU time of the load generator.
     pub(crate) load_cpu_seconds: f64,
     pub(crate) errors: u64,
     pub(crate) first_error: Option<String>,
@@ -94,8 +93,7 @@ impl Tally {
     }
 }
 
-/// Lets these clients work. All of them live on the thread of the
-/// caller, as those of `zonemq bench` live on one.
+/// Runs the clients on the caller's thread, because `zonemq bench` also uses one thread.
 pub(crate) async fn run(
     senders: Vec<impl Client>,
     receivers: Vec<impl Client>,
@@ -116,7 +114,7 @@ pub(crate) async fn run(
     let servers_before = cpu_seconds(server_pids).context("a server is gone")?;
     let load_before = cpu_seconds(&this).context("this is Linux")?;
     let began = Instant::now();
-    // What went wrong before counts all the same.
+    // Errors during the warm-up count too.
     locked(&tally).latency_micros.reset();
     locked(&receipts).latency_micros.reset();
     tokio::time::sleep(load.duration).await;
@@ -143,7 +141,7 @@ pub(crate) async fn run(
 }
 
 async fn work(mut client: impl Client, tally: Arc<Mutex<Tally>>) {
-    /// A run with an error does not count, but others may want to know how it goes on.
+    /// An error invalidates the run, but the client continues.
     const AFTER_AN_ERROR: Duration = Duration::from_millis(100);
     loop {
         let began = Instant::now();
@@ -183,7 +181,7 @@ fn locked(tally: &Mutex<Tally>) -> MutexGuard<'_, Tally> {
     tally.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A number as a factor.
+/// Converts a count for a division.
 #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
 pub(crate) fn float(number: u64) -> f64 {
     number as f64
@@ -220,7 +218,7 @@ mod tests {
         )
         .await;
         let measured = measured.expect("measured");
-        // Ten turns of eight, less what a busy machine takes, and one turn that began before.
+        // Ten turns of eight clients, fewer on a busy machine, plus one turn that began during the warm-up.
         assert!((8..=88).contains(&measured.messages), "{measured:?}");
         assert!(measured.p50_ms >= 19.9, "{measured:?}");
         assert_eq!(measured.errors, 0);

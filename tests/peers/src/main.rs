@@ -1,11 +1,11 @@
-//! Other queues beside zonemq, on the same machine, under the same load: `scripts/bench-peers`.
+//! Compares zonemq with other brokers on the same machine, under the same load: `scripts/bench-peers`.
 //!
-//! [`rabbitmq`], [`nats`] and [`zonemq`] each start three nodes and take a [`load`]; [`servers`] sees
-//! to it that none outlives this program. [`stage`] lets them take turns, [`record`] makes ratios
-//! of it, and [`table`] tells them.
+//! [`rabbitmq`], [`nats`] and [`zonemq`] each start three nodes and run a [`load`], and [`servers`] ensures that no
+//! process outlives this program. [`rounds`] measures the brokers in turn, [`record`] computes ratios, and [`table`]
+//! prints them.
 //!
-//! Exit codes: 0 zonemq is ahead of all that promise what it promises, 1 it is not, 101 something
-//! broke on the way; 130 and 143 it was interrupted.
+//! Exit codes: 0 zonemq is faster than all brokers with the same durability, 1 it is not, 101 the benchmark itself
+//! failed, 130 and 143 it was interrupted.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -30,34 +30,32 @@ mod zonemq;
 use record::{Record, rows};
 use stage::{Scale, Stage};
 
-/// Measures zonemq beside RabbitMQ and NATS: three nodes each, the same bodies, as many messages
-/// under way.
+/// Compares zonemq with RabbitMQ and NATS, with three nodes each, the same bodies and the same concurrency.
 ///
 /// `ZONEMQ_BIN` names the program under test.
 #[derive(Debug, Parser)]
 #[command(name = "bench-peers")]
 struct Cli {
-    /// Where the record goes, with all that was measured. Everything else is written beside it for
-    /// as long as this runs: it must lie on the disk that is to be measured
+    /// The file for all results. The servers store their data in the same folder, so it must be on the disk that you
+    /// want to measure
     #[arg(long, value_name = "FILE")]
     record: PathBuf,
     /// The folder into which Debian's packages were unpacked
     #[arg(long, value_name = "FOLDER")]
     tools: PathBuf,
-    /// What the sources are called in the record
+    /// The revision of the source code, for the record
     #[arg(long, default_value = "", hide_default_value = true)]
     revision: String,
-    /// One short round, which shows that all of it runs; its figures say nothing and cannot be
-    /// missed
+    /// Only check that the benchmark runs: one short round, which ignores the targets
     #[arg(long, conflicts_with_all = ["rounds", "seconds"])]
     quick: bool,
-    /// How often each is measured; the median counts
+    /// How often each broker is measured; the result is the median
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
-    /// How long each time
+    /// The duration of each measurement
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Messages under way, one load after the other
+    /// Messages in flight; each value is a separate load
     #[arg(long, value_delimiter = ',', value_parser = some, default_values_t = [64, 256])]
     in_flight: Vec<usize>,
     /// Let half of the clients receive and acknowledge, and count these messages
@@ -77,7 +75,7 @@ struct Cli {
     nats_connections: usize,
 }
 
-/// Clients or connections: with none, nothing would be measured.
+/// Parses a number of clients or connections, which must not be zero.
 fn some(word: &str) -> Result<usize, String> {
     match word.parse() {
         Ok(number @ 1..=1000) => Ok(number),
@@ -111,22 +109,22 @@ fn main() -> ExitCode {
     let cli = Cli::parse();
     run(&cli).unwrap_or_else(|error| {
         eprintln!("bench-peers: {error:#}");
-        // Not 1, which is a verdict.
+        // Exit code 1 is reserved for the verdict.
         ExitCode::from(101)
     })
 }
 
 fn run(cli: &Cli) -> anyhow::Result<ExitCode> {
-    // Before any clock runs.
+    // Fails early if the program is missing.
     binary::path();
-    // One thread for the clients of peers: those of zonemq have one, too.
+    // The clients of other brokers get one thread, like those of zonemq.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     runtime.block_on(async {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut hang_up = signal(SignalKind::hangup())?;
-        // Whoever interrupts it drops the clusters, and with them all processes and files.
+        // An interrupt drops the clusters, which stops their processes and removes their files.
         let record = tokio::select! {
             record = measure(cli) => record?,
             _ = tokio::signal::ctrl_c() => return Ok(ExitCode::from(130)),
@@ -149,7 +147,7 @@ async fn measure(cli: &Cli) -> anyhow::Result<Record> {
     std::fs::create_dir_all(beside)
         .with_context(|| format!("{} cannot be made", beside.display()))?;
     let tools = std::path::absolute(&cli.tools)?;
-    // Servers get its paths, and some of them go elsewhere.
+    // Some servers change their working directory, so paths must be absolute.
     let folder = tempfile::tempdir_in(std::path::absolute(beside)?)?;
     let machine = Machine::this(folder.path());
     let scale = cli.scale();

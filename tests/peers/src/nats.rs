@@ -1,7 +1,7 @@
-//! Three nats-servers, and a JetStream stream with a replica on each.
+//! Three NATS servers, and a JetStream stream with a replica on each.
 //!
-//! By default, a server writes each message to its files before it counts, but syncs these every
-//! two minutes only: what was acknowledged lies in the page cache of a majority.
+//! By default, a server writes each message to its files before acknowledging it, but syncs only every two minutes. An
+//! acknowledged message is then only in the page cache of a majority.
 
 use std::fs;
 use std::path::Path;
@@ -19,14 +19,14 @@ use futures_util::StreamExt;
 use crate::load::{self, Client, Load, Measured};
 use crate::servers::{Server, free_port};
 
-/// The setting with which NATS keeps the promise that the others keep.
+/// The setting that gives NATS the same durability as the other brokers.
 pub(crate) const SYNC_ALWAYS: &str = "sync_interval: always";
 const FIRST_STREAM: &str = "first";
 const NODES: usize = 3;
 const READY_WITHIN: Duration = Duration::from_mins(1);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// The cluster. It ends when this is dropped.
+/// The cluster, which stops when this is dropped.
 pub(crate) struct Nats {
     nodes: Vec<Server>,
     ports: Vec<u16>,
@@ -79,7 +79,7 @@ impl Nats {
         self.nodes.iter().map(Server::pid).collect()
     }
 
-    /// Puts the load on new streams, at the server that leads the last one.
+    /// Runs the load on new streams, at the leader of the last one.
     pub(crate) async fn measure(&self, load: &Load, body: &[u8]) -> anyhow::Result<Measured> {
         let mut leader = 0;
         for queue in 0..load.queues {
@@ -129,7 +129,7 @@ impl Nats {
         Ok(jetstream::new(client.context("NATS takes no connection")?))
     }
 
-    /// Makes the stream, waits until all its replicas are there, and tells which server leads it.
+    /// Creates the stream, waits for all its replicas, and returns its leader.
     async fn new_stream(&self, name: &str) -> anyhow::Result<usize> {
         let jetstream = self.connect(0).await?;
         let deadline = Instant::now() + READY_WITHIN;

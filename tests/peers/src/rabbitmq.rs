@@ -1,5 +1,4 @@
-//! Three nodes of RabbitMQ, and a quorum queue on all of them. Each member has an entry on disk
-//! (`fdatasync`) before it counts, and a publisher's confirm comes once a majority has it.
+//! Three RabbitMQ nodes with quorum queues. A publisher confirm is sent once a majority has synced the message.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, Permissions};
@@ -21,13 +20,13 @@ use crate::servers::{Server, free_port};
 
 const QUEUE: &str = "bench";
 const NODES: usize = 3;
-/// `delivery_mode` of AMQP. A quorum queue stores everything; this says that we want it.
+/// `delivery_mode` of AMQP. Quorum queues persist all messages anyway.
 const PERSISTENT: u8 = 2;
 
-/// The cluster. It ends when this is dropped.
+/// The cluster, which stops when this is dropped.
 pub(crate) struct RabbitMq {
     nodes: Vec<Server>,
-    /// Tells the nodes each other's ports.
+    /// The port mapper, through which the nodes find each other.
     _epmd: Server,
     address: String,
     connections: usize,
@@ -64,7 +63,7 @@ impl RabbitMq {
                     "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
                     "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
                 )
-                // Then the script becomes the node, instead of waiting for it.
+                // Makes the script `exec` the node instead of waiting for it.
                 .env("RUNNING_UNDER_SYSTEMD", "true");
             nodes.push(Server::start(&mut command, &home.join("node.log"))?);
             ports.push(port);
@@ -86,7 +85,7 @@ impl RabbitMq {
         self.nodes.iter().map(Server::pid).collect()
     }
 
-    /// Puts the load on new queues. Their leaders are at the node that we are connected to.
+    /// Runs the load on new queues, whose leaders are on the node that the clients use.
     pub(crate) async fn measure(&self, load: &Load, body: &[u8]) -> anyhow::Result<Measured> {
         let control = self.connect().await?;
         let channel = control.create_channel().await?;
@@ -138,7 +137,7 @@ impl RabbitMq {
         connection.context("RabbitMQ takes no connection")
     }
 
-    /// Makes sure that a queue has three members, all at work: else we would measure less.
+    /// Checks that a queue has three online members, so that replication is really measured.
     async fn check_members(&self, erlang: &Erlang) -> anyhow::Result<()> {
         let connection = self.connect().await?;
         let channel = connection.create_channel().await?;
@@ -221,7 +220,7 @@ fn configuration(port: u16) -> String {
     )
 }
 
-/// Where the unpacked Erlang and the scripts of RabbitMQ are, and what they need around them.
+/// The paths and the environment of the unpacked Erlang and RabbitMQ.
 struct Erlang {
     scripts: PathBuf,
     path: OsString,
@@ -233,7 +232,7 @@ impl Erlang {
     fn new(tools: &Path, folder: &Path) -> anyhow::Result<Erlang> {
         let home = folder.join("home");
         fs::create_dir_all(&home)?;
-        // Nodes know each other by it. Without one, each would make its own at the same time.
+        // Nodes authenticate each other with this cookie. Without it, each would create its own.
         let cookie = fs::read_to_string("/proc/sys/kernel/random/uuid")?;
         let file = home.join(".erlang.cookie");
         fs::write(&file, cookie.trim())?;
@@ -253,12 +252,12 @@ impl Erlang {
         let mut command = Command::new(program);
         command
             .env("PATH", &self.path)
-            // The cookie lies there.
+            // The cookie is in this folder.
             .env("HOME", &self.home)
             .env("ERL_CRASH_DUMP_SECONDS", "0")
             .env("ERL_EPMD_PORT", self.epmd_port.to_string())
             .env("ERL_EPMD_ADDRESS", "127.0.0.1")
-            // Nothing of the machine's own configuration.
+            // Ignores the configuration of this machine.
             .env("RABBITMQ_CONF_ENV_FILE", "/dev/null");
         command
     }

@@ -1,4 +1,4 @@
-//! What is kept of a run: one JSON file, with the rows that are told and the verdict.
+//! The JSON file with the results of a comparison, and the verdict.
 
 use std::fs;
 use std::path::Path;
@@ -11,42 +11,41 @@ use zonemq_checks::speed::machine::Machine;
 use crate::load::{Measured, float};
 use crate::stage::{Durability, Run, Scale, Subject};
 
-/// A run beside the peers.
+/// The results of one comparison.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Record {
-    /// Which sources were measured, as git describes them.
+    /// The output of `git describe`.
     pub(crate) revision: String,
     pub(crate) machine: Machine,
     pub(crate) scale: Scale,
-    /// The first is ours.
+    /// The first is zonemq.
     pub(crate) subjects: Vec<Subject>,
     pub(crate) rows: Vec<Row>,
-    /// All that was measured, in order.
+    /// All runs, in chronological order.
     pub(crate) runs: Vec<Run>,
 }
 
-/// One load on one subject: medians of the rounds.
+/// The medians of one load on one broker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Row {
     pub(crate) in_flight: usize,
-    /// Its place in the list of subjects.
+    /// The index in the list of subjects.
     pub(crate) subject: usize,
     pub(crate) messages_per_second: Option<f64>,
     pub(crate) p50_ms: Option<f64>,
     pub(crate) p99_ms: Option<f64>,
     /// Of all servers together.
     pub(crate) server_cpu_micros_per_message: Option<f64>,
-    /// Of the load.
+    /// Of the load generator.
     pub(crate) load_cpu_micros_per_message: Option<f64>,
     /// Of all servers together.
     pub(crate) server_resident_mib: Option<f64>,
-    /// Our rate in each round over this one's, where nothing went wrong with either.
+    /// The rate of zonemq divided by that of this broker, for each round without errors.
     pub(crate) ahead: Vec<f64>,
-    /// The median of them.
     pub(crate) median_ahead: Option<f64>,
 }
 
-/// Makes rows of runs, in the order in which they were measured.
+/// Computes the rows, in the order of measurement.
 pub(crate) fn rows(subjects: usize, scale: &Scale, runs: &[Run]) -> Vec<Row> {
     let mut rows = Vec::new();
     for in_flight in &scale.in_flight {
@@ -88,18 +87,17 @@ fn row(in_flight: usize, subject: usize, scale: &Scale, runs: &[Run]) -> Row {
 }
 
 impl Record {
-    /// Whether we are ahead of every peer that promises what we promise, under each load.
+    /// Whether zonemq is at least as fast as every broker with the same durability, under each load.
     pub(crate) fn is_ahead(&self) -> bool {
         let mut judged = self.rows.iter().filter(|row| self.is_judged(row));
         judged.all(|row| row.median_ahead.is_some_and(|ahead| ahead >= 1.0))
     }
 
-    /// Whether a row is a peer's of the same durability.
+    /// Whether the row belongs to another broker with the same durability.
     pub(crate) fn is_judged(&self, row: &Row) -> bool {
         row.subject != 0 && self.subjects[row.subject].durability == Durability::OnDisk
     }
 
-    /// Writes it, with the folder that it lies in.
     pub(crate) fn write(&self, file: &Path) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(self)?;
         fs::write(file, text + "\n")

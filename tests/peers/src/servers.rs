@@ -1,5 +1,4 @@
-//! Servers as processes: each ends with the value that stands for it, and so does all that it
-//! started itself.
+//! Starts server processes, and kills them with all their descendants when they are dropped.
 
 use std::fs::{self, File};
 use std::net::TcpListener;
@@ -12,21 +11,21 @@ use anyhow::{Context, bail};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-/// Three Erlang nodes that form a cluster on a busy machine take most of it.
+/// Three Erlang nodes on a busy machine need most of this to form a cluster.
 const READY_WITHIN: Duration = Duration::from_mins(2);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// What a killed process needs to be gone.
+/// The time for a killed process to exit.
 const GONE_WITHIN: Duration = Duration::from_secs(10);
 
-/// A server. It is killed when this is dropped: what it has stored is of no use to anybody.
+/// A server process. It is killed when this is dropped, because its data is not needed.
 pub(crate) struct Server {
     process: Child,
     log: PathBuf,
 }
 
 impl Server {
-    /// Starts it in a process group of its own, so that a Ctrl-C ends it through us alone. What it
-    /// prints goes to the log.
+    /// Starts the server in its own process group, so that Ctrl-C reaches only this program. Its output goes to the
+    /// log.
     pub(crate) fn start(command: &mut Command, log: &Path) -> anyhow::Result<Server> {
         let out = File::create(log).with_context(|| format!("{} cannot be made", log.display()))?;
         let process = command
@@ -70,7 +69,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Before it is killed: afterwards its children are somebody else's.
+        // After the kill, its children would have another parent.
         let mut all = descendants(self.pid());
         all.push(self.pid());
         for pid in &all {
@@ -92,12 +91,12 @@ pub(crate) fn free_port() -> anyhow::Result<u16> {
 
 fn signal(pid: u32) {
     if let Ok(pid) = i32::try_from(pid) {
-        // One that has ended already is not there to be killed.
+        // It may have exited already.
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
 }
 
-/// All that this process started, and all that those did.
+/// All descendants of a process.
 fn descendants(of: u32) -> Vec<u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
@@ -116,11 +115,11 @@ fn descendants(of: u32) -> Vec<u32> {
     found.split_off(1)
 }
 
-/// The parent of a process that lives: field 4 of `/proc/PID/stat`. The second one, a name in parentheses, may hold anything.
+/// The parent of a living process: field 4 of `/proc/PID/stat`. Field 2, a name in parentheses, may contain spaces.
 fn parent(pid: u32) -> Option<u32> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let mut fields = stat.get(stat.rfind(')')? + 1..)?.split_whitespace();
-    // A zombie does nothing any more; whoever should bury it may be slow.
+    // A zombie is dead, even if its parent has not reaped it yet.
     let is_dead = fields.next()? == "Z";
     fields.next()?.parse().ok().filter(|_| !is_dead)
 }

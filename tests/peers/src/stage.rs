@@ -1,5 +1,5 @@
-//! The queues side by side, and who is measured when: in each round each of them, one after the
-//! other, so that a machine that gets slower does so for all.
+//! Runs all brokers, and measures them in turn in each round, so that a change in the speed of the machine affects all
+//! alike.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -12,26 +12,24 @@ use crate::nats::{self, Nats};
 use crate::rabbitmq::{self, RabbitMq};
 use crate::zonemq::Zonemq;
 
-/// How much of everything.
+/// The number of rounds, the durations and the loads of a comparison.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Scale {
-    /// How often each is measured; the median counts.
+    /// How often each broker is measured. The result is the median.
     pub(crate) rounds: u32,
-    /// Not measured, each time.
     pub(crate) warm_up: Duration,
-    /// Measured, each time.
+    /// The measured time of each run.
     pub(crate) run: Duration,
-    /// Messages under way, one load after the other.
+    /// Messages in flight. Each value is a separate load.
     pub(crate) in_flight: Vec<usize>,
-    /// Whether half of the clients receive and acknowledge. Then these messages count.
+    /// Whether half of the clients receive and acknowledge. If so, only received messages are counted.
     pub(crate) receive: bool,
     /// Queues among which the clients are distributed.
     pub(crate) queues: usize,
-    /// Length of each message.
     pub(crate) body_bytes: usize,
-    /// Which the clients of RabbitMQ share: each with one channel.
+    /// Connections that the clients of RabbitMQ share. Each client has its own channel.
     pub(crate) rabbitmq_connections: usize,
-    /// Which the clients of NATS share.
+    /// Connections that the clients of NATS share.
     pub(crate) nats_connections: usize,
 }
 
@@ -45,12 +43,12 @@ pub(crate) enum Durability {
     InPageCache,
 }
 
-/// One of the queues that are measured.
+/// One of the measured brokers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Subject {
     pub(crate) name: String,
     pub(crate) durability: Durability,
-    /// How its clients reach it.
+    /// How its clients connect.
     pub(crate) clients: String,
 }
 
@@ -60,7 +58,7 @@ pub(crate) struct Run {
     /// Counted from 0.
     pub(crate) round: u32,
     pub(crate) in_flight: usize,
-    /// Its place in the list of subjects.
+    /// The index in the list of subjects.
     pub(crate) subject: usize,
     pub(crate) measured: Measured,
 }
@@ -71,9 +69,9 @@ enum Cluster {
     Nats(Nats),
 }
 
-/// All clusters, running. They end when this is dropped.
+/// All running clusters, which stop when this is dropped.
 pub(crate) struct Stage {
-    /// The first is ours.
+    /// The first is zonemq.
     pub(crate) subjects: Vec<Subject>,
     clusters: Vec<Cluster>,
     body: Vec<u8>,
@@ -136,7 +134,7 @@ impl Stage {
         });
     }
 
-    /// Measures all of it, and says on standard error how far it is.
+    /// Measures all loads, and prints the progress to standard error.
     pub(crate) async fn run(&self, scale: &Scale) -> anyhow::Result<Vec<Run>> {
         let mut runs = Vec::new();
         for round in 0..scale.rounds {
@@ -178,18 +176,18 @@ impl Stage {
         }
     }
 
-    /// Waits until no server has anything to do: what one load leaves behind is not the next one's.
+    /// Waits until all servers are idle, so that background work of one load does not affect the next.
     async fn quiet(&self) {
         const AT_MOST: Duration = Duration::from_secs(30);
         const LOOK_EVERY: Duration = Duration::from_millis(500);
-        /// Of one core. Twelve servers that wait need less.
+        /// A share of one core. Twelve idle servers use less.
         const BUSY: f64 = 0.2;
         let pids: Vec<u32> = self.clusters.iter().flat_map(Cluster::pids).collect();
         let deadline = Instant::now() + AT_MOST;
         while Instant::now() < deadline {
             let before = cpu_seconds(&pids);
             tokio::time::sleep(LOOK_EVERY).await;
-            // Who is gone is missed by the next load.
+            // If a server has died, the next load fails.
             let (Some(before), Some(after)) = (before, cpu_seconds(&pids)) else {
                 return;
             };

@@ -1,16 +1,16 @@
-//! Records for people.
+//! Prints the results of a comparison as tables.
 
 use std::fmt::Write;
 
 use crate::record::{Record, Row};
 use crate::stage::Durability;
 
-/// Stands where nothing was measured.
+/// Shown for a value that was not measured.
 const NOTHING: &str = "-";
-/// To be ahead is a must; this is worth working for.
+/// The goal for the ratio. The required minimum is 1.
 const AIM: f64 = 3.0;
 
-/// A record as a table for each load, how it was taken, and the verdict.
+/// One table for each load, the settings of the clients, and the verdict.
 pub(crate) fn told(record: &Record) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.

@@ -1,5 +1,5 @@
-//! Three nodes of zonemq, as `zonemq up` starts them, under the load of `zonemq bench`: HTTP, one
-//! connection for each client, at the node that leads.
+//! Three zonemq nodes from `zonemq up` under the load of `zonemq bench`, with one HTTP connection to the leader per
+//! client.
 
 use std::future::pending;
 use std::path::Path;
@@ -12,7 +12,7 @@ use zonemq_checks::speed::{at_the_leader, pids};
 
 use crate::load::{Load, Measured};
 
-/// The cluster. It ends when this is dropped.
+/// The cluster, which stops when this is dropped.
 pub(crate) struct Zonemq {
     cluster: TestCluster,
 }
@@ -29,7 +29,7 @@ impl Zonemq {
         pids(&self.cluster.status())
     }
 
-    /// Puts the load on new queues: one to get warm, and one that is measured.
+    /// Runs the load twice on new queues: as a warm-up, and measured.
     pub(crate) async fn measure(&self, load: &Load) -> anyhow::Result<Measured> {
         let before = self.cluster.caught_up().await;
         let mut case = Case {

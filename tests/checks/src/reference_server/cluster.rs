@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 use anyhow::Context;
 use zonemq_bench::Endpoint;
 
-/// A leader and two followers. They end when this is dropped, and also if this process is killed:
-/// each ends with its standard input.
+/// A leader and two followers. They stop when this is dropped, or when this process dies and their standard input
+/// closes.
 pub struct ReferenceCluster {
     nodes: Vec<Node>,
 }
@@ -33,13 +33,16 @@ impl ReferenceCluster {
         Ok(ReferenceCluster { nodes })
     }
 
-    /// Where the leader takes requests.
+    /// The address of the leader.
     pub fn endpoint(&self) -> anyhow::Result<Endpoint> {
-        let leader = self.nodes.last().context("the yardstick has no leader")?;
+        let leader = self
+            .nodes
+            .last()
+            .context("the reference server has no leader")?;
         Ok(format!("http://{}", leader.address).parse()?)
     }
 
-    /// Its processes.
+    /// The process ids of all nodes.
     pub fn pids(&self) -> Vec<u32> {
         self.nodes.iter().map(|node| node.process.id()).collect()
     }
@@ -54,7 +57,7 @@ impl Node {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .context("the yardstick cannot be started")?;
+            .context("the reference server cannot be started")?;
         let mut line = String::new();
         let told = process.stdout.take().map(BufReader::new);
         let mut node = Node {
@@ -63,7 +66,7 @@ impl Node {
         };
         told.context("its output is piped")?.read_line(&mut line)?;
         let address = line.trim().strip_prefix("ready ");
-        let address = address.context("the yardstick ended before it was ready")?;
+        let address = address.context("the reference server ended before it was ready")?;
         address.clone_into(&mut node.address);
         Ok(node)
     }
@@ -71,7 +74,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // One that has ended already is not there to be killed.
+        // It may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

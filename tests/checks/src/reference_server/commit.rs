@@ -1,4 +1,4 @@
-//! Group commit: one record is under way at a time; whatever comes meanwhile makes the next one.
+//! Group commit: one record is in flight at a time, and the requests that arrive meanwhile form the next one.
 
 use std::io;
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::journal::Journal;
 
-/// Requests that wait; more of them wait to wait.
+/// Capacity of the queue of requests.
 const WAITING: usize = 8192;
-/// What a record holds at most.
+/// Maximum number of requests in a record.
 const GROUP: usize = 4096;
 const LENGTH_BYTES: usize = 4;
 
-/// Where requests wait until they are on disk in a majority.
+/// Makes requests wait until a majority has synced them.
 #[derive(Clone)]
 pub(crate) struct Commits {
     waiting: mpsc::Sender<Waiting>,
@@ -26,11 +26,11 @@ struct Waiting {
     done: oneshot::Sender<()>,
 }
 
-/// A record, and whom to tell that a copy of it is on disk.
+/// A record, and the channel on which a node confirms that it has synced the record.
 type Copy = (Arc<[u8]>, mpsc::Sender<()>);
 
 impl Commits {
-    /// With a copy in this journal, and one at each peer.
+    /// Replicates to this journal and to each peer.
     pub(crate) fn start(journal: Journal, peers: Vec<TcpStream>) -> Commits {
         let mut nodes = vec![here(journal)];
         nodes.extend(peers.into_iter().map(at_peer));
@@ -39,7 +39,7 @@ impl Commits {
         Commits { waiting }
     }
 
-    /// Resolves when these bytes are on disk in a majority; `None` if that will never be.
+    /// Waits until a majority has synced these bytes. Returns `None` if replication has failed.
     pub(crate) async fn commit(&self, bytes: Vec<u8>) -> Option<()> {
         let (done, committed) = oneshot::channel();
         self.waiting.send(Waiting { bytes, done }).await.ok()?;
@@ -64,13 +64,13 @@ async fn commit_groups(mut inbox: mpsc::Receiver<Waiting>, nodes: Vec<mpsc::Send
             }
         }
         for waiting in group.drain(..) {
-            // A client that is gone is told nothing.
+            // The client may have disconnected.
             let _ = waiting.done.send(());
         }
     }
 }
 
-/// A group as it goes to peers: its length, then its bytes.
+/// The wire format of a group: its length, then its bytes.
 fn framed(group: &[Waiting]) -> Arc<[u8]> {
     let length: usize = group.iter().map(|waiting| waiting.bytes.len()).sum();
     let mut record = Vec::with_capacity(LENGTH_BYTES + length);

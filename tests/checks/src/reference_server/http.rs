@@ -1,5 +1,4 @@
-//! The least of SQS over HTTP that a load needs: sends, and questions about queues, to which
-//! everything is said yes.
+//! The minimum of the SQS API that a benchmark needs: sends are committed, and all other calls succeed without effect.
 
 use std::borrow::Cow;
 use std::convert::Infallible;
@@ -41,7 +40,7 @@ pub(crate) async fn serve(listener: TcpListener, commits: Commits) -> anyhow::Re
         tokio::spawn(async move {
             let service = service_fn(|request| respond(request, &commits));
             let connection = http1::Builder::new().pipeline_flush(true).to_owned();
-            // It ends when the client goes.
+            // Errors only mean that the client has disconnected.
             let _ = connection
                 .serve_connection(TokioIo::new(stream), service)
                 .await;
@@ -87,7 +86,7 @@ async fn answer(request: Request<Incoming>, commits: &Commits) -> Option<String>
             let entries: Vec<&Send<'_>> = batch.entries.iter().collect();
             (record(&entries), answer)
         }
-        _ => return Some("{\"QueueUrl\":\"http://127.0.0.1/000000000000/yardstick\"}".to_owned()),
+        _ => return Some("{\"QueueUrl\":\"http://127.0.0.1/000000000000/reference\"}".to_owned()),
     };
     commits.commit(records).await?;
     Some(answer)

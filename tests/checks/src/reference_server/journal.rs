@@ -1,5 +1,4 @@
-//! A file that records are appended to and synced: as long as it will ever be from the start, since
-//! a file that grows syncs slower, and written again from its beginning when it is full.
+//! A circular file of synced records. It is preallocated, because a growing file syncs more slowly.
 
 use std::fs::{File, OpenOptions};
 use std::io;

@@ -43,7 +43,7 @@ pub fn run(args: &NodeArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Whoever measures holds the other end: however it ends, nothing is left behind.
+/// The benchmark holds the other end of the pipe, so no node outlives it.
 fn end_with_standard_input() {
     std::thread::spawn(|| {
         let _ = std::io::stdin().read_to_end(&mut Vec::new());
@@ -58,8 +58,7 @@ async fn listen() -> anyhow::Result<TcpListener> {
     Ok(listener)
 }
 
-/// Takes records from the leader: a length, then so many bytes, for which one byte is answered
-/// once they are on disk.
+/// Reads length-prefixed records from the leader, and acknowledges each with one byte once it is synced.
 async fn follow(file: &Path) -> anyhow::Result<()> {
     let mut journal = Journal::create(file)?;
     let (mut leader, _) = listen().await?.accept().await?;

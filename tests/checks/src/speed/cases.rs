@@ -1,43 +1,43 @@
-//! What is measured: each case is one load on one subject.
+//! The cases of the benchmark. Each is one load on one server.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use zonemq_bench::{QueueKind, Workload};
 
-/// How much of everything.
+/// The number of rounds, the durations and the sizes of a benchmark.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scale {
-    /// How often each case is measured; the median counts.
+    /// How often each case is measured. The result is the median.
     pub rounds: u32,
-    /// How long each time.
+    /// The duration of each measurement.
     pub run: Duration,
-    /// Receivers that wait for nothing.
+    /// Number of long polls on an empty queue.
     pub idle_clients: usize,
-    /// How long they do.
+    /// The duration of the idle cases.
     pub idle_run: Duration,
-    /// Messages that wait in the short and in the long queue.
+    /// Messages in the short and in the long backlog.
     pub backlogs: (u64, u64),
 }
 
 impl Scale {
-    /// As the figures are meant.
+    /// The scale for which the targets are defined.
     pub fn full() -> Scale {
         Scale {
             rounds: 3,
             run: Duration::from_secs(3),
             idle_clients: 10_000,
-            // As long as a long poll: each receiver asks once in it, no matter when.
+            // As long as one long poll, so each receiver sends exactly one request in this time.
             idle_run: Duration::from_secs(20),
             backlogs: (1_000, 1_000_000),
         }
     }
 
-    /// A few seconds, which show that the set runs. Its figures say nothing.
+    /// A few seconds, which only show that the benchmark runs.
     pub fn quick() -> Scale {
         Scale {
             rounds: 1,
-            // Long enough for a busy machine to carry something in each case.
+            // Long enough for a busy machine to complete some requests in each case.
             run: Duration::from_secs(1),
             idle_clients: 100,
             idle_run: Duration::from_millis(500),
@@ -46,40 +46,34 @@ impl Scale {
     }
 }
 
-/// Who is measured.
+/// The server to which the clients connect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// What the machine can do at most.
     Yardstick,
-    /// All clients at the node that leads.
     Leader,
-    /// All clients at one node that does not.
+    /// All clients use the same follower.
     Follower,
-    /// Clients dealt out to all nodes.
+    /// Clients are spread over all nodes.
     AllNodes,
 }
 
-/// One load on one subject.
+/// One load on one server.
 #[derive(Clone, Debug)]
 pub struct Case {
-    /// Names it in figures and records.
+    /// The key of the case in records. Changing it prevents comparisons with earlier records.
     pub name: &'static str,
-    /// Who is measured.
     pub subject: Subject,
-    /// What the clients do.
     pub workload: Workload,
-    /// How many there are.
     pub clients: usize,
-    /// Messages in a send.
+    /// Messages per send.
     pub batch: usize,
-    /// Messages that are received at once at the most.
+    /// Maximum number of messages per receive.
     pub receive_up_to: usize,
-    /// Standard or FIFO.
     pub kind: QueueKind,
-    /// How long.
     pub duration: Duration,
 }
 
+// Records call the reference server "yardstick".
 pub(super) const YARDSTICK_SEND_1: &str = "yardstick: 1 sends";
 pub(super) const SEND_1: &str = "1 sends";
 pub(super) const YARDSTICK_SEND_64: &str = "yardstick: 64 send";
@@ -91,7 +85,7 @@ pub(super) const SEND_256: &str = "256 send";
 pub(super) const YARDSTICK_BATCH_64: &str = "yardstick: 64 send tens";
 pub(super) const BATCH_64: &str = "64 send tens";
 pub(super) const MIXED_64: &str = "32 send, 32 receive + delete";
-/// To be looked at beside the one before; no figure is made of it.
+/// Shown for comparison with the previous case. It has no target.
 const MIXED_64_TENS: &str = "32 send, 32 take up to ten";
 pub(super) const SHORT_BACKLOG: &str = "the same, short backlog";
 pub(super) const LONG_BACKLOG: &str = "the same, long backlog";
@@ -138,7 +132,7 @@ impl Case {
     }
 }
 
-/// Waiting receivers: one, to know what the cluster takes without, and many.
+/// Idle long polls: one as the baseline, and then many.
 pub fn idle(scale: &Scale) -> Vec<Case> {
     vec![
         Case::waits(IDLE_ONE, 1, scale.run),
@@ -146,7 +140,7 @@ pub fn idle(scale: &Scale) -> Vec<Case> {
     ]
 }
 
-/// Each beside the yardstick's, or beside the case that it is compared with.
+/// Each case follows the case that it is compared with, which usually runs on the reference server.
 pub fn beside_the_yardstick(scale: &Scale) -> Vec<Case> {
     let sends = |name, subject, clients| Case::sends(name, subject, clients, scale);
     let tens = |name, subject| Case {
@@ -177,7 +171,7 @@ pub fn beside_the_yardstick(scale: &Scale) -> Vec<Case> {
     ]
 }
 
-/// The same load before a short and a long backlog, which it keeps as long as it is.
+/// The same load with a short and a long backlog, whose length stays constant.
 pub fn backlogs(scale: &Scale) -> Vec<Case> {
     let (short, long) = scale.backlogs;
     vec![

@@ -1,4 +1,4 @@
-//! The command `bench`: runs the standard set, and writes and prints its record.
+//! The command `bench`: runs the benchmark, and writes and prints its record.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,29 +11,29 @@ use super::machine::Machine;
 use super::record::Record;
 use crate::speed::{self, table};
 
-/// Options of the standard set.
+/// Options of the benchmark.
 #[derive(Debug, clap::Args)]
 pub struct BenchArgs {
-    /// Where the record goes, with all that was measured. Everything else is written beside it for
-    /// as long as the set runs: it must lie on the disk that is to be measured
+    /// The file for all results. The servers store their data in the same folder, so it must be on the disk that you
+    /// want to measure
     #[arg(long, value_name = "FILE")]
     record: PathBuf,
     /// A record to compare with
     #[arg(long, value_name = "FILE")]
     before: Option<PathBuf>,
-    /// What the sources are called in the record
+    /// The revision of the source code, for the record
     #[arg(long, default_value = "", hide_default_value = true)]
     revision: String,
-    /// A few seconds, which show that the set runs; its figures say nothing and cannot be missed
+    /// Only check that the benchmark runs. This takes a few seconds, and ignores the targets
     #[arg(long, conflicts_with_all = ["rounds", "seconds", "long_backlog"])]
     quick: bool,
-    /// How often each case is measured; the median counts [default: 3]
+    /// How often each case is measured; the result is the median [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: Option<u32>,
-    /// How long each time [default: 3]
+    /// The duration of each measurement [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: Option<u64>,
-    /// Messages that wait in the long queue [default: 1000000]
+    /// Messages in the long backlog [default: 1000000]
     #[arg(long, value_name = "MESSAGES", value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     long_backlog: Option<u64>,
 }
@@ -56,7 +56,7 @@ impl BenchArgs {
     }
 }
 
-/// Runs the standard set, and returns whether all targets were met.
+/// Runs the benchmark, and returns whether all targets were met.
 pub async fn run(args: &BenchArgs) -> anyhow::Result<bool> {
     let before = args.before.as_deref().map(Record::read).transpose()?;
     let record = measure(args).await?;

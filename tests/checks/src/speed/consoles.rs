@@ -1,4 +1,4 @@
-//! What consoles that are open cost the clients that send.
+//! Measures how much open consoles reduce the throughput of sends.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,19 +14,18 @@ use super::at_the_leader;
 use super::cases::{Case, SEND_64, Scale, beside_the_yardstick};
 use crate::report::Report;
 
-/// How many consoles, and how long it is looked at.
 #[derive(Args, Clone, Debug)]
 pub struct ConsolesArgs {
-    /// Consoles, dealt out to the nodes
+    /// Open consoles, spread over the nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=16))]
     pub consoles: u64,
-    /// Rounds, each with and without consoles; the median counts
+    /// Rounds, each with and without consoles; the result is the median
     #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..))]
     pub rounds: u32,
     /// How long each measurement lasts
     #[arg(long, default_value_t = 4, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     pub seconds: u64,
-    /// Queues that the cluster has, beside those of the clients
+    /// Idle queues in the cluster
     #[arg(long, default_value_t = 0)]
     pub queues: u64,
     /// Queues that the clients send to, each with at least one client
@@ -35,16 +34,13 @@ pub struct ConsolesArgs {
     /// What the consoles show: `nodes` with the list of queues, the `stage` of the cluster, or also its `log`
     #[arg(long, default_value = "nodes", value_parser = ["nodes", "stage", "log"])]
     pub detail: String,
-    /// What they may cost, in hundredths of the sends without them
+    /// The maximum loss of throughput
     #[arg(long, default_value_t = 5.0, value_name = "PERCENT")]
     pub cost: f64,
 }
 
-/// Measures 64 clients that send, with and without consoles in turn: which of the two comes first
-/// changes each round, so that a machine that gets slower or faster does it to both.
-///
-/// A console here asks for what its view shows, and draws nothing: drawing is the browser's, which most
-/// people have on another core.
+/// Measures 64 senders with and without consoles. The order alternates between rounds, so that a change in the speed of
+/// the machine affects both alike. The consoles only make requests, because a browser usually renders on another core.
 pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()> {
     let cluster = TestCluster::start();
     create_queues(&cluster, args.queues).await;
@@ -56,7 +52,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
     let cases = beside_the_yardstick(&scale);
     let case = cases.iter().find(|case| case.name == SEND_64);
     let case = case.context("the case is in the set")?;
-    // What the first run pays for is nobody's.
+    // The first run is a warm-up.
     let mut runs = 0;
     sends_per_second(&cluster, case, args.busy, runs).await?;
     let seen = Arc::new(Seen::default());
@@ -116,14 +112,14 @@ async fn sends_per_second(
     Ok(results.messages_per_second)
 }
 
-/// What consoles got.
+/// Totals of all consoles.
 #[derive(Debug, Default)]
 struct Seen {
     bytes: AtomicU64,
     slowest_millis: AtomicU64,
 }
 
-/// Does what a console does, until it is dropped or the connection ends.
+/// Makes the requests of a console until it is dropped or the connection ends.
 async fn watch(api: Api, detail: String, seen: Arc<Seen>) -> anyhow::Result<()> {
     let count = |bytes: usize| seen.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     let pictures = async {
@@ -162,7 +158,7 @@ async fn create_queues(cluster: &TestCluster, count: u64) {
             let body = format!(r#"{{"QueueName":"some-{number}"}}"#);
             api.json("CreateQueue", body).await
         });
-        // So many at a time.
+        // Limits the concurrent requests.
         if creating.len() == 64 {
             creating.join_next().await;
         }

@@ -1,4 +1,4 @@
-//! A leader that lives stays the leader, however busy the machine is.
+//! Checks that full load causes no elections while the leader is alive.
 
 use std::time::{Duration, Instant};
 
@@ -9,20 +9,19 @@ use zonemq_tests::cluster::TestCluster;
 use crate::report::{Report, rate};
 use crate::store::load::{self, Load, PAUSE_AFTER_ERROR};
 
-/// For how long, and under how much load.
 #[derive(Args, Clone, Debug)]
 pub struct ElectionsArgs {
     /// How long the load lasts
     #[arg(long, default_value_t = 600, value_name = "SECONDS")]
     pub seconds: u64,
-    /// Clients that send, one message after the other, and half as many that receive and delete
+    /// Senders, each with one message in flight. Half as many clients receive and delete
     #[arg(long, default_value_t = 128)]
     pub clients: usize,
 }
 
 const BODY_BYTES: usize = 1024;
 
-/// Keeps all processors busy, and counts the terms that came meanwhile.
+/// Keeps all processors busy, and counts the new Raft terms.
 pub async fn run(args: &ElectionsArgs, report: &mut Report) {
     let cluster = TestCluster::start();
     let load = Load::create(&cluster, "elections", BODY_BYTES, &[]).await;
@@ -59,12 +58,12 @@ pub async fn run(args: &ElectionsArgs, report: &mut Report) {
     none_since(before, &cluster, report);
 }
 
-/// The term of the leader, if somebody leads.
+/// The term of the leader, if there is one.
 pub(super) fn term(cluster: &TestCluster) -> Option<u64> {
     cluster.status().leader().and_then(|leader| leader.term)
 }
 
-/// Holds the terms that came since this one against none.
+/// Reports the number of new terms, which must be zero.
 pub(super) fn none_since(before: Option<u64>, cluster: &TestCluster, report: &mut Report) {
     let elections = match (before, term(cluster)) {
         (Some(before), Some(after)) => (after - before).to_string(),

@@ -1,4 +1,4 @@
-//! How long no send is acknowledged when the leader dies, again and again, under load.
+//! Measures how long sends pause when the leader is killed under load.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,30 +12,29 @@ use crate::report::Report;
 use crate::store::load::Load;
 use crate::store::restart::all_answer;
 
-/// How often, and how long it may take.
 #[derive(Args, Clone, Debug)]
 pub struct FailoversArgs {
     /// How often the leader is killed
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
     pub kills: u32,
-    /// Clients that send, one message after the other
+    /// Senders, each with one message in flight
     #[arg(long, default_value_t = 16)]
     pub clients: usize,
-    /// The median of the gaps, in seconds
+    /// The limit for the median pause, in seconds
     #[arg(long, default_value_t = 0.4, value_name = "SECONDS")]
     pub median: f64,
-    /// The longest gap but for one in a hundred, in seconds
+    /// The limit for the 99th percentile of the pauses, in seconds
     #[arg(long, default_value_t = 1.0, value_name = "SECONDS")]
     pub longest: f64,
 }
 
 const BODY_BYTES: usize = 1024;
-/// Sends run so long before a kill, and are watched for so long after it.
+/// How long sends run before a kill, and are observed after it.
 const BEFORE: Duration = Duration::from_secs(1);
 const AFTER: Duration = Duration::from_secs(3);
 
-/// Kills the leader so many times; measures the longest time between two acknowledgements around
-/// each kill. Clients of the dead node go to another one, as behind a load balancer.
+/// Kills the leader repeatedly, and measures the longest gap between two acknowledgements around each kill. Clients of
+/// the dead node switch to another node, as behind a load balancer.
 pub async fn run(args: &FailoversArgs, report: &mut Report) {
     let cluster = TestCluster::start();
     let load = Load::create(&cluster, "failovers", BODY_BYTES, &[]).await;
@@ -67,7 +66,7 @@ pub async fn run(args: &FailoversArgs, report: &mut Report) {
         let begun = Instant::now();
         cluster.fault("kill", &format!("n{leader}"));
         tokio::time::sleep(AFTER).await;
-        // It may be that nothing was acknowledged before the leader was dead, or after that.
+        // There may be no acknowledgement before the kill, or none after it.
         let times = [vec![begun], take(), vec![Instant::now()]].concat();
         let between = times.windows(2).map(|pair| pair[1] - pair[0]);
         gaps.extend(between.max());

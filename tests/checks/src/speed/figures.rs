@@ -1,4 +1,4 @@
-//! Figures: ratios of runs of one round, their median over the rounds, and what they must be.
+//! The results of the benchmark: ratios within each round, their median over the rounds, and their targets.
 
 use serde::{Deserialize, Serialize};
 use zonemq_bench::Results;
@@ -9,44 +9,30 @@ use super::cases::{
     YARDSTICK_SEND_64, YARDSTICK_SEND_256,
 };
 
-/// One case of one round.
+/// One measurement of one case.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Run {
     /// Counted from 0. Cases that are measured once have round 0.
     pub round: u32,
-    /// Its name.
     pub case: String,
-    /// Whether the same node led after it as before.
+    /// Whether the leader was the same before and after the run.
     pub leader_stayed: bool,
-    /// What it measured.
     pub results: Results,
 }
 
 impl Run {
-    /// Whether something went wrong in it: then its figure is no measurement.
+    /// Whether the run had errors or a change of the leader, which excludes it from the results.
     pub fn is_marred(&self) -> bool {
         !self.leader_stayed || self.results.error_count() > 0
     }
 }
 
-/// What a figure must be, and what it should be one day.
+/// A target: `must` is required, and `aim` is the long-term goal.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Bound {
-    /// As much, or more.
-    AtLeast {
-        /// Less is a failure.
-        must: f64,
-        /// Worth working for.
-        aim: f64,
-    },
-    /// As much, or less.
-    AtMost {
-        /// More is a failure.
-        must: f64,
-        /// Worth working for.
-        aim: f64,
-    },
+    AtLeast { must: f64, aim: f64 },
+    AtMost { must: f64, aim: f64 },
 }
 
 impl Bound {
@@ -58,22 +44,20 @@ impl Bound {
     }
 }
 
-/// What came of one measure.
+/// The result of one measure.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Figure {
-    /// What was measured.
     pub measure: String,
-    /// What it must be.
     pub bound: Bound,
-    /// What it was in each round in which nothing went wrong.
+    /// The value in each round whose runs are valid.
     pub rounds: Vec<f64>,
-    /// The median of them; nothing where there was no such round.
+    /// `None` if no round was valid.
     pub median: Option<f64>,
-    /// Whether it is as it must be.
+    /// Whether the median meets the target.
     pub holds: bool,
 }
 
-/// A measure: how a round's runs become a number.
+/// Computes one number from the runs of a round.
 struct Measure {
     name: &'static str,
     bound: Bound,
@@ -150,7 +134,7 @@ const MEASURES: [Measure; 11] = [
     },
 ];
 
-/// Makes figures of runs, one for each measure.
+/// Computes the result of each measure.
 pub fn figures(runs: &[Run]) -> Vec<Figure> {
     let rounds = runs.iter().map(|run| run.round + 1).max().unwrap_or(0);
     let figure = |measure: &Measure| {
@@ -168,7 +152,7 @@ pub fn figures(runs: &[Run]) -> Vec<Figure> {
     MEASURES.iter().map(figure).collect()
 }
 
-/// The one in the middle, or between the two there.
+/// `None` for no values.
 pub fn median(values: &[f64]) -> Option<f64> {
     let mut sorted = values.to_vec();
     sorted.sort_unstable_by(f64::total_cmp);
@@ -187,7 +171,7 @@ struct Round<'r> {
 }
 
 impl Round<'_> {
-    /// The results of a case in this round, unless something went wrong in it.
+    /// The results of a case in this round, unless its run is invalid.
     fn results(&self, case: &str) -> Option<&Results> {
         let mut runs = self.runs.iter();
         let run = runs.find(|run| run.round == self.number && run.case == case)?;

@@ -1,31 +1,26 @@
-//! What the machine is, as far as it decides about speed: without it, figures of two days cannot be
-//! compared.
+//! Describes the machine of a benchmark, without which records cannot be compared.
 
 use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-/// A machine. What it does not tell is empty.
+/// Values that the system does not report are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
-    /// The processor's name for itself.
     pub processor: String,
     /// Cores that this process may use.
     pub cores: usize,
-    /// Memory.
     pub memory_bytes: u64,
-    /// Version of the kernel.
     pub kernel: String,
-    /// The file system on which everything was written.
+    /// The file system of the servers' data.
     pub file_system: String,
-    /// How many tasks wanted a core before the set began, on average of a minute: others at work
-    /// make its figures worse.
+    /// The one-minute load average before the benchmark. Other work on the machine lowers the results.
     pub load_before: String,
 }
 
 impl Machine {
-    /// This one, with the file system of a folder.
+    /// Describes this machine, with the file system of `folder`.
     pub fn this(folder: &Path) -> Machine {
         let read = |file| fs::read_to_string(file).unwrap_or_default();
         let folder = fs::canonicalize(folder).unwrap_or_default();
@@ -61,7 +56,7 @@ fn first_word(told: &str) -> String {
         .to_owned()
 }
 
-/// The type of the mount that is deepest above the folder.
+/// The type of the longest mount point that contains the folder.
 fn file_system(mounts: &str, folder: &Path) -> String {
     let mounts = mounts.lines().filter_map(|line| {
         let mut fields = line.split_whitespace().skip(1);

@@ -1,12 +1,10 @@
-//! The standard set: how fast a cluster is beside the yardstick, in the same run, on the same disk.
+//! Benchmarks a cluster and the reference server in the same run, on the same disk.
 //!
-//! [`cases`] says what is measured; [`figures`] makes ratios of it and
-//! holds them against what they must be, [`record`] keeps all of it with the [`machine`] that it was
-//! measured on, and [`table`] tells it. Only this file runs anything of the set. [`failovers`],
-//! [`elections`] and [`consoles`] are checks by themselves, which take minutes.
+//! [`cases`] defines the loads, [`figures`] computes ratios and compares them with their targets, [`record`] stores the
+//! results, and [`table`] prints them. Machines are noisy, so all cases take turns in each round, each ratio compares
+//! two runs of one round, and the result is the median of the rounds.
 //!
-//! Machines differ and are noisy. So all cases take turns in each round, each ratio is of two runs
-//! of one round, and what counts is the median of the rounds.
+//! [`failovers`], [`elections`], [`stalls`] and [`consoles`] are separate checks that take minutes.
 
 use std::future::pending;
 use std::path::Path;
@@ -31,19 +29,19 @@ use crate::reference_server::ReferenceCluster;
 use cases::{Case, Scale, Subject};
 use figures::Run;
 
-/// Bodies of all cases.
+/// The size of a message in all cases.
 pub const BODY_BYTES: usize = 1024;
 
-/// Runs the set in this folder, which must lie on the disk that is to be measured, and says on
-/// standard error how far it is. `checks` is the program `zonemq-checks`, which contains the reference server.
+/// Runs all cases with the data in `folder`, and prints the progress to standard error. `checks` is the program
+/// `zonemq-checks`, which contains the reference server.
 pub async fn run(scale: &Scale, checks: &Path, folder: &Path) -> anyhow::Result<Vec<Run>> {
-    // One after the other: the load's own work is the same for both.
+    // They are measured in turn, so the load generator takes the same share of the machine for both.
     let mut stage = Stage {
-        yardstick: ReferenceCluster::start(checks, &folder.join("yardstick"))?,
+        yardstick: ReferenceCluster::start(checks, &folder.join("reference"))?,
         cluster: TestCluster::start_in(&folder.join("cluster"), &[]),
         runs: Vec::new(),
     };
-    // First: of memory that was used before, nobody can say what for.
+    // These come first, because memory that earlier loads have used would distort them.
     for case in cases::idle(scale) {
         stage.measure(0, case).await?;
     }
@@ -52,7 +50,7 @@ pub async fn run(scale: &Scale, checks: &Path, folder: &Path) -> anyhow::Result<
             stage.measure(round, case).await?;
         }
     }
-    // Last: long backlogs leave work behind.
+    // These come last, because long backlogs cause background work afterwards.
     for round in 0..scale.rounds {
         for case in cases::backlogs(scale) {
             stage.measure(round, case).await?;
@@ -69,7 +67,7 @@ struct Stage {
 
 impl Stage {
     async fn measure(&mut self, round: u32, case: Case) -> anyhow::Result<()> {
-        // What one run leaves behind is not the next one's.
+        // Work that is left from the previous run must not affect this one.
         let before = self.cluster.caught_up().await;
         let leader = before.leader().context("no node leads")?.id;
         let (endpoints, server_pids) = match case.subject {
@@ -132,7 +130,7 @@ fn options(
     }
 }
 
-/// The load of a case on the node that leads, under a name that no run before it had.
+/// The load of a case for the leader, with queue names that no earlier run has used.
 pub fn at_the_leader(status: &Status, case: &Case, runs_before: usize) -> anyhow::Result<Options> {
     let leader = status.leader().context("no node leads")?.id;
     let endpoints = endpoints(status, |id| id == leader)?;
@@ -145,7 +143,7 @@ fn endpoints(status: &Status, which: impl Fn(u64) -> bool) -> anyhow::Result<Vec
     endpoints.collect()
 }
 
-/// The processes of the nodes.
+/// The process ids of the living nodes.
 pub fn pids(status: &Status) -> Vec<u32> {
     let pids = status.nodes.iter().filter_map(|node| node.pid);
     pids.map(i32::unsigned_abs).collect()
@@ -160,7 +158,7 @@ fn tell(round: u32, name: &str, results: &Results) {
     );
 }
 
-/// How long the set takes at least.
+/// The sum of the durations of all runs.
 pub fn takes_at_least(scale: &Scale) -> Duration {
     let idle: Duration = cases::idle(scale).iter().map(|case| case.duration).sum();
     let round = [cases::beside_the_yardstick(scale), cases::backlogs(scale)].concat();

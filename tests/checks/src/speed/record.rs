@@ -1,5 +1,4 @@
-//! What is kept of a run of the set: one JSON file. Its shape only grows, so that files of
-//! different days can be compared.
+//! The JSON file with the results of a benchmark. Fields are only added, so that earlier files can still be compared.
 
 use std::fs;
 use std::path::Path;
@@ -11,25 +10,21 @@ use super::cases::Scale;
 use super::figures::{Figure, Run};
 use super::machine::Machine;
 
-/// A run of the set.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Record {
-    /// Which sources were measured, as git describes them.
+    /// The output of `git describe`.
     pub revision: String,
-    /// `release` or `debug`: figures of the latter say nothing.
+    /// `release` or `debug`. Results of a debug build are not meaningful.
     pub profile: String,
-    /// Where.
     pub machine: Machine,
-    /// How much of everything.
     pub scale: Scale,
-    /// What came of it.
     pub figures: Vec<Figure>,
-    /// All that was measured, in order.
+    /// All runs, in chronological order.
     pub runs: Vec<Run>,
 }
 
 impl Record {
-    /// Writes it, with the folder that it lies in.
+    /// Writes the record, and creates its folder if necessary.
     pub fn write(&self, file: &Path) -> anyhow::Result<()> {
         let cannot = || format!("{} cannot be written", file.display());
         if let Some(folder) = file.parent() {
@@ -39,7 +34,6 @@ impl Record {
         fs::write(file, text + "\n").with_context(cannot)
     }
 
-    /// Reads what was written.
     pub fn read(file: &Path) -> anyhow::Result<Record> {
         let text = fs::read_to_string(file);
         let text = text.with_context(|| format!("{} cannot be read", file.display()))?;

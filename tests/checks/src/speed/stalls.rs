@@ -1,5 +1,5 @@
-//! How long nothing is acknowledged while something large happens in the state: millions of messages go
-//! at once, or snapshots are taken while they lie in as many message groups, or beside many queues.
+//! Measures how long sends pause during large operations: purging or deleting millions of messages, and snapshots with
+//! millions of message groups or with many queues.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,7 +15,6 @@ use crate::report::Report;
 use crate::speed::elections;
 use crate::store::load::BATCH;
 
-/// How much of it there is, and how long it may hold others up.
 #[derive(Args, Clone, Debug)]
 pub struct StallsArgs {
     /// Messages of the queue that is purged, and of the one that is deleted
@@ -24,21 +23,21 @@ pub struct StallsArgs {
     /// Message groups with one message each: of a standard queue, and of a FIFO queue
     #[arg(long, default_value_t = 500_000)]
     pub groups: u64,
-    /// Queues that are there all the while
+    /// Idle queues in the cluster
     #[arg(long, default_value_t = 100_000)]
     pub queues: u64,
-    /// The longest time between two acknowledgements, in seconds
+    /// The limit for the time between two acknowledgements, in seconds
     #[arg(long, default_value_t = 0.25, value_name = "SECONDS")]
     pub longest: f64,
 }
 
-/// The queue of the client that is watched.
+/// The queue of the observed sender.
 const WATCHED: &str = "watched";
 const CONNECTIONS: u64 = 32;
-/// In which what follows a command is watched.
+/// How long sends are observed after a command.
 const AFTER: Duration = Duration::from_secs(3);
 
-/// Watches one client that sends, whatever else happens; and counts the terms that came meanwhile.
+/// Observes one sender during each operation, and counts the new Raft terms.
 pub async fn run(args: &StallsArgs, report: &mut Report) {
     let cluster = TestCluster::start();
     let api = Arc::new(Api::of(&cluster, cluster.leader().await));
@@ -97,7 +96,7 @@ async fn create(api: &Api, name: &str, attributes: &Value) {
     call(api, "CreateQueue", &request).await;
 }
 
-/// Does all of it, so many at a time, in the turns of many clients: each is told with which it begins.
+/// Splits the work into batches for concurrent clients. Each call gets the number of its first item.
 async fn share_out<Act: Future<Output = ()> + Send>(
     all: u64,
     at_a_time: u64,
@@ -156,8 +155,7 @@ async fn send_batch(api: &Api, url: &str, first: u64, groups: Groups) {
     assert_eq!(sent["Failed"].as_array().map_or(0, Vec::len), 0, "{sent}");
 }
 
-/// The longest time between two acknowledgements to a client that sends as long as something else
-/// happens, in seconds.
+/// The longest time, in seconds, between two acknowledgements to one sender while an operation runs.
 async fn longest_gap(api: &Arc<Api>, happens: impl Future<Output = ()>) -> f64 {
     let is_over = Arc::new(AtomicBool::new(false));
     let watched = {

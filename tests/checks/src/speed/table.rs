@@ -1,4 +1,4 @@
-//! Records for people.
+//! Prints a benchmark record as tables.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -8,11 +8,10 @@ use zonemq_bench::Results;
 use super::figures::{Bound, Figure, Run, median};
 use super::record::Record;
 
-/// Stands where nothing was measured.
+/// Shown for a value that was not measured.
 const NOTHING: &str = "-";
 
-/// A record in two tables: what was measured, and the figures that it makes, beside those of an
-/// earlier record, if there is one.
+/// Two tables: the runs, and the results with their targets and with those of an earlier record.
 pub fn told(record: &Record, before: Option<&Record>) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.

@@ -1,5 +1,4 @@
-//! A backlog far larger than memory: what it takes, and that emptying it is as fast as emptying a
-//! small one.
+//! Checks the memory and disk usage of a backlog far larger than memory, and that it drains as fast as a small one.
 
 use clap::Args;
 use zonemq_tests::cluster::TestCluster;
@@ -9,36 +8,35 @@ use crate::store::footprint::{Footprint, of_each_node};
 use crate::store::load::{Drained, Load};
 use crate::store::memory::tell_memory;
 
-/// How large the backlog is, and what it may take.
 #[derive(Args, Clone, Debug)]
 pub struct BacklogArgs {
-    /// Messages that wait
+    /// Messages in the backlog
     #[arg(long, default_value_t = 5_000_000)]
     pub messages: u64,
     /// Bytes of each body
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     pub body: usize,
-    /// Nodes: one alone where the disk is too small for three
+    /// Nodes in the cluster. Use 1 if the disk is too small for three
     #[arg(long, default_value = "3", value_parser = ["1", "3"])]
     pub nodes: String,
     /// Resident memory that each node may take, in MiB
     #[arg(long, default_value_t = 800.0, value_name = "MIB")]
     pub limit: f64,
-    /// Messages of the small queue whose drain is the measure
+    /// Messages in the small queue whose drain rate is the baseline
     #[arg(long, default_value_t = 20_000, value_name = "MESSAGES")]
     pub small: u64,
-    /// The drain's rate against that of the small queue
+    /// The minimum drain rate, relative to that of the small queue
     #[arg(long, default_value_t = 0.7, value_name = "RATIO")]
     pub drain_ratio: f64,
-    /// Disk against the bytes of all bodies that wait
+    /// The maximum disk usage, relative to the size of all bodies
     #[arg(long, default_value_t = 2.2, value_name = "RATIO")]
     pub disk_ratio: f64,
-    /// What a folder may take beside that, in MiB
+    /// Additional disk space that a node may use, in MiB
     #[arg(long, default_value_t = 256.0, value_name = "MIB")]
     pub disk_constant: f64,
 }
 
-/// Empties a small queue, then fills a large one, looks, and empties it.
+/// Drains a small queue, then fills, measures and drains a large one.
 pub async fn run(args: &BacklogArgs, report: &mut Report) {
     let zones = if args.nodes == "1" { "a" } else { "a,b,c" };
     let cluster = TestCluster::start_with(&["--zones", zones]);
@@ -91,7 +89,7 @@ fn tell_disk(
     }
 }
 
-/// Tells what was lost of a queue that was emptied, and what came out of it wrongly.
+/// Reports lost, corrupted and redelivered deleted messages of a drained queue.
 pub fn tell_losses(report: &mut Report, load: &Load) {
     let counts = load.ledger.counts();
     report.note("acknowledged", counts.acknowledged);

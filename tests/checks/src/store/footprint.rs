@@ -1,31 +1,28 @@
-//! What a node takes of the machine, as the machine tells: memory and disk.
+//! Reads the memory and disk usage of nodes from the operating system.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use zonemq_tests::cluster::TestCluster;
 
-/// What one node takes at one moment.
+/// The usage of one node at one moment.
 #[derive(Clone, Copy, Debug)]
 pub struct Footprint {
-    /// Which node.
     pub id: u64,
-    /// Its process.
     pub pid: i32,
-    /// Resident memory.
     pub resident_bytes: u64,
-    /// The most that was resident since the process started.
+    /// The peak since the process started.
     pub peak_bytes: u64,
-    /// Blocks of the disk that its folder takes.
+    /// The allocated blocks of its folder.
     pub disk_bytes: u64,
 }
 
-/// What each living node takes now.
+/// The current usage of each living node.
 pub fn of_each_node(cluster: &TestCluster) -> Vec<Footprint> {
     let status = cluster.status();
     let nodes = status.nodes.iter().filter_map(|node| {
         let pid = node.pid?;
-        // A node that is killed meanwhile takes nothing.
+        // The node may have been killed meanwhile.
         let told = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
         Some(Footprint {
             id: node.id,
@@ -44,7 +41,7 @@ fn kibibytes(told: &str, name: &str) -> Option<u64> {
     Some(number * 1024)
 }
 
-/// The blocks of all files below a folder. Files may go while it counts.
+/// The allocated blocks of all files below a folder. Files may be deleted concurrently.
 fn disk_bytes(path: &Path) -> u64 {
     const BLOCK_BYTES: u64 = 512;
     let Ok(entry) = path.symlink_metadata() else {

@@ -1,4 +1,4 @@
-//! A full disk refuses sends in words, keeps deletes going, and is forgiven as soon as it has space.
+//! Checks that full disks reject sends with a clear error, still allow deletes, and recover as soon as space is freed.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -13,7 +13,6 @@ use crate::store::backlog::tell_losses;
 use crate::store::load::{BATCH, Load, PAUSE_AFTER_ERROR};
 use crate::store::tmpfs;
 
-/// How small the disks are.
 #[derive(Args, Clone, Debug)]
 pub struct FullDiskArgs {
     /// Size of each node's disk, in MiB
@@ -25,10 +24,10 @@ pub struct FullDiskArgs {
     /// Bytes of each body
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     pub body: usize,
-    /// The longest that a client may wait to be refused, in seconds
+    /// The longest time that a client may wait for a rejection, in seconds
     #[arg(long, default_value_t = 15.0, value_name = "SECONDS")]
     pub refused_within: f64,
-    /// From free space to the first accepted send, in seconds
+    /// The longest time from freeing space to the first accepted send, in seconds
     #[arg(long, default_value_t = 30.0, value_name = "SECONDS")]
     pub back_within: f64,
 }
@@ -42,14 +41,14 @@ const REFUSED_FOR: Duration = Duration::from_secs(5);
 const SEGMENT_BYTES: u64 = 16 << 20;
 const FILLED_WITHIN: Duration = Duration::from_mins(3);
 
-/// A file system in memory, of a fixed size, that goes when this is dropped.
+/// A tmpfs of a fixed size, which is unmounted when this is dropped.
 #[derive(Debug)]
 struct SmallDisk {
     path: PathBuf,
 }
 
 impl SmallDisk {
-    /// Puts what lies in a folder on a small disk in its place.
+    /// Mounts a tmpfs on a folder, and keeps the folder's content.
     fn under(folder: &Path, size_mib: u64) -> anyhow::Result<SmallDisk> {
         let aside = folder.with_extension("before");
         std::fs::rename(folder, &aside)?;
@@ -68,7 +67,7 @@ impl SmallDisk {
         })
     }
 
-    /// Takes space that `free` gives back.
+    /// Occupies space, which `free` releases.
     fn ballast(&self, size_mib: u64) -> std::io::Result<()> {
         let part = vec![1; 1 << 20];
         let mut file = std::fs::File::create(self.path.join("ballast"))?;
@@ -92,7 +91,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Copies all that lies in a folder into another one.
+/// Copies a folder recursively.
 fn copy_all(from: &Path, to: &Path) -> std::io::Result<()> {
     for entry in std::fs::read_dir(from)? {
         let entry = entry?;
@@ -112,7 +111,7 @@ pub fn can_mount() -> bool {
     tempfile::tempdir().is_ok_and(|folder| SmallDisk::mount(folder.path(), 1).is_ok())
 }
 
-/// What senders saw.
+/// The errors that senders received.
 #[derive(Debug, Default)]
 struct Refusals {
     longest: Duration,
@@ -175,8 +174,8 @@ pub async fn run(args: &FullDiskArgs, report: &mut Report) -> anyhow::Result<()>
     Ok(())
 }
 
-/// Sends more than fits on the small disk of one node, changes the leader, and empties the queue. The node must have all
-/// that the others have then, though nobody has given its disk space.
+/// Sends more than fits on the small disk of one node, changes the leader, and drains the queue. The node must then
+/// catch up, although nobody has freed space on its disk.
 pub async fn fill_one(disk_mib: u64, body_bytes: usize) -> anyhow::Result<()> {
     const SMALL: u64 = 2;
     let home = tempfile::Builder::new().prefix("zonemq-test-").tempdir()?;
@@ -199,7 +198,7 @@ pub async fn fill_one(disk_mib: u64, body_bytes: usize) -> anyhow::Result<()> {
         leader != SMALL && applied(&status, SMALL) < applied(&status, leader),
         "the disk of n{SMALL} is not full: {status:#?}"
     );
-    // While this leader is silent, the next one needs the full disk for its majority, and sends it what is missing.
+    // While this leader is away, the next one needs the node with the full disk for its majority, and replicates to it.
     cluster.fault("pause", &format!("n{leader}"));
     cluster
         .wait_until("no segment of the log fits on the disk", |_| {
@@ -212,7 +211,7 @@ pub async fn fill_one(disk_mib: u64, body_bytes: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Sends until nothing is accepted any more; what the refused were told. None if sends never end.
+/// Sends until all sends are rejected, and returns the errors. Returns `None` if that never happens.
 async fn send_until_refused(load: &Load) -> Option<Refusals> {
     let (told, mut tell) = tokio::sync::mpsc::unbounded_channel();
     let mut senders = JoinSet::new();
@@ -231,7 +230,7 @@ async fn send_until_refused(load: &Load) -> Option<Refusals> {
     let mut refusals = Refusals::default();
     let start = Instant::now();
     let mut accepted = Instant::now();
-    // A send that hangs tells nothing; so the time is looked at between, too.
+    // A hanging send produces no result, so the time is also checked between results.
     while accepted.elapsed() < REFUSED_FOR || refusals.words.is_empty() {
         let next = tokio::time::timeout(PAUSE_AFTER_ERROR, tell.recv()).await;
         match next {
@@ -247,7 +246,7 @@ async fn send_until_refused(load: &Load) -> Option<Refusals> {
             break;
         }
     }
-    // What is under way is answered, so that the ledger knows of it.
+    // Requests in flight must finish, so that the ledger knows their results.
     drop(tell);
     senders.join_all().await;
     (!refusals.words.is_empty()).then_some(refusals)
@@ -259,7 +258,7 @@ fn tell_refusals(args: &FullDiskArgs, report: &mut Report, refusals: Option<&Ref
         report.figure(check, "with an SQS error", "no answer at all", false);
         return;
     };
-    // A code has no spaces; what else went wrong is told in a sentence.
+    // Error codes have no spaces. Other errors are sentences.
     let codes = refusals.words.keys();
     let clear = codes.clone().all(|words| !words.contains(' '));
     let codes: Vec<String> = codes
@@ -275,7 +274,7 @@ fn tell_refusals(args: &FullDiskArgs, report: &mut Report, refusals: Option<&Ref
     );
 }
 
-/// Receives and deletes; how many deletes were answered with success.
+/// Receives and deletes, and returns the number of successful deletes.
 async fn delete_some(load: &Load) -> u64 {
     let mut deleted = 0;
     for turn in 0..usize::try_from(DELETES).expect("small") {

@@ -1,5 +1,5 @@
-//! How far each message came: sent, acknowledged, received, deleted. A byte for each, so that many
-//! millions are no burden; and their bodies follow from their numbers.
+//! Tracks whether each message was sent, acknowledged, received and deleted. It uses one byte per message, and derives
+//! bodies from message numbers, so it can handle many millions.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
@@ -8,7 +8,7 @@ const ACKNOWLEDGED: u8 = 1;
 const RECEIVED: u8 = 2;
 const DELETED: u8 = 4;
 
-/// So many letters are drawn once, and copied from then on. A prime, so that bodies repeat late.
+/// The number of random letters from which bodies are copied. It is a prime, so that bodies repeat late.
 const LETTERS: usize = 65_521;
 
 /// All messages of one queue.
@@ -27,30 +27,28 @@ struct Messages {
     counts: Counts,
 }
 
-/// How many messages came how far.
+/// The number of messages in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Sends that were answered with success.
     pub acknowledged: u64,
-    /// Messages that came out at least once.
+    /// Messages that were received at least once.
     pub received: u64,
-    /// Deletes that were answered with success, each message once.
+    /// Messages with a successful delete.
     pub deleted: u64,
-    /// Messages that came out after their delete was answered with success.
+    /// Messages that were received after a successful delete.
     pub came_back: u64,
-    /// Bodies that nobody sent, or not so.
+    /// Bodies that were never sent, or are corrupted.
     pub strange: u64,
 }
 
 impl Counts {
-    /// What waits in the queue, as far as the answers tell.
+    /// The backlog according to the responses.
     pub fn backlog(&self) -> u64 {
         self.acknowledged.saturating_sub(self.deleted)
     }
 }
 
-/// Letters, digits and neighbours of theirs by Xorshift: neither disks nor networks can make a body of
-/// them smaller by much.
+/// Pseudo-random characters (Xorshift), so that disks and networks cannot compress bodies much.
 fn letters() -> String {
     let mut state: u64 = 0x9e37_79b9_7f4a_7c15;
     let letter = |_| {
@@ -73,18 +71,17 @@ impl Ledger {
         }
     }
 
-    /// The size of a body.
     pub fn body_bytes(&self) -> usize {
         self.body_bytes
     }
 
-    /// Numbers for so many new messages.
+    /// Reserves numbers for new messages.
     pub fn take(&self, count: u64) -> std::ops::Range<u64> {
         let first = self.next.fetch_add(count, Ordering::Relaxed);
         first..first + count
     }
 
-    /// The body of a message: its number, and letters that begin elsewhere for each.
+    /// The body of a message: its number, followed by letters from an offset that depends on the number.
     pub fn body(&self, number: u64) -> String {
         let mut body = format!("{number:016} ");
         let begin = usize::try_from(number % LETTERS as u64).unwrap_or_default();
@@ -97,7 +94,7 @@ impl Ledger {
         body
     }
 
-    /// The send of this message was answered with success.
+    /// Records a successful send.
     pub fn acknowledged(&self, number: u64) {
         let mut messages = self.lock();
         if messages.mark(number, ACKNOWLEDGED) {
@@ -105,7 +102,7 @@ impl Ledger {
         }
     }
 
-    /// This body came out. Its number, if it is one of ours.
+    /// Records a received body, and returns its number if the body is valid.
     pub fn received(&self, body: &str) -> Option<u64> {
         let number = body
             .get(..16)
@@ -126,7 +123,7 @@ impl Ledger {
         Some(number)
     }
 
-    /// The delete of this message was answered with success.
+    /// Records a successful delete.
     pub fn deleted(&self, number: u64) {
         let mut messages = self.lock();
         if messages.mark(number, DELETED) {
@@ -134,12 +131,11 @@ impl Ledger {
         }
     }
 
-    /// How many came how far until now.
     pub fn counts(&self) -> Counts {
         self.lock().counts
     }
 
-    /// How many were acknowledged and never came out. After the queue was emptied, they are lost.
+    /// Messages that were acknowledged but never received. Once the queue is drained, these are lost.
     pub fn missing(&self) -> u64 {
         let messages = self.lock();
         let missing = messages.states.iter();
@@ -160,7 +156,7 @@ impl Messages {
         state.copied().unwrap_or_default()
     }
 
-    /// Whether it was not so before.
+    /// Returns whether the flag is new.
     fn mark(&mut self, number: u64, mark: u8) -> bool {
         let at = usize::try_from(number).expect("as many as memory holds");
         if self.states.len() <= at {
@@ -183,7 +179,7 @@ mod tests {
         ledger.acknowledged(numbers[0]);
         ledger.acknowledged(numbers[1]);
         assert_eq!(ledger.received(&ledger.body(numbers[1])), Some(numbers[1]));
-        // The answer to its send was lost.
+        // The response to its send was lost.
         assert_eq!(ledger.received(&ledger.body(numbers[2])), Some(numbers[2]));
         assert_eq!(ledger.missing(), 1);
         assert_eq!(ledger.counts().received, 2);

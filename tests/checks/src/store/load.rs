@@ -1,4 +1,4 @@
-//! Fills a queue and empties it: batches of ten through many connections, all in the ledger.
+//! Fills and drains a queue in batches of ten over many connections, and records each message in a ledger.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use zonemq_tests::queue::{Counts, Queue};
 use crate::report::rate;
 use crate::store::ledger::Ledger;
 
-/// Requests under way at once; the same for every queue, so that rates can be compared.
+/// Concurrent requests. The number is the same for every queue, so that rates can be compared.
 const CONNECTIONS: usize = 24;
 /// SQS's largest batch.
 pub const BATCH: u64 = 10;
@@ -25,19 +25,17 @@ pub const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(50);
 /// A load without any progress for so long is stuck.
 const STUCK_AFTER: Duration = Duration::from_mins(2);
 
-/// A queue, its clients and what is known of its messages.
+/// A queue with its clients and its ledger.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// The queue through each node.
+    /// One client for each node.
     pub queues: Vec<Queue>,
-    /// Its messages.
     pub ledger: Arc<Ledger>,
 }
 
-/// What emptying a queue came to.
+/// The result of draining a queue.
 #[derive(Clone, Copy, Debug)]
 pub struct Drained {
-    /// Deletes that were answered with success.
     pub messages: u64,
     /// From the first request to the last delete.
     pub took: Duration,
@@ -46,13 +44,13 @@ pub struct Drained {
 }
 
 impl Drained {
-    /// Messages in a second.
+    /// Messages per second.
     pub fn rate(&self) -> f64 {
         rate(self.messages, self.took)
     }
 }
 
-/// How far a load is: what is done, and when the last of it was.
+/// The progress of a load, and the time of its latest step.
 #[derive(Clone, Copy, Debug)]
 struct Progress {
     done: u64,
@@ -61,7 +59,7 @@ struct Progress {
 }
 
 impl Load {
-    /// A new queue in this cluster, for bodies of this size.
+    /// Creates a queue for bodies of this size.
     pub async fn create(
         cluster: &TestCluster,
         name: &str,
@@ -76,7 +74,7 @@ impl Load {
         }
     }
 
-    /// Sends until so many more messages are acknowledged, spread over all nodes. How long it took.
+    /// Sends through all nodes until this many more messages are acknowledged, and returns the duration.
     pub async fn fill(&self, messages: u64) -> Duration {
         let start = Instant::now();
         let bar = bar("fill", messages);
@@ -114,8 +112,7 @@ impl Load {
         }
     }
 
-    /// Repeats steps on all connections until they have done so much together, or one finds that
-    /// there is nothing left to do.
+    /// Repeats a step on all connections until they reach the goal together, or one finds nothing left to do.
     async fn until<Step, Done>(&self, goal: u64, bar: &ProgressBar, step: Step) -> Progress
     where
         Step: Fn(Load, usize) -> Done + Clone + Send + 'static,
@@ -142,7 +139,7 @@ impl Load {
                         Ok(None) => return,
                         Err(_) => {
                             progress.send_modify(|progress| progress.errors += 1);
-                            // Through another node, perhaps.
+                            // The next attempt uses another node.
                             turn += 1;
                             tokio::time::sleep(PAUSE_AFTER_ERROR).await;
                         }
@@ -168,12 +165,12 @@ impl Load {
             last.at.elapsed() < STUCK_AFTER,
             "no progress any more: {last:?} of {goal}"
         );
-        // A panic of a connection is a panic of the check.
+        // Propagates panics of the connections.
         tasks.join_all().await;
         last
     }
 
-    /// Sends one batch of new messages; how many were acknowledged.
+    /// Sends one batch of new messages, and returns how many were acknowledged.
     pub async fn send_batch(&self, turn: usize, count: u64) -> Result<Option<u64>, String> {
         let queue = self.queue(turn);
         let numbers = self.ledger.take(count);
@@ -205,7 +202,7 @@ impl Load {
         Ok(())
     }
 
-    /// Receives up to ten messages and deletes them; how many were deleted.
+    /// Receives up to ten messages and deletes them. Returns how many were deleted.
     pub async fn receive_and_delete(&self, turn: usize) -> Result<u64, String> {
         let received = self.receive(turn).await?;
         self.delete(turn, received).await
@@ -225,13 +222,13 @@ impl Load {
         Ok(ours.collect())
     }
 
-    /// Deletes what was received; how many deletes were answered with success.
+    /// Deletes received messages, and returns how many deletes succeeded.
     pub async fn delete(&self, turn: usize, received: Vec<(u64, String)>) -> Result<u64, String> {
         if received.is_empty() {
             return Ok(0);
         }
         let queue = self.queue(turn);
-        // By their places: an old delivery may be in one batch with a new one of the same message.
+        // Entries are named by index, because one batch may contain two deliveries of the same message.
         let entries = received.iter().enumerate().map(|(place, (_, handle))| {
             let entry = DeleteMessageBatchRequestEntry::builder()
                 .id(place.to_string())
@@ -251,18 +248,18 @@ impl Load {
         }
     }
 
-    /// How many messages the queue says that it holds, if it answers.
+    /// The counts that the queue reports, if the node responds.
     pub async fn counts(&self, turn: usize) -> Option<Counts> {
         self.queue(turn).counts_if_told().await
     }
 
-    /// The queue through one node after the other.
+    /// Chooses the nodes in turn.
     pub fn queue(&self, turn: usize) -> &Queue {
         &self.queues[turn % self.queues.len()]
     }
 }
 
-/// The code of an error that the service answered, and any other error in words.
+/// The code of a service error, or the description of any other error.
 pub fn in_words<E: ProvideErrorMetadata + std::error::Error + 'static>(
     error: &SdkError<E>,
 ) -> String {

@@ -1,4 +1,4 @@
-//! A large backlog takes little memory: the bodies are on the disk.
+//! Checks that a large backlog uses little memory, because the bodies stay on disk.
 
 use clap::Args;
 use zonemq_tests::cluster::TestCluster;
@@ -7,10 +7,9 @@ use crate::report::{Report, mib, rate};
 use crate::store::footprint::{Footprint, of_each_node};
 use crate::store::load::Load;
 
-/// How large the backlog is, and how much memory it may take.
 #[derive(Args, Clone, Debug)]
 pub struct MemoryArgs {
-    /// Messages that wait
+    /// Messages in the backlog
     #[arg(long, default_value_t = 1_000_000)]
     pub messages: u64,
     /// Bytes of each body
@@ -21,7 +20,7 @@ pub struct MemoryArgs {
     pub limit: f64,
 }
 
-/// Fills a queue of three nodes, empties a tenth of it and fills that again.
+/// Fills a queue on three nodes, drains a tenth of it, and refills it.
 pub async fn run(args: &MemoryArgs, report: &mut Report) {
     let cluster = TestCluster::start();
     tell_memory(report, "when empty", &of_each_node(&cluster), None);
@@ -42,7 +41,7 @@ pub async fn run(args: &MemoryArgs, report: &mut Report) {
     report.figure("messages that nobody sent", "0", strange, strange == 0);
 }
 
-/// Tells the memory of each node, and holds it against a limit in MiB, if there is one.
+/// Reports the memory of each node, with an optional limit in MiB.
 pub fn tell_memory(report: &mut Report, when: &str, nodes: &[Footprint], limit: Option<f64>) {
     for node in nodes {
         let check = format!("memory of n{} {when}", node.id);

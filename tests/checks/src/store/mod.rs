@@ -1,9 +1,7 @@
-//! The long checks of the store, on real processes: large backlogs, restarts, full disks, and half an
-//! hour of everything.
+//! Long checks of storage on real processes: large backlogs, restarts, full disks and a soak test.
 //!
-//! A check fills a queue through [`load`], looks at the nodes from outside through [`footprint`], and
-//! tells each figure to a [report](crate::report). [`ledger`] knows of each message how far it came, and so what
-//! was lost. The checks know nothing of how the store works.
+//! A check fills a queue with [`load`], and measures the nodes with [`footprint`]. The [`ledger`] detects lost
+//! messages. The checks know nothing about the internals of the store.
 
 pub mod backlog;
 pub mod footprint;

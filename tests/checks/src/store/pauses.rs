@@ -1,4 +1,4 @@
-//! Senders hardly notice that nodes checkpoint and compact.
+//! Checks that checkpoints and compactions hardly increase the latency of sends.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -11,28 +11,27 @@ use crate::report::{Report, rate};
 use crate::store::load::{self, BATCH, Load, PAUSE_AFTER_ERROR};
 use crate::store::snapshots;
 
-/// How large the backlog is, and how much slower a send may be.
 #[derive(Args, Clone, Debug)]
 pub struct PausesArgs {
-    /// Messages that wait
+    /// Messages in the backlog
     #[arg(long, default_value_t = 300_000)]
     pub messages: u64,
     /// Bytes of each body
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     pub body: usize,
-    /// Clients that send, one message after the other
+    /// Senders, each with one message in flight
     #[arg(long, default_value_t = 64)]
     pub clients: usize,
     /// How long they send
     #[arg(long, default_value_t = 120, value_name = "SECONDS")]
     pub seconds: u64,
-    /// Sends this long before a checkpoint, snapshot or compaction was seen to end count as within
+    /// Sends count as affected from this long before the end of a checkpoint, snapshot or compaction
     #[arg(long, default_value_t = 1000, value_name = "MILLISECONDS")]
     pub before: u64,
-    /// And sends this long after it
+    /// Sends count as affected until this long after its end
     #[arg(long, default_value_t = 200, value_name = "MILLISECONDS")]
     pub after: u64,
-    /// p99 of sends within against p99 of the others
+    /// The maximum ratio between the p99 latency of affected sends and that of the others
     #[arg(long, default_value_t = 2.0, value_name = "RATIO")]
     pub ratio: f64,
 }
@@ -44,12 +43,12 @@ struct Sent {
     took: Duration,
 }
 
-/// Receivers that keep the backlog as it is while senders add to it.
+/// Receivers that keep the backlog constant while senders add to it.
 const DRAINERS: usize = 8;
-/// Fewer sends tell nothing of their hundredth part.
+/// The minimum for a meaningful 99th percentile.
 const LEAST_SENDS: usize = 1000;
 
-/// Sends at a large backlog, and compares sends beside such work with sends without it.
+/// Sends with a large backlog, and compares sends during background work with the others.
 pub async fn run(args: &PausesArgs, report: &mut Report) {
     let cluster = TestCluster::start();
     let load = Load::create(&cluster, "backlog", args.body, &[]).await;
@@ -64,7 +63,7 @@ pub async fn run(args: &PausesArgs, report: &mut Report) {
     let after = Duration::from_millis(args.after);
     let within = |sent: &Sent| {
         let end = sent.at + sent.took;
-        // In the order of time: the first piece of work that ends late enough decides.
+        // The times are sorted, so the first one that is late enough decides.
         let next = work.partition_point(|end_of_work| *end_of_work + after < sent.at);
         work.get(next)
             .is_some_and(|end_of_work| *end_of_work <= end + before)
@@ -93,7 +92,7 @@ pub async fn run(args: &PausesArgs, report: &mut Report) {
     }
 }
 
-/// Sends for as long as is asked; all sends that were answered with success.
+/// Sends for the given time, and returns all successful sends.
 async fn send(args: &PausesArgs, load: &Load) -> Vec<Sent> {
     let seen = Arc::new(Mutex::new(Vec::new()));
     let end = Instant::now() + Duration::from_secs(args.seconds);
@@ -136,7 +135,6 @@ async fn send(args: &PausesArgs, load: &Load) -> Vec<Sent> {
     std::mem::take(&mut *seen.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// The time within which 99 of 100 sends were answered.
 fn p99(sends: &[Sent]) -> Option<Duration> {
     if sends.len() < LEAST_SENDS {
         return None;

@@ -1,4 +1,4 @@
-//! A node that was killed with a large backlog serves again soon: one node, the leader, and all.
+//! Checks that killed nodes with a large backlog serve again soon: a follower, the leader, and all nodes at once.
 
 use std::time::{Duration, Instant};
 
@@ -10,16 +10,15 @@ use crate::report::Report;
 use crate::store::backlog::tell_losses;
 use crate::store::load::Load;
 
-/// How large the backlog is, and how soon a node must serve.
 #[derive(Args, Clone, Debug)]
 pub struct RestartArgs {
-    /// Messages that wait
+    /// Messages in the backlog
     #[arg(long, default_value_t = 1_000_000)]
     pub messages: u64,
     /// Bytes of each body
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     pub body: usize,
-    /// From the start of a node until it serves, in seconds
+    /// The longest time from the start of a node until it serves, in seconds
     #[arg(long, default_value_t = 2.0, value_name = "SECONDS")]
     pub limit: f64,
     /// Empty the queue at the end, to see that nothing was lost
@@ -57,7 +56,7 @@ pub async fn run(args: &RestartArgs, report: &mut Report) {
     }
 }
 
-/// Kills these nodes; while others are left, waits until one of them leads.
+/// Kills these nodes. If any others remain, waits until one of them leads.
 async fn kill(cluster: &TestCluster, nodes: &[u64]) {
     for node in nodes {
         cluster.fault("kill", &format!("n{node}"));
@@ -69,8 +68,7 @@ async fn kill(cluster: &TestCluster, nodes: &[u64]) {
     }
 }
 
-/// Starts these nodes at once, and says of each how long it took until a receive and the queue's
-/// attributes came through it.
+/// Starts these nodes at once, and returns for each how long it took to serve requests.
 async fn start(cluster: &TestCluster, load: &Load, nodes: &[u64]) -> Vec<(u64, Duration)> {
     let begin = Instant::now();
     let mut starting = JoinSet::new();
@@ -103,7 +101,7 @@ fn node_turn(node: u64) -> usize {
     usize::try_from(node - 1).expect("three nodes")
 }
 
-/// Whether this node answers a receive with a message, and tells the queue's attributes.
+/// Whether this node delivers a message and returns the attributes of the queue.
 async fn serves(load: &Load, turn: usize) -> bool {
     let queue = load.queue(turn);
     let receive = queue.receiver().visibility_timeout(0).send();

@@ -1,4 +1,4 @@
-//! When a node checkpoints, takes a snapshot or compacts, as its metrics tell.
+//! Detects checkpoints, snapshots and compactions in the metrics of nodes.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use zonemq_tests::cluster::TestCluster;
 
-/// A metric with one of these in its name moves when such work is done.
+/// Metrics whose names contain one of these change during such work.
 const TELLING: [&str; 3] = ["snapshot_index", "checkpoint", "compact"];
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Looks until it is dropped, and tells each moment at which such a metric of a node moved.
+/// Polls until it is dropped, and records each time at which such a metric changed.
 pub async fn watch(cluster: &TestCluster, mut seen: impl FnMut(Instant)) {
     let nodes: Vec<SocketAddr> = cluster.status().nodes.iter().map(|it| it.api).collect();
     let http = reqwest::Client::new();
@@ -34,7 +34,7 @@ pub async fn watch(cluster: &TestCluster, mut seen: impl FnMut(Instant)) {
     }
 }
 
-/// The lines of a node's metrics that tell of such work.
+/// The lines of a node's metrics that show such work.
 fn telling(metrics: &str) -> Vec<String> {
     let lines = metrics.lines().filter(|line| {
         let name = line.split(['{', ' ']).next().unwrap_or_default();

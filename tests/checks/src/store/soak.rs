@@ -1,5 +1,4 @@
-//! Half an hour of everything at a large backlog, with nodes killed all the while: nothing is lost,
-//! and neither memory nor disk grow.
+//! A soak test with a large backlog and repeated kills: no message is lost, and neither memory nor disk usage grows.
 
 use std::time::{Duration, Instant};
 
@@ -16,39 +15,38 @@ use crate::store::footprint::{Footprint, of_each_node};
 use crate::store::load::{self, BATCH, Load, PAUSE_AFTER_ERROR};
 use crate::store::restart::all_answer;
 
-/// How long, at which backlog, and how often a node is killed.
 #[derive(Args, Clone, Debug)]
 pub struct SoakArgs {
-    /// How long
+    /// The duration
     #[arg(long, default_value_t = 30.0)]
     pub minutes: f64,
-    /// Messages that wait all the while
+    /// Messages in the backlog
     #[arg(long, default_value_t = 1_000_000, value_name = "MESSAGES")]
     pub backlog: u64,
     /// Bytes of each body
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     pub body: usize,
-    /// From one kill to the next, in seconds
+    /// The time between two kills, in seconds
     #[arg(long, default_value_t = 20.0, value_name = "SECONDS")]
     pub kill_every: f64,
-    /// From one look at memory and disk to the next, in seconds
+    /// The time between two samples of memory and disk usage, in seconds
     #[arg(long, default_value_t = 10.0, value_name = "SECONDS")]
     pub look_every: f64,
-    /// How much more the last third may take than the one before, in percent
+    /// The maximum growth from the second to the last third of the run, in percent
     #[arg(long, default_value_t = 10.0, value_name = "PERCENT")]
     pub growth: f64,
-    /// What the choices of this run follow from
+    /// The seed of random decisions
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
 }
 
 const CLIENTS: usize = 16;
 const VISIBILITY_SECONDS: &str = "20";
-/// One in so many receives does not delete what it got.
+/// One in this many receives does not delete its messages.
 const FORGETFUL: u64 = 50;
 const DEAD_FOR: Duration = Duration::from_secs(1);
 
-/// Fills a queue, keeps it so while nodes die, and empties it.
+/// Fills a queue, keeps the backlog constant while nodes are killed, and drains it.
 pub async fn run(args: &SoakArgs, report: &mut Report) {
     let cluster = TestCluster::start();
     let visibility = (QueueAttributeName::VisibilityTimeout, VISIBILITY_SECONDS);
@@ -76,8 +74,7 @@ pub async fn run(args: &SoakArgs, report: &mut Report) {
     tell_losses(report, &load);
 }
 
-/// Clients that send below the backlog and delete above it, with a tenth of it in between where
-/// chance decides.
+/// Starts clients that send below the target backlog and delete above it. Within 5 % of it, they choose at random.
 fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     for client in 0..CLIENTS {
@@ -112,7 +109,7 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
     tasks
 }
 
-/// Kills a node, starts it again, and so on with another; how often.
+/// Kills and restarts random nodes, and returns the number of kills.
 async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
     let mut random = StdRng::seed_from_u64(args.seed);
     let mut kills = 0;
@@ -134,7 +131,7 @@ async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
     }
 }
 
-/// Looks at memory and disk again and again.
+/// Samples memory and disk usage until the end.
 async fn look(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> Vec<Footprint> {
     let bar = load::bar("soak", 1000);
     let start = Instant::now();
@@ -154,7 +151,7 @@ async fn look(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> Vec<Footp
     samples
 }
 
-/// Holds the mean of the last third of the samples against that of the third before.
+/// Compares the mean of the last third of the samples with that of the second third.
 fn tell_growth(
     args: &SoakArgs,
     report: &mut Report,

@@ -1,4 +1,4 @@
-//! A load balancer in front of a cluster, as clients have one who go on while a node is away.
+//! A TCP load balancer, which lets clients continue while a node is down.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,16 +8,15 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// Hands each connection to the next node that takes it, until it is dropped.
+/// Passes each connection to the next node that accepts it, until it is dropped.
 #[derive(Debug)]
 pub struct Balancer {
-    /// Where clients find it.
     pub address: SocketAddr,
     _serving: JoinSet<()>,
 }
 
 impl Balancer {
-    /// Starts one on a free port of this machine.
+    /// Listens on a free port of this machine.
     pub async fn start(nodes: Vec<SocketAddr>) -> io::Result<Balancer> {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
         let address = listener.local_addr()?;
@@ -36,7 +35,7 @@ impl Balancer {
                         .take(nodes.len())
                     {
                         if let Ok(mut taken) = TcpStream::connect(node).await {
-                            // Either end may close it: both are told.
+                            // If either side closes the connection, the other side is closed too.
                             let _ = copy_bidirectional(&mut client, &mut taken).await;
                             return;
                         }

@@ -1,4 +1,4 @@
-//! Messages that are sent again and again while a cluster is upgraded: a FIFO queue takes each once in five minutes.
+//! Checks that a FIFO queue keeps deduplicating repeated sends during an upgrade.
 
 use std::time::{Duration, Instant};
 
@@ -8,11 +8,11 @@ use zonemq_tests::queue::Queue;
 
 use crate::report::Report;
 
-/// A queue remembers a message for five minutes. One that is nearly as old may be forgotten on its way.
+/// The deduplication interval is five minutes. An id that is nearly as old may expire while its send is in flight.
 const KNOWN_FOR: Duration = Duration::from_secs(290);
 const NEW_EACH_TIME: usize = 20;
 
-/// What was sent to a queue that makes deduplication ids from bodies.
+/// The messages sent to a queue with content-based deduplication.
 #[derive(Debug)]
 pub struct Duplicates {
     queue: Queue,
@@ -44,7 +44,7 @@ impl Duplicates {
         duplicates
     }
 
-    /// Sends all messages once more that the queue must know, and some new ones.
+    /// Repeats all messages that are within the deduplication interval, and sends some new ones.
     pub async fn go_on(&mut self, client: &Client, when: &str) {
         self.queue = self.queue.through(client);
         for sent in &self.sent {
@@ -53,7 +53,7 @@ impl Duplicates {
             }
             let id = send(&self.queue, &sent.body).await;
             self.sent_again += 1;
-            // The answer may come later than the queue forgets the message.
+            // The interval may have ended before the response arrived.
             if id != sent.id && sent.at.elapsed() <= KNOWN_FOR {
                 let body = &sent.body;
                 self.taken_twice.push(format!("{body}, again at {when}"));
@@ -66,7 +66,6 @@ impl Duplicates {
         }
     }
 
-    /// Tells what came of it.
     pub fn tell(&self, report: &mut Report) {
         let again = self.sent_again;
         report.figure("duplicates that were sent", "some", again, again > 0);

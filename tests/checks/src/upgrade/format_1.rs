@@ -1,4 +1,4 @@
-//! What the program of format 1 has stored opens whole: every message, setting and handle.
+//! Checks that all messages, settings and receipt handles that were stored in format 1 survive an upgrade.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,7 +14,6 @@ use crate::report::Report;
 use crate::upgrade::duplicates::Duplicates;
 use crate::upgrade::queue_groups;
 
-/// Which program has stored it.
 #[derive(Args, Clone, Debug)]
 pub struct Format1Args {
     /// The program of format 1, which was built from commit bf29015
@@ -22,15 +21,15 @@ pub struct Format1Args {
     pub from: PathBuf,
 }
 
-/// Long enough for all that follows.
+/// Longer than the whole check.
 const HELD_SECONDS: &str = "3600";
-/// Enough for a snapshot, with entries behind it.
+/// Enough for a snapshot and further log entries.
 const LARGE_MESSAGES: usize = 90;
 const LARGE_BYTES: usize = 1 << 20;
 const MOVED_PER_SECOND: i32 = 1;
 const LETTERS: usize = 30;
 const WORK: usize = 20;
-/// Twice as long as the move of all letters takes.
+/// Twice as long as moving all dead letters takes.
 const MOVED_WITHIN: Duration = Duration::from_mins(1);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -99,7 +98,7 @@ impl Queues {
             };
             let attributes = attributes.into_iter();
             let attributes = attributes.map(|(name, value)| (name.as_str().to_owned(), value));
-            // Format 1 says that it encrypts, and does not.
+            // Format 1 reports encryption, but does not encrypt.
             let is_true = |name: &str| name != Attribute::SqsManagedSseEnabled.as_str();
             let attributes = attributes.filter(|(name, _)| !moves(name) && is_true(name));
             let tags = tags
@@ -111,7 +110,7 @@ impl Queues {
     }
 }
 
-/// Fills a cluster of the earlier program, stops it, opens it with this one, and takes everything out.
+/// Fills a cluster of the earlier release, stops it, starts it with this build, and drains all queues.
 pub async fn run(args: &Format1Args, report: &mut Report) -> anyhow::Result<()> {
     let mut cluster = TestCluster::started_by(&args.from);
     let queues = Queues::create(&cluster.client(1)).await;
@@ -145,7 +144,7 @@ pub async fn run(args: &Format1Args, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// What was put into the queues, and how they were told of.
+/// The messages in the queues, and the responses to their sends.
 struct Stored {
     /// Received, and not yet deleted.
     held: Vec<Message>,
@@ -158,7 +157,7 @@ impl Stored {
     async fn fill(queues: &Queues) -> anyhow::Result<Stored> {
         let tagged = queues.work.client.tag_queue().queue_url(&queues.work.url);
         tagged.tags("team", "naïve ✓").send().await?;
-        // Received once, and given back: the next receive makes dead letters of them.
+        // Received once and made visible again, so the next receive moves them to the dead-letter queue.
         for number in 0..LETTERS {
             queues.work.send(&format!("letter {number}")).await;
         }
@@ -236,7 +235,7 @@ impl Stored {
             are_same,
         );
 
-        // The task goes on where it was.
+        // The move task continues where it stopped.
         let moving = async {
             while queues.letters.counts().await.visible > 0 {
                 tokio::time::sleep(LOOK_EVERY).await;
@@ -255,7 +254,7 @@ impl Stored {
     }
 }
 
-/// The same ones each time.
+/// The result is deterministic.
 async fn send_orders(queue: &Queue) -> Vec<(Option<String>, Option<String>)> {
     let mut sent = Vec::new();
     for number in 0..10 {
@@ -266,7 +265,7 @@ async fn send_orders(queue: &Queue) -> Vec<(Option<String>, Option<String>)> {
     sent
 }
 
-/// A body of 1 MiB that no other number has.
+/// A body of 1 MiB that is unique for each number.
 fn large(number: usize) -> String {
     let mut body = format!("{number:08}").repeat(LARGE_BYTES / 8);
     body.truncate(LARGE_BYTES);

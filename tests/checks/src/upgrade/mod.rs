@@ -1,4 +1,4 @@
-//! The long checks of upgrades: from programs of earlier releases, on what these have stored and beside them.
+//! Checks of upgrades from earlier releases: opening their data, and running in one cluster with them.
 
 pub mod balancer;
 pub mod duplicates;

@@ -1,4 +1,4 @@
-//! Nodes are upgraded one after the other while clients go on, until the new release's rules are in force.
+//! Checks a rolling upgrade under load, until the rules version of the new release is active.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -17,13 +17,12 @@ use crate::upgrade::duplicates::Duplicates;
 use crate::upgrade::queue_groups;
 use crate::upgrade::topic_settings::TopicSettings;
 
-/// From which release.
 #[derive(Args, Clone, Debug)]
 pub struct RollingArgs {
-    /// The program of an earlier release that knows fewer rules, and greets nodes as this one does
+    /// The program of an earlier release with a lower rules version and the same peer handshake
     #[arg(long, value_name = "PROGRAM")]
     pub from: PathBuf,
-    /// Clients that send, each one message after the other
+    /// Senders, each with one message in flight
     #[arg(long, default_value_t = 16)]
     pub clients: usize,
     /// Sends that are acknowledged between two steps
@@ -67,7 +66,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         let upgraded = format!("the upgrade of n{node}");
         duplicates.go_on(&client, &upgraded).await;
         if node == NODES[1] {
-            // Two releases side by side: their states are compared, too.
+            // The states of the two releases are compared too.
             let last = told(&cluster, node).await["last_log_index"].as_u64();
             passes_comparison(&cluster, last.unwrap_or_default()).await;
             if let Some(settings) = &settings {
@@ -139,7 +138,7 @@ async fn check_downgrade(
     report: &mut Report,
 ) -> anyhow::Result<()> {
     cluster.end(3).await;
-    // It may say that the node has ended again.
+    // The command may fail, because the node exits again.
     cluster.run(&args.from, &["fault", "restart", "n3", "--no-watch"]);
     let is_gone = |status: &Status| status.nodes.iter().any(|node| !node.alive);
     cluster.wait_until("n3 has stopped", is_gone).await;
@@ -157,7 +156,7 @@ async fn check_downgrade(
     Ok(())
 }
 
-/// The last entry of a node's log when it had rules beyond the first ones; nothing if they do not come.
+/// Waits until a node has a higher rules version, and returns its last log index. `None` after a timeout.
 async fn raised(cluster: &TestCluster, before: &Value) -> Option<u64> {
     let until = Instant::now() + RAISED_WITHIN;
     while Instant::now() < until {
@@ -178,7 +177,7 @@ async fn raised(cluster: &TestCluster, before: &Value) -> Option<u64> {
     None
 }
 
-/// The hashes of all nodes' states after one entry that came after this one.
+/// The state hashes of all nodes at one log index after the given one.
 async fn compared_after(cluster: &TestCluster, index: u64) -> Vec<String> {
     let until = Instant::now() + COMPARED_WITHIN;
     loop {
@@ -202,7 +201,7 @@ async fn compared_after(cluster: &TestCluster, index: u64) -> Vec<String> {
     }
 }
 
-/// What the log keeps of a change of queues depends on the rules: nodes of each release must read it.
+/// The log format of queue changes depends on the rules version, and nodes of both releases must read it.
 async fn change_queues(cluster: &TestCluster, through: u64) {
     let queue = Queue::create(&cluster.client(through), "changed", &[]).await;
     let tag = queue.client.tag_queue().queue_url(&queue.url);

@@ -1,4 +1,4 @@
-//! Figures of made-up runs.
+//! Tests the computation of results with synthetic runs.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use zonemq_bench::{Ended, ServerUse, Timeline};
 
 use super::*;
 
-/// A run at this rate whose servers took a CPU for a second.
+/// A run at this rate whose servers used one CPU second.
 pub(crate) fn run(round: u32, case: &str, messages_per_second: f64) -> Run {
     let results = Results {
         workload: "send".to_owned(),
@@ -60,7 +60,7 @@ fn figure(runs: &[Run], measure: &str) -> Figure {
 
 const SENDS: &str = "sends, 64 clients: rate / yardstick";
 
-/// Three rounds, in which the machine is twice as fast each time.
+/// Three rounds, in each of which the machine is twice as fast as before.
 fn three_rounds() -> Vec<Run> {
     vec![
         run(0, YARDSTICK_SEND_64, 100.0),
@@ -95,7 +95,7 @@ fn what_was_not_measured_does_not_hold() {
     for figure in figures(&[]) {
         assert_eq!((figure.median, figure.holds), (None, false), "{figure:?}");
     }
-    // Nor what was measured against nothing.
+    // A ratio to zero is no result either.
     let runs = [run(0, YARDSTICK_SEND_64, 0.0), run(0, SEND_64, 10.0)];
     assert_eq!(figure(&runs, SENDS).median, None);
 }
