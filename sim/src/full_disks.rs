@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn deletes_must_be_answered_while_disks_fill_and_nothing_else_is_wrong() {
+    fn unanswered_deletes_are_a_violation_when_full_disks_are_the_only_fault() {
         let fills = fault(Kind::SmallDisk, 1, 60);
         assert_eq!(broken(&deletes(60), std::slice::from_ref(&fills)), None);
         assert_eq!(broken(&deletes(30), &[]), None);

@@ -229,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instructions_belong_to_the_crate_of_their_function() {
+    fn instruction_counts_are_attributed_to_the_crate_of_their_function() {
         let text = "\
 fn=(1) <zonemq_queue::state::State>::apply
 12 30

@@ -295,7 +295,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failing_call_is_written_as_it_is_read() {
+    fn failing_sync_argument_round_trips_through_text() {
         let failing: FailingSync = "n1:17".parse().unwrap();
         assert_eq!(failing.to_string(), "n1:17");
         for text in ["n1", "n1:0", "n1:x", "17"] {

@@ -67,7 +67,7 @@ const FIRST_ROUNDS: [(&str, &str); 23] = [
 ];
 
 #[test]
-fn every_scenario_keeps_every_promise() {
+fn every_fault_scenario_passes_without_violations() {
     let names = scenarios();
     assert!(names.len() >= 20, "{names:?}");
     let listed = PLAYED_ELSEWHERE.iter();
@@ -113,7 +113,7 @@ fn elections_with(scenario: &str, seconds: u32, options: &[&str], words: &str) -
 }
 
 #[test]
-fn a_leader_whom_no_majority_hears_keeps_nobody_from_another_one() {
+fn leader_without_a_quorum_does_not_prevent_a_new_election() {
     let elected_at = elections("partial-partition", 12);
     let during_the_cut = 3.0..6.0;
     assert!(
@@ -123,7 +123,7 @@ fn a_leader_whom_no_majority_hears_keeps_nobody_from_another_one() {
 }
 
 #[test]
-fn a_killed_leader_is_replaced_sooner_than_its_silence_would_tell() {
+fn killed_leader_is_replaced_before_the_election_timeout() {
     let elected_at = elections("leader-kill", 12);
     for killed_at in [2.0, 6.0] {
         // The election timeout is at least 0.32 s.
@@ -136,7 +136,7 @@ fn a_killed_leader_is_replaced_sooner_than_its_silence_would_tell() {
 }
 
 #[test]
-fn a_leader_is_found_where_votes_take_longer_than_a_leader_may_be_silent() {
+fn leader_is_elected_although_votes_take_longer_than_the_election_timeout() {
     let elected_at = elections("slow-election", 14);
     let soon = 3.0..8.0;
     assert!(
@@ -146,7 +146,7 @@ fn a_leader_is_found_where_votes_take_longer_than_a_leader_may_be_silent() {
 }
 
 #[test]
-fn whoever_is_elected_on_slow_disks_goes_on_to_lead() {
+fn leader_elected_on_slow_disks_stays_leader() {
     // Each vote takes 0.8 s until it is durable.
     let elected_at = elections("joined-and-restarted", 25);
     let after_the_restart = elected_at.iter().filter(|at| **at > 9.0);
@@ -154,7 +154,7 @@ fn whoever_is_elected_on_slow_disks_goes_on_to_lead() {
 }
 
 #[test]
-fn a_leader_far_away_is_replaced_when_it_dies_and_not_before() {
+fn leader_behind_high_latency_links_is_replaced_only_when_it_dies() {
     let elected_at = elections("far-apart", 30);
     let soon = 14.0..24.0;
     let is_right = |at: &f64| *at < 1.0 || soon.contains(at);
@@ -168,7 +168,7 @@ fn elections_of_a_queue_group(scenario: &str) -> Vec<f64> {
 }
 
 #[test]
-fn several_groups_on_each_node_keep_every_promise() {
+fn scenarios_pass_with_several_raft_groups_per_node() {
     for scenario in ["between-queues", "leader-restart", "disk-rolled-back"] {
         let elections = elections_of_a_queue_group(scenario);
         assert!(elections.len() > 1, "{scenario}: {elections:?}");
@@ -178,7 +178,7 @@ fn several_groups_on_each_node_keep_every_promise() {
 /// With this seed, a node learns of a leader only from a snapshot, and leads next. It must not continue from its own
 /// queue time, which is ahead, or hidden messages become visible too early.
 #[test]
-fn groups_that_move_between_failing_nodes_keep_every_promise() {
+fn moving_raft_groups_between_failing_nodes_causes_no_violations() {
     let scenario = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/scenarios/moving-groups.toml"
@@ -189,7 +189,7 @@ fn groups_that_move_between_failing_nodes_keep_every_promise() {
 }
 
 #[test]
-fn the_heartbeats_of_a_node_keep_the_leaders_of_its_queue_groups() {
+fn node_heartbeats_prevent_elections_in_all_its_raft_groups() {
     let elections = elections_of_a_queue_group("smoke");
     assert_eq!(elections.len(), 1, "{elections:?}");
 }
@@ -210,7 +210,7 @@ fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
 }
 
 #[test]
-fn channels_survive_a_recovery_and_a_quiet_group_keeps_no_log() {
+fn cross_group_delivery_survives_recovery_and_idle_groups_do_not_pin_the_log() {
     for check in ["recovery", "quiet-group"] {
         let (code, text) = simulate(&["groups", check]);
         assert_eq!(code, Some(0), "{check}: {text}");
@@ -218,7 +218,7 @@ fn channels_survive_a_recovery_and_a_quiet_group_keeps_no_log() {
 }
 
 #[test]
-fn every_lesson_shows_what_it_says_and_its_recording_is_the_trace() {
+fn every_tutorial_lesson_passes_its_checks_in_the_simulator() {
     let (code, text) = simulate(&["lecture"]);
     assert_eq!(code, Some(0), "{text}");
     assert_eq!(text.matches(": shows what it says").count(), 10, "{text}");
@@ -237,7 +237,7 @@ fn the_same_seed_is_the_same_run_byte_for_byte() {
 }
 
 #[test]
-fn planted_bugs_are_caught() {
+fn injected_bugs_are_detected() {
     let (code, text) = simulate(&[
         "bugs",
         // The documented limit is 200 seeds. A change of timing alone shifts the result by a few.
@@ -274,7 +274,7 @@ fn every_kind_of_fault_takes_effect() {
 }
 
 #[test]
-fn each_sync_call_may_fail_and_nothing_acknowledged_is_lost() {
+fn failure_of_any_fsync_loses_no_acknowledged_message() {
     let short = ["syncs", "--stride", "45", "--jobs", "1"];
     let (code, text) = simulate(&short);
     assert_eq!(code, Some(0), "{text}");
@@ -284,7 +284,7 @@ fn each_sync_call_may_fail_and_nothing_acknowledged_is_lost() {
 }
 
 #[test]
-fn each_bit_of_a_store_may_flip_and_is_told_and_mended() {
+fn flipped_bits_on_disk_are_reported_and_repaired() {
     let (code, text) = simulate(&["flips", "--stride", "2003", "--jobs", "1"]);
     assert_eq!(code, Some(0), "{text}");
     assert!(!text.contains("(0 at the start"), "{text}");
@@ -292,7 +292,7 @@ fn each_bit_of_a_store_may_flip_and_is_told_and_mended() {
 }
 
 #[test]
-fn a_failing_run_is_made_small_and_its_file_replays_it() {
+fn failing_run_is_shrunk_to_a_file_that_replays_it() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("small.failure.toml");
     let file = file.display().to_string();
@@ -317,7 +317,7 @@ fn a_failing_run_is_made_small_and_its_file_replays_it() {
 }
 
 #[test]
-fn a_failure_tells_the_line_that_replays_it_and_its_history_convicts_it_again() {
+fn failing_run_prints_a_replay_command_and_saves_a_history_with_the_violation() {
     let folder = tempfile::tempdir().expect("a folder");
     let history = folder.path().join("history.jsonl");
     let (code, text) = simulate(&[
@@ -337,7 +337,7 @@ fn a_failure_tells_the_line_that_replays_it_and_its_history_convicts_it_again() 
 }
 
 #[test]
-fn what_is_no_scenario_is_refused_in_a_sentence() {
+fn unknown_scenario_is_rejected() {
     let (code, text) = simulate(&["run", "nonsense"]);
     assert_eq!(code, Some(3));
     assert!(text.contains("there is no scenario nonsense"), "{text}");

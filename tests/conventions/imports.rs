@@ -205,7 +205,7 @@ fn reached<'a>(
 }
 
 #[test]
-fn few_files_import_each_other() {
+fn import_cycles_stay_within_their_limit() {
     let root = crate::root();
     let mut too_large = BTreeSet::new();
     for name in CRATES {

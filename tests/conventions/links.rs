@@ -109,7 +109,7 @@ fn links_in_markdown_files_lead_to_files_and_headings_that_exist() {
 }
 
 #[test]
-fn anchors_follow_the_rules_of_github() {
+fn heading_anchors_follow_the_rules_of_github() {
     let text =
         "# Who, `when` & snake_case?\n<a id=\"old\"></a>\n## Same\n```\n# code\n```\n## Same\n";
     let expected = ["old", "same", "same-1", "who-when--snake_case"];
@@ -117,7 +117,7 @@ fn anchors_follow_the_rules_of_github() {
 }
 
 #[test]
-fn links_in_code_and_to_other_sites_are_left_alone() {
+fn link_check_ignores_code_and_external_links() {
     let text = "[a](b.md#c) `[x](y)` [web](https://example.com) [`code`](#d \"title\")\n```\n[x](y)\n```\n";
     assert_eq!(links(text), ["b.md#c", "#d"]);
 }

@@ -291,7 +291,7 @@ fn nothing_found(what: &str, found: &[String]) {
 }
 
 #[test]
-fn arrows_between_crates_point_down() {
+fn crates_depend_only_on_lower_layers() {
     let allowed: BTreeMap<&str, &[&str]> = ARROWS.iter().copied().collect();
     let crates = our_crates();
     let ours: BTreeSet<&str> = crates.iter().map(|known| known.name.as_str()).collect();
@@ -318,7 +318,7 @@ fn arrows_between_crates_point_down() {
 }
 
 #[test]
-fn pure_crates_know_no_runtime_no_socket_and_no_chance() {
+fn pure_crates_have_no_runtime_network_or_random_dependencies() {
     let wrong: Vec<String> = our_crates()
         .iter()
         .filter(|known| PURE.contains(&known.name.as_str()))
@@ -334,7 +334,7 @@ fn pure_crates_know_no_runtime_no_socket_and_no_chance() {
 }
 
 #[test]
-fn openraft_and_bincode_are_named_by_one_crate_only() {
+fn wrapped_libraries_are_dependencies_of_one_crate_only() {
     let wrong: Vec<String> = our_crates()
         .iter()
         .flat_map(|known| {
@@ -352,7 +352,7 @@ fn openraft_and_bincode_are_named_by_one_crate_only() {
 }
 
 #[test]
-fn code_below_the_binary_reaches_the_outside_through_world_alone() {
+fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
     let mut wrong = Vec::new();
     for known in our_crates() {
         if AT_THE_EDGE.contains(&known.name.as_str()) {
@@ -388,7 +388,7 @@ fn code_below_the_binary_reaches_the_outside_through_world_alone() {
 }
 
 #[test]
-fn no_file_is_longer_than_a_person_reads_at_once() {
+fn no_rust_file_exceeds_500_lines() {
     let wrong: Vec<String> = our_crates()
         .iter()
         .flat_map(|known| rust_files(&known.folder))
@@ -401,7 +401,7 @@ fn no_file_is_longer_than_a_person_reads_at_once() {
 }
 
 #[test]
-fn every_file_opens_with_a_sentence_that_says_what_it_is_for() {
+fn every_rust_file_starts_with_a_module_comment() {
     let wrong: Vec<String> = our_crates()
         .iter()
         .flat_map(|known| rust_files(&known.folder))
@@ -417,7 +417,7 @@ fn every_file_opens_with_a_sentence_that_says_what_it_is_for() {
 }
 
 #[test]
-fn no_file_of_these_tests_is_left_out_of_their_program() {
+fn every_test_file_is_declared_as_a_module() {
     let folder = root().join("tests/end_to_end");
     let program = fs::read_to_string(folder.join("main.rs")).expect("readable");
     let forgotten: Vec<String> = rust_files(&folder)
@@ -432,7 +432,7 @@ fn no_file_of_these_tests_is_left_out_of_their_program() {
 }
 
 #[test]
-fn no_file_has_a_name_that_says_nothing() {
+fn no_file_has_a_generic_name_such_as_utils() {
     let wrong: Vec<String> = our_crates()
         .iter()
         .flat_map(|known| rust_files(&known.folder))
@@ -448,7 +448,7 @@ fn no_file_has_a_name_that_says_nothing() {
 }
 
 #[test]
-fn no_source_file_holds_a_path_of_one_machine() {
+fn no_source_file_contains_a_machine_specific_path() {
     let wrong: Vec<String> = our_crates()
         .iter()
         .flat_map(|known| rust_files(&known.folder))

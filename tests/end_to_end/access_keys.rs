@@ -35,7 +35,7 @@ async fn refusal(api: SocketAddr, (id, secret): &(String, String)) -> Option<Str
 }
 
 #[tokio::test]
-async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is_disabled() {
+async fn access_key_is_valid_on_every_node_until_it_is_disabled() {
     let cluster = &TestCluster::start_with(&["--auth", "on"]);
     let nodes: Vec<SocketAddr> = cluster.status().nodes.iter().map(|node| node.api).collect();
     let made = printed(cluster, &["create", "billing"]);
@@ -75,7 +75,7 @@ async fn a_key_counts_at_every_node_from_the_moment_that_it_was_made_until_it_is
 }
 
 #[tokio::test]
-async fn a_browser_calls_as_the_operator_after_it_has_followed_a_link() {
+async fn console_login_link_authenticates_only_same_origin_requests() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let link = cluster.stdout(&["console"]).trim().to_owned();
     let browser = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
@@ -105,7 +105,7 @@ async fn a_browser_calls_as_the_operator_after_it_has_followed_a_link() {
 }
 
 #[tokio::test]
-async fn another_account_may_what_the_queue_says_and_a_stranger_nothing() {
+async fn queue_policy_grants_another_account_only_the_listed_actions() {
     let cluster = &TestCluster::start_with(&["--auth", "on"]);
     let nodes: Vec<SocketAddr> = cluster.status().nodes.iter().map(|node| node.api).collect();
     let (id, secret) = printed(cluster, &["root"]);
@@ -180,7 +180,7 @@ async fn another_account_may_what_the_queue_says_and_a_stranger_nothing() {
 }
 
 #[tokio::test]
-async fn an_access_key_may_be_for_less_than_everything() {
+async fn scoped_access_key_is_limited_to_its_actions_and_queues() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let (id, secret) = printed(cluster, &["root"]);
@@ -227,7 +227,7 @@ async fn an_access_key_may_be_for_less_than_everything() {
 }
 
 #[tokio::test]
-async fn a_client_goes_on_with_the_access_key_that_it_has_had() {
+async fn imported_access_key_is_accepted_and_cannot_replace_the_root_key() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let key = ("AKIDEXAMPLE".to_owned(), "a/secret+of=his".to_owned());
@@ -258,7 +258,7 @@ async fn a_client_goes_on_with_the_access_key_that_it_has_had() {
 }
 
 #[tokio::test]
-async fn who_has_no_key_that_counts_need_not_send_what_he_wants() {
+async fn invalid_key_is_rejected_before_the_body_is_read() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let mut stranger = TcpStream::connect(api).await.expect("a node listens");
@@ -290,7 +290,7 @@ async fn who_has_no_key_that_counts_need_not_send_what_he_wants() {
 }
 
 #[tokio::test]
-async fn advice_serves_everybody_and_tells_whom_it_would_refuse() {
+async fn auth_advise_mode_serves_invalid_signatures_and_logs_them() {
     let cluster = TestCluster::start_with(&["--auth", "advise", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let (id, secret) = printed(&cluster, &["root"]);

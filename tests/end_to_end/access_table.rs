@@ -68,7 +68,7 @@ fn example(path: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_but_the_operator_uses_the_inner_paths_of_a_node_whose_clients_must_sign() {
+async fn admin_paths_require_the_operator_when_auth_is_on() {
     let cluster = TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let node = cluster.api(1);
     let proxy = proxy_to(node).await;
@@ -111,7 +111,7 @@ async fn nobody_but_the_operator_uses_the_inner_paths_of_a_node_whose_clients_mu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proxy_that_says_so_is_no_local_caller_where_nobody_signs() {
+async fn admin_request_with_proxy_headers_is_not_trusted_as_local() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let url = format!("http://{}/admin/log", cluster.api(1));
     let ask = async |header: (&str, &str)| {
@@ -142,7 +142,7 @@ impl Drop for Node {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_ask_the_node_that_is_named_where_it_was_named_and_sign_with_its_key() {
+async fn commands_use_the_given_endpoint_and_sign_with_the_cluster_key() {
     let home = tempfile::tempdir().expect("a folder");
     let free = || {
         let free = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");

@@ -32,17 +32,15 @@ async fn queues_left(cluster: &TestCluster) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_load_tells_what_it_measured_and_removes_its_queues() {
+async fn each_benchmark_workload_reports_results_and_deletes_its_queues() {
     let cluster = TestCluster::start();
-    a_mixed_load_tells_rates_latencies_and_a_timeline_and_removes_its_queues(&cluster).await;
-    what_was_put_there_first_is_received_until_nothing_is_left(&cluster).await;
-    a_topic_is_measured_with_the_queues_that_it_feeds(&cluster).await;
-    a_load_that_is_interrupted_tells_what_it_has_and_removes_its_queues(&cluster).await;
+    mixed_workload_reports_rates_latencies_and_a_timeline(&cluster).await;
+    receive_workload_drains_a_prefilled_queue(&cluster).await;
+    publish_workload_measures_a_topic_with_subscribed_queues(&cluster).await;
+    interrupted_benchmark_reports_partial_results(&cluster).await;
 }
 
-async fn a_mixed_load_tells_rates_latencies_and_a_timeline_and_removes_its_queues(
-    cluster: &TestCluster,
-) {
+async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestCluster) {
     let plot = cluster.data().join("plot.svg");
     let plot_argument = plot.display().to_string();
     let output = cluster.zonemq(&[
@@ -118,7 +116,7 @@ async fn a_mixed_load_tells_rates_latencies_and_a_timeline_and_removes_its_queue
     assert_eq!(queues_left(cluster).await, 0);
 }
 
-async fn what_was_put_there_first_is_received_until_nothing_is_left(cluster: &TestCluster) {
+async fn receive_workload_drains_a_prefilled_queue(cluster: &TestCluster) {
     let endpoint = format!("http://{}", cluster.api(2));
     let output = binary::run(&[
         "bench",
@@ -151,7 +149,7 @@ async fn what_was_put_there_first_is_received_until_nothing_is_left(cluster: &Te
     assert_eq!(queues_left(cluster).await, 0);
 }
 
-async fn a_topic_is_measured_with_the_queues_that_it_feeds(cluster: &TestCluster) {
+async fn publish_workload_measures_a_topic_with_subscribed_queues(cluster: &TestCluster) {
     let load = ["--queues", "3", "--clients", "1", "--duration", "1s"];
     let words = ["bench", "publish", "--fifo", "--json"];
     let results = results(&cluster.zonemq(&[&words[..], &load].concat()));
@@ -162,9 +160,7 @@ async fn a_topic_is_measured_with_the_queues_that_it_feeds(cluster: &TestCluster
     assert_eq!(queues_left(cluster).await, 0);
 }
 
-async fn a_load_that_is_interrupted_tells_what_it_has_and_removes_its_queues(
-    cluster: &TestCluster,
-) {
+async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
     let bench = Command::new(binary::path())
         .args([
             "bench",
@@ -217,7 +213,7 @@ async fn a_load_that_is_interrupted_tells_what_it_has_and_removes_its_queues(
 }
 
 #[test]
-fn what_cannot_be_measured_is_told_in_one_sentence() {
+fn bad_endpoint_or_option_fails_the_benchmark_with_a_one_line_error() {
     let told = |output: Output, code| {
         let told = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(code), "{told}");

@@ -18,7 +18,7 @@ fn assert_refused(output: &Output, part_of_the_sentence: &str) {
 }
 
 #[test]
-fn a_mistake_is_answered_with_one_sentence_and_exit_code_2() {
+fn usage_errors_print_one_line_and_exit_with_code_2() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data").display().to_string();
     let zonemq = |line: &str| {
@@ -55,7 +55,7 @@ fn a_mistake_is_answered_with_one_sentence_and_exit_code_2() {
 }
 
 #[test]
-fn a_cluster_with_most_nodes_in_a_minority_of_the_zones_is_not_founded() {
+fn bootstrap_is_rejected_if_one_zone_has_most_of_the_nodes() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("n1").display().to_string();
     let mut words = vec!["node", "--cluster", "new", "--id", "1", "--data", &data];
@@ -72,7 +72,7 @@ fn a_cluster_with_most_nodes_in_a_minority_of_the_zones_is_not_founded() {
 }
 
 #[test]
-fn a_cluster_over_a_network_is_not_founded_without_a_word_on_its_key() {
+fn node_with_remote_peers_requires_a_valid_cluster_key() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("n1").display().to_string();
     let key = home.path().join("cluster.key").display().to_string();
@@ -97,7 +97,7 @@ fn a_cluster_over_a_network_is_not_founded_without_a_word_on_its_key() {
 }
 
 #[test]
-fn a_cluster_whose_folder_is_removed_ends_and_says_why() {
+fn cluster_exits_with_an_error_when_its_data_folder_is_removed() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data");
     let mut up = Command::new(binary::path())
@@ -122,15 +122,15 @@ fn a_cluster_whose_folder_is_removed_ends_and_says_why() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_running_cluster_answers_people_and_scripts() {
+async fn status_and_up_commands_report_the_state_of_a_running_cluster() {
     let mut cluster = TestCluster::start();
-    the_status_has_the_promised_shape(&cluster).await;
-    a_command_whose_reader_has_gone_does_what_it_should_and_ends_without_a_word(&cluster).await;
-    a_leader_that_hears_no_majority_is_told_from_one_that_does(&cluster).await;
-    a_running_cluster_refuses_a_second_one_and_another_shape(&mut cluster);
+    status_json_has_the_documented_fields(&cluster).await;
+    commands_finish_quietly_when_stdout_is_closed(&cluster).await;
+    status_marks_a_leader_without_a_quorum(&cluster).await;
+    up_rejects_a_running_cluster_and_changed_zones(&mut cluster);
 }
 
-fn a_running_cluster_refuses_a_second_one_and_another_shape(cluster: &mut TestCluster) {
+fn up_rejects_a_running_cluster_and_changed_zones(cluster: &mut TestCluster) {
     assert_refused(&cluster.zonemq(&["up"]), "already running");
     assert_refused(&cluster.zonemq(&["up", "--fresh"]), "already running");
     assert_refused(&cluster.zonemq(&["fault", "kill", "n7"]), "only n1, n2, n3");
@@ -150,7 +150,7 @@ fn a_running_cluster_refuses_a_second_one_and_another_shape(cluster: &mut TestCl
     assert_refused(&cluster.zonemq(&["up"]), "in cluster another");
 }
 
-async fn the_status_has_the_promised_shape(cluster: &TestCluster) {
+async fn status_json_has_the_documented_fields(cluster: &TestCluster) {
     cluster.leader().await;
     let output = cluster.zonemq(&["status", "--json"]);
     let status: Value = serde_json::from_slice(&output.stdout).expect("JSON");
@@ -209,7 +209,7 @@ async fn the_status_has_the_promised_shape(cluster: &TestCluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_stop_when_up_is_killed_and_down_stops_a_detached_cluster() {
+async fn nodes_stop_when_zonemq_up_is_killed_or_zonemq_down_is_run() {
     let cluster = TestCluster::start();
     let before = cluster.status();
     // A restarted node is not a child of `up`, but must still stop with it.
@@ -241,7 +241,7 @@ async fn nodes_stop_when_up_is_killed_and_down_stops_a_detached_cluster() {
     assert!(cluster.status().nodes.iter().all(|node| !node.alive));
 }
 
-async fn a_leader_that_hears_no_majority_is_told_from_one_that_does(cluster: &TestCluster) {
+async fn status_marks_a_leader_without_a_quorum(cluster: &TestCluster) {
     let leader = cluster.leader().await;
     let told = |words: &[&str]| String::from_utf8_lossy(&cluster.zonemq(words).stdout).into_owned();
     let leads = format!("n{leader} leads in term ");
@@ -290,9 +290,7 @@ fn unread() -> Stdio {
     writer.into()
 }
 
-async fn a_command_whose_reader_has_gone_does_what_it_should_and_ends_without_a_word(
-    cluster: &TestCluster,
-) {
+async fn commands_finish_quietly_when_stdout_is_closed(cluster: &TestCluster) {
     cluster.leader().await;
     let data = cluster.data().display().to_string();
     let zonemq = |line: &str| {
@@ -328,7 +326,7 @@ async fn a_command_whose_reader_has_gone_does_what_it_should_and_ends_without_a_
 }
 
 #[test]
-fn a_history_is_judged_with_an_exit_code_and_in_words() {
+fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("history.jsonl");
     let created = r#"{"at":1,"event":"invoke","client":"c","call":1,"operation":{"name":"CreateQueue","queue":"q","settings":{"visibility_millis":30000}}}"#;

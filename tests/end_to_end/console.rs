@@ -41,7 +41,7 @@ async fn a_lagging_follower_shows_a_queue_as_soon_as_its_creation_is_acknowledge
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_look_at_messages_receives_nothing_and_writes_nothing() {
+async fn peeking_does_not_receive_messages_or_write_to_the_raft_log() {
     let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "orders").await;
@@ -87,7 +87,7 @@ async fn a_look_at_messages_receives_nothing_and_writes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queue() {
+async fn message_trace_shows_the_same_log_position_on_every_node() {
     let cluster = &TestCluster::start();
     let client = cluster.client(2);
     let queue = create_queue(&client, "traced").await;
@@ -146,7 +146,7 @@ async fn a_message_is_traced_to_the_same_place_on_every_node_and_out_of_its_queu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_picture_of_all_nodes_is_pushed_soon_after_something_happened() {
+async fn console_shows_a_sent_message_within_250_ms() {
     let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "pushed").await;
@@ -177,7 +177,7 @@ async fn a_picture_of_all_nodes_is_pushed_soon_after_something_happened() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_that_was_given_up_counts_as_waiting_though_nobody_touches_its_queue() {
+async fn expired_visibility_timeout_shows_in_the_counts_of_an_idle_queue() {
     let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "given-up").await;
@@ -214,7 +214,7 @@ async fn a_message_that_was_given_up_counts_as_waiting_though_nobody_touches_its
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_more_watch_than_there_is_room_for_and_who_goes_makes_room() {
+async fn open_consoles_are_limited_and_closing_one_frees_a_slot() {
     let cluster = &TestCluster::start();
     let mut watching = Vec::new();
     for _ in 0..16 {
@@ -239,7 +239,7 @@ async fn no_more_watch_than_there_is_room_for_and_who_goes_makes_room() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fault_is_set_on_all_nodes_seen_across_the_cut_and_undone() {
+async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() {
     let cluster = &TestCluster::start();
     let mut pictures = Pictures::of(cluster, 1).await;
     pictures.until("all nodes are seen", all_seen).await;
@@ -284,7 +284,7 @@ async fn a_fault_is_set_on_all_nodes_seen_across_the_cut_and_undone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_counts_what_passes_through_a_queue_by_whichever_node_it_comes() {
+async fn leader_counts_sends_receives_and_deletes_from_all_nodes() {
     let cluster = &TestCluster::start();
     let queue = create_queue(&cluster.client(1), "counted").await;
     for id in 1..=3 {
@@ -308,7 +308,7 @@ async fn the_leader_counts_what_passes_through_a_queue_by_whichever_node_it_come
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_of_the_page_goes_to_the_node_that_it_names_and_no_further() {
+async fn console_forwards_only_valid_sqs_calls_to_the_chosen_node() {
     let cluster = &TestCluster::start();
     cluster.leader().await;
     let http = Client::new();
@@ -355,7 +355,7 @@ async fn a_call_of_the_page_goes_to_the_node_that_it_names_and_no_further() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours() {
+async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
     let cluster = &TestCluster::start();
     let http = Client::new();
     let paths = [
@@ -433,7 +433,7 @@ async fn nothing_is_shown_or_broken_for_a_page_that_is_not_ours() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_terminal_shows_messages_and_the_cluster() {
+async fn peek_top_and_status_commands_show_messages_and_nodes() {
     let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "shown").await;

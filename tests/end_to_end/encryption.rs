@@ -17,15 +17,13 @@ fn files_with(text: &str, folder: &Path) -> usize {
 }
 
 #[tokio::test]
-async fn bodies_are_encrypted_on_disks_and_nobody_else_notices() {
+async fn encryption_at_rest_is_transparent_to_clients() {
     let cluster = TestCluster::start();
-    no_file_holds_a_body_in_clear_and_all_are_received_whole_after_a_restart(&cluster).await;
-    the_deduplication_id_of_a_body_is_its_sha256_whether_or_not_it_is_encrypted(&cluster).await;
+    bodies_are_not_stored_in_plaintext_and_survive_a_restart(&cluster).await;
+    content_based_deduplication_id_does_not_depend_on_encryption(&cluster).await;
 }
 
-async fn no_file_holds_a_body_in_clear_and_all_are_received_whole_after_a_restart(
-    cluster: &TestCluster,
-) {
+async fn bodies_are_not_stored_in_plaintext_and_survive_a_restart(cluster: &TestCluster) {
     let (one, other) = (cluster.client(1), cluster.client(2));
     let queue = Queue::create(&one, "q", &[]).await;
     let kms = [(QueueAttributeName::KmsMasterKeyId, "alias/orders")];
@@ -73,9 +71,7 @@ async fn no_file_holds_a_body_in_clear_and_all_are_received_whole_after_a_restar
 /// By `printf x | sha256sum`.
 const SHA256_OF_X: &str = "2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881";
 
-async fn the_deduplication_id_of_a_body_is_its_sha256_whether_or_not_it_is_encrypted(
-    cluster: &TestCluster,
-) {
+async fn content_based_deduplication_id_does_not_depend_on_encryption(cluster: &TestCluster) {
     let by_content = [(QueueAttributeName::ContentBasedDeduplication, "true")];
     let queue = Queue::create_fifo(&cluster.client(1), "x.fifo", &by_content).await;
     let sent = async |body: &str, id: Option<&str>| {

@@ -8,13 +8,13 @@ use zonemq_tests::faulted::{FaultSite, SOON};
 use zonemq_tests::single_node::SingleNode;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fault_is_foretold_and_set_from_anywhere() {
+async fn faults_are_predicted_and_injected_through_any_node() {
     let site = FaultSite::new().await;
-    a_dry_run_only_predicts_and_a_mistake_is_told_in_a_sentence(&site);
-    a_cluster_is_broken_and_mended_through_the_address_of_one_of_its_nodes(&site);
+    dry_run_and_invalid_faults_inject_nothing(&site);
+    faults_are_injected_and_healed_through_an_endpoint(&site);
 }
 
-fn a_dry_run_only_predicts_and_a_mistake_is_told_in_a_sentence(site: &FaultSite) {
+fn dry_run_and_invalid_faults_inject_nothing(site: &FaultSite) {
     let told = site.cluster.told("kill all --dry-run");
     assert_eq!(told["prediction"]["leadership"]["outlook"], "nobody");
     assert_eq!(told["observation"], Value::Null);
@@ -39,7 +39,7 @@ fn a_dry_run_only_predicts_and_a_mistake_is_told_in_a_sentence(site: &FaultSite)
     assert_eq!(site.cluster.told("status")["faults"], Value::Array(vec![]));
 }
 
-fn a_cluster_is_broken_and_mended_through_the_address_of_one_of_its_nodes(site: &FaultSite) {
+fn faults_are_injected_and_healed_through_an_endpoint(site: &FaultSite) {
     let endpoint = format!("http://{}", site.cluster.api(site.followers[0]));
     let fault = |words: &str| {
         let words: Vec<&str> = words.split(' ').collect();
@@ -60,7 +60,7 @@ fn a_cluster_is_broken_and_mended_through_the_address_of_one_of_its_nodes(site: 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_not_started_with_faults_says_so() {
+async fn fault_injection_is_forbidden_unless_enabled_at_startup() {
     let node = SingleNode::start(&[], &[]);
     let api = node.api;
     let url = format!("http://{api}/admin/faults");

@@ -7,7 +7,7 @@ use zonemq_tests::cluster::Status;
 use zonemq_tests::faulted::{FaultSite, PROMPT, SOON, assert_expected, assert_unavailable};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fault_that_ends_before_an_election_changes_nothing() {
+async fn isolation_shorter_than_the_election_timeout_keeps_the_leader() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("isolate leader --for 20ms");
     let observation = &told["observation"];
@@ -18,7 +18,7 @@ async fn a_fault_that_ends_before_an_election_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_partition_leaves_the_leader_alone_and_the_majority_elects_another() {
+async fn only_the_majority_side_of_a_partition_elects_a_leader() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("partition leader rest");
     assert_expected(&told);
@@ -48,7 +48,7 @@ async fn a_partition_leaves_the_leader_alone_and_the_majority_elects_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_isolated_zone_serves_nobody_until_its_fault_ends_by_itself() {
+async fn isolated_zone_is_unavailable_until_the_fault_expires() {
     let site = &FaultSite::new().await;
     let away = site.followers[0];
     let zone = ["a", "b", "c"][usize::try_from(away).expect("small") - 1];
@@ -70,7 +70,7 @@ async fn an_isolated_zone_serves_nobody_until_its_fault_ends_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_that_is_cut_one_way_cuts_a_follower_off_from_its_leader_only() {
+async fn one_way_cut_from_the_leader_affects_only_that_follower() {
     let site = &FaultSite::new().await;
     let [away, other] = site.followers;
     let told = site.cluster.told(&format!("cut n{}->n{away}", site.leader));
@@ -83,7 +83,7 @@ async fn a_link_that_is_cut_one_way_cuts_a_follower_off_from_its_leader_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_hears_nobody_is_replaced_when_its_connections_count_as_silent() {
+async fn leader_that_can_send_but_not_receive_is_replaced() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("cut all->leader");
     assert_expected(&told);
@@ -95,7 +95,7 @@ async fn a_leader_that_hears_nobody_is_replaced_when_its_connections_count_as_si
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn half_open_and_refused_links_keep_a_follower_from_its_leader() {
+async fn half_open_and_refused_connections_disconnect_a_follower() {
     let site = &FaultSite::new().await;
     let [away, other] = site.followers;
     for word in ["half-open", "refuse", "cut"] {
@@ -116,7 +116,7 @@ async fn half_open_and_refused_links_keep_a_follower_from_its_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_links_slow_writes_down_by_a_question_and_its_answer() {
+async fn link_latency_adds_one_round_trip_to_each_send() {
     let site = &FaultSite::new().await;
     let usual = site.sends(site.leader, 10).await;
     // Beyond 25 ms the leader loses its lease, and takes no writes.
@@ -143,7 +143,7 @@ async fn slow_links_slow_writes_down_by_a_question_and_its_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn jitter_and_loss_make_some_writes_wait() {
+async fn jitter_and_packet_loss_delay_some_sends() {
     let site = &FaultSite::new().await;
     let usual = site.sends(site.leader, 20).await;
     let told = site.cluster.told("slow leader --jitter 24ms");
@@ -164,7 +164,7 @@ async fn jitter_and_loss_make_some_writes_wait() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_narrow_link_takes_its_time_for_large_messages() {
+async fn bandwidth_limit_delays_large_messages() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("slow leader --bytes-per-second 100000");
     assert_expected(&told);
@@ -181,7 +181,7 @@ async fn a_narrow_link_takes_its_time_for_large_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_disks_slow_writes_down_where_they_are_a_majority() {
+async fn slow_disks_delay_sends_only_if_a_majority_is_slow() {
     let site = &FaultSite::new().await;
     let one = format!("slow-disk n{} --fsync 400ms", site.followers[0]);
     assert_expected(&site.cluster.told(&one));
@@ -198,7 +198,7 @@ async fn slow_disks_slow_writes_down_where_they_are_a_majority() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_followers_are_busy_with_their_disks_is_well() {
+async fn leader_stays_healthy_while_all_disks_are_slow() {
     let site = &FaultSite::new().await;
     let health = format!("http://{}/health", site.cluster.api(site.leader));
     assert_expected(&site.cluster.told("slow-disk all --fsync 3s"));
@@ -219,7 +219,7 @@ async fn a_leader_whose_followers_are_busy_with_their_disks_is_well() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_with_a_full_disk_hands_over_to_a_node_with_space() {
+async fn leader_with_a_full_disk_transfers_leadership() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("full-disk leader");
     assert_expected(&told);
@@ -233,7 +233,7 @@ async fn a_leader_with_a_full_disk_hands_over_to_a_node_with_space() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn while_two_of_three_disks_are_full_sends_are_refused_by_name_and_receives_go_on() {
+async fn full_disks_on_a_majority_reject_sends_but_allow_receives_and_deletes() {
     let site = &FaultSite::new().await;
     site.send(site.leader, PROMPT).await.expect("acknowledged");
     let [one, other] = site.followers;
@@ -269,7 +269,7 @@ async fn while_two_of_three_disks_are_full_sends_are_refused_by_name_and_receive
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_that_are_cut_off_wait_while_their_node_follows() {
+async fn node_cut_off_from_its_clients_keeps_replicating() {
     let site = &FaultSite::new().await;
     let away = site.followers[0];
     let told = site.cluster.told(&format!("clients-only n{away}"));
@@ -290,7 +290,7 @@ async fn clients_that_are_cut_off_wait_while_their_node_follows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_response_leaves_the_message_sent() {
+async fn send_takes_effect_although_its_response_is_lost() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("lose-responses leader");
     assert_expected(&told);
@@ -305,7 +305,7 @@ async fn a_lost_response_leaves_the_message_sent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn processes_that_are_stopped_for_a_time_come_back_by_themselves() {
+async fn paused_and_killed_nodes_return_when_the_fault_expires() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("pause leader --for 3s");
     assert_expected(&told);
@@ -339,7 +339,7 @@ async fn processes_that_are_stopped_for_a_time_come_back_by_themselves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restarted_leader_hands_over_and_a_restarted_node_keeps_to_the_faults() {
+async fn restart_transfers_leadership_and_keeps_active_faults() {
     let site = &FaultSite::new().await;
     let told = site.cluster.told("restart leader");
     assert_expected(&told);

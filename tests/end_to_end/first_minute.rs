@@ -6,7 +6,7 @@ use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::drain::assert_empty;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_takes_any_request() {
+async fn message_is_sent_received_and_deleted_through_different_nodes() {
     let cluster = TestCluster::start();
     let (one, two, three) = (cluster.client(1), cluster.client(2), cluster.client(3));
 

@@ -134,7 +134,7 @@ fn seed() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
+async fn cluster_recovers_from_twenty_random_faults_without_losing_messages() {
     let seed = seed();
     println!("ZONEMQ_FAULT_SEED={seed}");
     let mut random = StdRng::seed_from_u64(seed);
@@ -190,15 +190,13 @@ async fn heal_makes_the_cluster_whole_after_any_twenty_faults() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_start_again_at_any_moment() {
+async fn killed_node_restarts_regardless_of_timing() {
     let cluster = TestCluster::start();
-    heal_and_the_end_of_a_fault_at_the_same_moment_do_not_disturb_each_other(&cluster).await;
-    a_node_starts_again_however_soon_after_its_death(&cluster).await;
+    heal_can_race_with_the_expiry_of_a_fault(&cluster).await;
+    node_restarts_immediately_after_a_kill(&cluster).await;
 }
 
-async fn heal_and_the_end_of_a_fault_at_the_same_moment_do_not_disturb_each_other(
-    cluster: &TestCluster,
-) {
+async fn heal_can_race_with_the_expiry_of_a_fault(cluster: &TestCluster) {
     cluster.leader().await;
     // When the kill expires, the node restarts with the active faults, which `heal` removes. In either order, no fault
     // may remain.
@@ -214,7 +212,7 @@ async fn heal_and_the_end_of_a_fault_at_the_same_moment_do_not_disturb_each_othe
     }
 }
 
-async fn a_node_starts_again_however_soon_after_its_death(cluster: &TestCluster) {
+async fn node_restarts_immediately_after_a_kill(cluster: &TestCluster) {
     const DEATHS: usize = 8;
     cluster.leader().await;
     for _ in 0..DEATHS {

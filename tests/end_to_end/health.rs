@@ -48,7 +48,7 @@ async fn a_node_is_live_but_not_healthy_while_it_opens_its_log() {
 }
 
 #[tokio::test]
-async fn other_requests_wait_until_the_log_is_open() {
+async fn requests_during_startup_wait_until_the_log_is_open() {
     let node = with_slow_disk(300);
     wait_for(&node, "/health/live", 200).await;
     let status = reqwest::get(format!("http://{}/admin/status", node.api)).await;
@@ -56,7 +56,7 @@ async fn other_requests_wait_until_the_log_is_open() {
 }
 
 #[tokio::test]
-async fn a_new_cluster_on_a_slow_disk_has_the_newest_rules_before_its_first_queue() {
+async fn new_cluster_enables_its_newest_features_before_the_first_queue_is_created() {
     let node = with_slow_disk(200);
     wait_for(&node, "/health", 200).await;
     Queue::create(&client::connect(node.api), "orders", &[]).await;

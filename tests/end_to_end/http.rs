@@ -9,16 +9,16 @@ use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::{Api, JSON, path_of};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_whole_requests_of_welcome_callers_do_anything() {
+async fn truncated_oversized_and_cross_origin_requests_are_rejected() {
     let cluster = TestCluster::start();
     // The first one begins without any queue.
-    a_body_that_breaks_off_is_never_called_too_large(&cluster).await;
-    a_request_that_is_too_large_is_refused(&cluster).await;
-    a_body_may_come_in_chunks(&cluster).await;
-    a_web_page_of_a_stranger_purges_no_queue(&cluster).await;
+    truncated_body_is_not_reported_as_too_large(&cluster).await;
+    oversized_request_is_rejected(&cluster).await;
+    chunked_body_is_accepted(&cluster).await;
+    cross_origin_request_cannot_purge_a_queue(&cluster).await;
 }
 
-async fn a_request_that_is_too_large_is_refused(cluster: &TestCluster) {
+async fn oversized_request_is_rejected(cluster: &TestCluster) {
     const MIB: usize = 1 << 20;
     let api = Api::of(cluster, 2);
     let url = create_queue(&cluster.client(1), "orders").await;
@@ -69,7 +69,7 @@ fn url_at(api: &Api, url: &str) -> String {
     format!("http://{}{}", api.address, path_of(url))
 }
 
-async fn a_body_may_come_in_chunks(cluster: &TestCluster) {
+async fn chunked_body_is_accepted(cluster: &TestCluster) {
     let api = Api::of(cluster, 1);
     let url = create_queue(&cluster.client(1), "orders").await;
     create_queue(&cluster.client(1), "others").await;
@@ -107,7 +107,7 @@ async fn a_body_may_come_in_chunks(cluster: &TestCluster) {
     assert_eq!(api.json("ListQueues", "{}").await.status, 200);
 }
 
-async fn a_body_that_breaks_off_is_never_called_too_large(cluster: &TestCluster) {
+async fn truncated_body_is_not_reported_as_too_large(cluster: &TestCluster) {
     let api = Api::of(cluster, 1);
     let request = format!(
         "POST / HTTP/1.1\r\nHost: {}\r\nContent-Type: {JSON}\r\n\
@@ -125,7 +125,7 @@ async fn a_body_that_breaks_off_is_never_called_too_large(cluster: &TestCluster)
     assert_eq!(lists.value(), json!({}), "half a request does nothing");
 }
 
-async fn a_web_page_of_a_stranger_purges_no_queue(cluster: &TestCluster) {
+async fn cross_origin_request_cannot_purge_a_queue(cluster: &TestCluster) {
     let api = Api::of(cluster, 1);
     let url = create_queue(&cluster.client(1), "orders").await;
     let purge = format!("{}?Action=PurgeQueue", path_of(&url));

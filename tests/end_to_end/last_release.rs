@@ -231,7 +231,7 @@ fn without_ids(text: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_are_those_of_the_last_release_except_for_the_listed_differences() {
+async fn responses_match_the_last_release_except_for_listed_differences() {
     let old = match std::env::var_os("ZONEMQ_LAST_RELEASE") {
         Some(program) => Transcript::of(Path::new(&program)).await,
         None => read("answers.txt"),

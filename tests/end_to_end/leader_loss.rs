@@ -13,7 +13,7 @@ const SENDERS: usize = 16;
 const LONGEST_MEDIAN_GAP: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_killed_again_and_again_under_load_loses_nothing_and_shows_no_error() {
+async fn repeated_leader_kills_under_load_cause_no_loss_and_no_client_errors() {
     let cluster = TestCluster::start();
     let url = create_queue(&cluster.client(1), "orders").await;
     let mut acknowledged = Vec::new();

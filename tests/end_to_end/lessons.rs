@@ -23,7 +23,7 @@ fn assert_refused(output: &Output, part: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_lesson_shows_what_it_teaches_and_leaves_the_cluster_as_it_was() {
+async fn every_tutorial_lesson_runs_and_leaves_no_queues_or_faults() {
     let cluster = TestCluster::start();
     cluster.leader().await;
     let listed = binary::run(&["learn"]);
@@ -54,7 +54,7 @@ async fn every_lesson_shows_what_it_teaches_and_leaves_the_cluster_as_it_was() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lesson_needs_a_person_or_a_demo_and_a_cluster_in_which_all_is_well() {
+async fn lesson_requires_a_terminal_or_demo_mode_and_a_healthy_cluster() {
     let cluster = TestCluster::start();
     cluster.leader().await;
     let waits = cluster.zonemq(&["learn", "quorum"]);

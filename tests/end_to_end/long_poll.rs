@@ -57,15 +57,15 @@ async fn a_long_poll_is_woken_by_a_send_on_another_node_within_milliseconds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn receivers_wait_through_whatever_happens_meanwhile() {
+async fn long_polls_survive_traffic_clock_jumps_leader_loss_and_abandoned_polls() {
     let cluster = TestCluster::start();
-    a_receiver_that_waits_keeps_no_reply_to_others_in_memory(&cluster).await;
-    a_delay_that_the_clock_is_advanced_over_wakes_who_waits(&cluster).await;
+    long_poll_does_not_keep_other_responses_in_memory(&cluster).await;
+    advancing_the_clock_past_a_delay_wakes_a_long_poll(&cluster).await;
     a_long_poll_survives_the_death_of_the_leader(&cluster).await;
-    a_crowd_that_asks_and_goes_leaves_room_for_those_who_stay(&cluster).await;
+    abandoned_long_polls_do_not_block_new_ones(&cluster).await;
 }
 
-async fn a_receiver_that_waits_keeps_no_reply_to_others_in_memory(cluster: &TestCluster) {
+async fn long_poll_does_not_keep_other_responses_in_memory(cluster: &TestCluster) {
     const SENDS: usize = 100;
     for node in 1..=3 {
         let client = cluster.client(node);
@@ -92,7 +92,7 @@ async fn a_receiver_that_waits_keeps_no_reply_to_others_in_memory(cluster: &Test
     }
 }
 
-async fn a_delay_that_the_clock_is_advanced_over_wakes_who_waits(cluster: &TestCluster) {
+async fn advancing_the_clock_past_a_delay_wakes_a_long_poll(cluster: &TestCluster) {
     let client = cluster.client(2);
     let url = create_queue(&client, "late").await;
     let send = client.send_message().queue_url(&url).message_body("late");
@@ -126,7 +126,7 @@ async fn a_long_poll_survives_the_death_of_the_leader(cluster: &TestCluster) {
     cluster.caught_up().await;
 }
 
-async fn a_crowd_that_asks_and_goes_leaves_room_for_those_who_stay(cluster: &TestCluster) {
+async fn abandoned_long_polls_do_not_block_new_ones(cluster: &TestCluster) {
     const CROWD: usize = 1000;
     let quiet = create_queue(&cluster.client(1), "crowded").await;
     let url = create_queue(&cluster.client(1), "stayers").await;

@@ -69,13 +69,13 @@ async fn without_a_majority_a_send_waits_and_then_fails_with_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_comes_back_from_its_disks_and_from_a_copy_of_one() {
+async fn messages_survive_a_full_restart_and_a_restore_from_backup() {
     let mut cluster = TestCluster::start();
-    a_cluster_that_was_taken_down_goes_on_with_what_was_there(&mut cluster).await;
-    a_copy_of_one_stopped_node_brings_a_cluster_back_that_has_lost_all_disks(&mut cluster).await;
+    messages_survive_a_full_restart(&mut cluster).await;
+    backup_of_one_node_restores_a_cluster_that_lost_all_disks(&mut cluster).await;
 }
 
-async fn a_cluster_that_was_taken_down_goes_on_with_what_was_there(cluster: &mut TestCluster) {
+async fn messages_survive_a_full_restart(cluster: &mut TestCluster) {
     let url = create_queue(&cluster.client(1), "orders").await;
     let mut acknowledged = Vec::new();
     for _ in 0..2 {
@@ -99,9 +99,7 @@ fn copied(from: &Path, to: &Path) {
     assert!(status.expect("cp is there").success());
 }
 
-async fn a_copy_of_one_stopped_node_brings_a_cluster_back_that_has_lost_all_disks(
-    cluster: &mut TestCluster,
-) {
+async fn backup_of_one_node_restores_a_cluster_that_lost_all_disks(cluster: &mut TestCluster) {
     let url = create_queue(&cluster.client(1), "orders").await;
     let mut senders = Senders::start(&cluster.clients_except(0), &url, 8);
     senders.acknowledge(100).await;
@@ -122,7 +120,7 @@ async fn a_copy_of_one_stopped_node_brings_a_cluster_back_that_has_lost_all_disk
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_the_only_voter_is_lost_it_goes_on_from_the_copy_of_a_node_without_a_vote() {
+async fn lost_single_voter_is_restored_from_a_learner() {
     let mut cluster = TestCluster::start_with(&["--zones", "a"]);
     let url = create_queue(&cluster.client(1), "orders").await;
     cluster.stdout(&["member", "add", "--zone", "b"]);
@@ -165,7 +163,7 @@ async fn restart_and_be_known(cluster: &TestCluster, node: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_comes_back_with_an_old_copy_makes_no_majority_with_one_that_was_away() {
+async fn node_with_a_rolled_back_disk_forms_no_quorum_with_a_stale_node() {
     let cluster = TestCluster::start();
     let url = create_queue(&cluster.client(1), "orders").await;
     cluster.caught_up().await;

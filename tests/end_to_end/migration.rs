@@ -120,7 +120,7 @@ async fn receive(api: &Api, url: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_sign_of_readiness_comes_after_the_whole_file_has_been_applied() {
+async fn server_reports_ready_only_after_the_queue_file_is_applied() {
     let mut file = "[topics.events]\nsubscribers.last = {}\n".to_owned();
     (0..30).for_each(|number| writeln!(file, "[queues.a{number}]").expect("written"));
     for sign in ["/health", "/", "/_localstack/health", "/?Action=ListQueues"] {
@@ -133,7 +133,7 @@ async fn every_sign_of_readiness_comes_after_the_whole_file_has_been_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn queues_of_an_elasticmq_file_are_found_by_name_alone_and_others_are_not() {
+async fn only_queues_from_an_elasticmq_config_are_found_by_name_alone() {
     let file = "aws { region = us-west-2, accountId = \"123456789012\" }\nqueues { orders { delay = 5s } }";
     let server = Server::ready(&[("q.conf", file)], "--queues q.conf").await;
     let arn = "arn:aws:sqs:us-west-2:123456789012:orders";
@@ -169,7 +169,7 @@ async fn queues_of_an_elasticmq_file_are_found_by_name_alone_and_others_are_not(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_elasticmq_file_can_have_queues_created_by_the_first_request_for_them() {
+async fn elasticmq_config_can_enable_creating_queues_on_first_use() {
     let file = "auto-create-queues { enabled = true, template { defaultVisibilityTimeout = 7s } }";
     let server = Server::ready(&[("q.conf", file)], "--queues q.conf").await;
     let elsewhere = server.api.claiming("x", "eu-central-1", "sqs");
@@ -182,7 +182,7 @@ async fn an_elasticmq_file_can_have_queues_created_by_the_first_request_for_them
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reset_can_create_the_queues_and_topics_of_the_file_again() {
+async fn reset_can_recreate_the_queues_and_topics_of_the_queue_file() {
     let file = "[topics.events]\nsubscribers.orders = { raw = true }\n";
     let server = Server::ready(&[("q.toml", file)], "--queues q.toml --aws-cooldowns on").await;
     let api = &server.api;
@@ -199,7 +199,7 @@ async fn a_reset_can_create_the_queues_and_topics_of_the_file_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_file_is_applied_to_stored_queues_unless_it_could_delete_messages() {
+async fn changed_queue_file_is_applied_unless_it_could_delete_messages() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("q.toml").display().to_string();
     let write = |seconds: u32, retention: u32, subscriber: &str| {
@@ -238,7 +238,7 @@ async fn a_changed_file_is_applied_to_stored_queues_unless_it_could_delete_messa
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn init_scripts_see_a_healthy_server_and_loops_for_localstack_wait_for_their_end() {
+async fn localstack_readiness_checks_wait_for_init_scripts() {
     let gate = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = gate.local_addr().expect("an address").port();
     let waits = format!("#!/usr/bin/env bash\nread -r < /dev/tcp/127.0.0.1/{port}\nexit 3\n");
@@ -290,7 +290,7 @@ async fn init_scripts_see_a_healthy_server_and_loops_for_localstack_wait_for_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_path_of_localstack_shows_messages_as_receivers_get_them_and_changes_nothing() {
+async fn localstack_peek_endpoint_shows_messages_without_receiving_them() {
     let file = "[queues.orders]\n[topics.events]\n";
     let server = Server::ready(&[("q.toml", file)], "--queues q.toml").await;
     let api = &server.api;

@@ -126,7 +126,7 @@ async fn send_many(clients: &[Client], queue: &Queue, count: usize) -> BTreeSet<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_move_through_leader_kills_moves_each_message_exactly_once() {
+async fn move_task_moves_each_message_exactly_once_despite_leader_kills() {
     let count = moved_messages();
     // Twice what the rate needs, and the pauses without a leader.
     let seconds =

@@ -7,7 +7,7 @@ use zonemq_tests::drain::{assert_empty, assert_exactly_as_sent, drain};
 use zonemq_tests::senders::Senders;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_wakes_up_deposed_repeats_nothing_and_tells_no_old_news() {
+async fn deposed_leader_causes_no_duplicates_or_stale_reads_after_a_pause() {
     let cluster = TestCluster::start();
     let url = create_queue(&cluster.client(1), "orders").await;
     let old = cluster.leader().await;

@@ -24,7 +24,7 @@ fn groups_on(status: &Status, node: u64) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_node_takes_its_share_of_the_groups_under_load_and_gives_it_back() {
+async fn raft_groups_are_rebalanced_under_load_when_a_node_joins_and_leaves() {
     let mut cluster = TestCluster::start_with(&["--queue-groups", "4"]);
     let mut queues = BusyQueues::start(&cluster.clients_except(0)).await;
     cluster.stdout(&["member", "add", "--zone", "a"]);
@@ -150,7 +150,7 @@ fn continue_from_the_first_node(cluster: &mut TestCluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn queues_from_before_the_queue_groups_stay_and_exchange_messages_with_new_ones() {
+async fn existing_queues_exchange_dead_letters_with_queues_in_new_raft_groups() {
     let cluster = TestCluster::start();
     let old = Queue::create(
         &cluster.client(1),

@@ -10,7 +10,7 @@ use super::access_table::console_of;
 const MISSING: &str = "AWS.SimpleQueueService.NonExistentQueue";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unsigned_url_means_the_default_region_or_else_the_only_queue_of_its_name() {
+async fn unsigned_request_finds_a_queue_in_the_default_region_or_by_unique_name() {
     // Half of these nodes have no replica of the queue.
     let cluster = TestCluster::start_with(&["--nodes-per-zone", "2", "--queue-groups", "2"]);
     let first = Api::of(&cluster, 1);
@@ -50,7 +50,7 @@ async fn an_unsigned_url_means_the_default_region_or_else_the_only_queue_of_its_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_error_for_a_missing_queue_says_where_one_of_that_name_exists() {
+async fn missing_queue_error_names_the_region_that_has_such_a_queue() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let node = Api::of(&cluster, 1);
     let orders = json!({"QueueName": "orders"});
@@ -67,7 +67,7 @@ async fn the_error_for_a_missing_queue_says_where_one_of_that_name_exists() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_callers_must_sign_a_public_queue_is_found_and_errors_name_no_places() {
+async fn with_auth_on_public_queues_are_found_and_errors_reveal_no_regions() {
     let cluster = TestCluster::start_with(&["--zones", "a", "--auth", "on"]);
     let root = String::from_utf8(cluster.zonemq(&["keys", "root"]).stdout).expect("text");
     let values = root.split_whitespace().filter_map(|it| it.split_once('='));

@@ -8,7 +8,7 @@ use zonemq_tests::cluster::TestCluster;
 const BODY: &str = "a body that nobody may find in a recording";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_recording_shows_the_way_of_a_message_through_all_nodes_but_not_its_body() {
+async fn raft_traffic_recording_shows_replication_but_no_message_bodies() {
     let cluster = TestCluster::start();
     cluster.leader().await;
     let client = cluster.client(1);

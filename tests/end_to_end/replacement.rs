@@ -13,7 +13,7 @@ const SENDERS: usize = 8;
 const LONGEST_MEDIAN_GAP: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_nodes_replaced_one_after_the_other_lose_nothing_and_show_no_error() {
+async fn replacing_every_node_under_load_causes_no_loss_and_no_client_errors() {
     let cluster = TestCluster::start();
     let url = create_queue(&cluster.client(1), "orders").await;
     let mut acknowledged = Vec::new();
@@ -46,13 +46,13 @@ async fn three_nodes_replaced_one_after_the_other_lose_nothing_and_show_no_error
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mistake_with_the_members_is_refused() {
+async fn invalid_and_unsafe_membership_changes_are_rejected() {
     let cluster = TestCluster::start();
-    a_new_node_cannot_take_the_address_of_one_that_runs(&cluster);
-    a_change_that_would_endanger_the_cluster_is_refused_with_what_to_do_first(&cluster).await;
+    new_node_cannot_use_the_address_of_a_running_node(&cluster);
+    unsafe_membership_change_is_rejected_with_advice(&cluster).await;
 }
 
-fn a_new_node_cannot_take_the_address_of_one_that_runs(cluster: &TestCluster) {
+fn new_node_cannot_use_the_address_of_a_running_node(cluster: &TestCluster) {
     let key = cluster.data().join("cluster.key").display().to_string();
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path().display().to_string();
@@ -65,9 +65,7 @@ fn a_new_node_cannot_take_the_address_of_one_that_runs(cluster: &TestCluster) {
     assert!(told.contains(&format!("n2 runs at {taken}")), "{told}");
 }
 
-async fn a_change_that_would_endanger_the_cluster_is_refused_with_what_to_do_first(
-    cluster: &TestCluster,
-) {
+async fn unsafe_membership_change_is_rejected_with_advice(cluster: &TestCluster) {
     cluster.leader().await;
     for (words, code, part) in [
         (["replace", "n2"], 2, "zonemq member add --zone b"),

@@ -20,7 +20,7 @@ const HOUR: Duration = Duration::from_hours(1);
 const HOUR_IN_SECONDS: &str = "3600";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn queues_remember_everything_through_the_deaths_of_leaders_and_of_all_nodes() {
+async fn deduplication_receives_and_cooldowns_survive_failovers_and_restarts() {
     let cluster = TestCluster::start_with(&["--aws-cooldowns", "on"]);
     let client = cluster.client(1);
     // From here on, queue time differs from the time of every machine.
@@ -33,7 +33,7 @@ async fn queues_remember_everything_through_the_deaths_of_leaders_and_of_all_nod
     young.send("young").await;
     duplicates.assert_known(&cluster, "before all").await;
 
-    the_first_short_poll_at_a_new_leader_finds_what_the_old_one_acknowledged(&cluster).await;
+    first_short_poll_after_a_failover_finds_acknowledged_messages(&cluster).await;
     duplicates
         .assert_known(&cluster, "after leader kills")
         .await;
@@ -62,9 +62,7 @@ async fn queues_remember_everything_through_the_deaths_of_leaders_and_of_all_nod
     cooldowns.assert_over(&cluster).await;
 }
 
-async fn the_first_short_poll_at_a_new_leader_finds_what_the_old_one_acknowledged(
-    cluster: &TestCluster,
-) {
+async fn first_short_poll_after_a_failover_finds_acknowledged_messages(cluster: &TestCluster) {
     let queue = Queue::create(&cluster.client(1), "polled", &[]).await;
     for round in 0..3 {
         let leader = cluster.leader().await;

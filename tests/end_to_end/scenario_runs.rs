@@ -70,7 +70,7 @@ fn assert_refused(output: &Output, parts: &[&str]) {
 }
 
 #[test]
-fn a_scenario_on_real_processes_is_judged_and_its_report_names_the_faults() {
+fn fault_scenario_passes_on_real_processes_and_its_report_lists_the_faults() {
     let home = tempfile::tempdir().expect("a folder");
     let report = home.path().join("out.html");
     let report_name = report.display().to_string();
@@ -113,7 +113,7 @@ const SLOW_DISKS: &str =
     "run.seconds = 3\n[[fault]]\nkind = 'slow-disk'\ntarget = 'all'\nat = 0\nlasts = 3";
 
 #[test]
-fn a_sweep_measures_each_value_and_links_the_report_of_each_run() {
+fn parameter_sweep_measures_each_value_and_links_each_report() {
     let home = tempfile::tempdir().expect("a folder");
     let arguments = [
         "--set",
@@ -143,7 +143,7 @@ fn a_sweep_measures_each_value_and_links_the_report_of_each_run() {
 }
 
 #[test]
-fn a_sweep_checks_its_last_value_before_it_runs_the_first() {
+fn parameter_sweep_validates_all_values_before_the_first_run() {
     let home = tempfile::tempdir().expect("a folder");
     for (arguments, problem) in [
         (["--set", "fault.0.target=n1,n9"], "cannot happen to n9"),
@@ -159,7 +159,7 @@ fn a_sweep_checks_its_last_value_before_it_runs_the_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_running_cluster_keeps_its_own_queues_and_loses_those_of_the_run() {
+async fn scenario_on_an_existing_cluster_deletes_only_its_own_queues() {
     let cluster = TestCluster::start();
     let leader = cluster.leader().await;
     let client = cluster.client(leader);
@@ -187,7 +187,7 @@ async fn a_running_cluster_keeps_its_own_queues_and_loses_those_of_the_run() {
 }
 
 #[test]
-fn what_only_the_simulator_can_do_is_refused_before_anything_starts() {
+fn simulator_only_faults_are_rejected_on_real_processes() {
     let home = tempfile::tempdir().expect("a folder");
     let rot = TWO_FAULTS.replace(
         "\"isolate\"\ntarget = \"leader\"",
@@ -204,7 +204,7 @@ fn what_only_the_simulator_can_do_is_refused_before_anything_starts() {
 }
 
 #[test]
-fn a_fault_that_cannot_happen_is_refused_before_anything_starts() {
+fn fault_with_an_impossible_target_or_time_is_rejected_before_the_run() {
     let home = tempfile::tempdir().expect("a folder");
     let nobody = TWO_FAULTS.replace(
         "\"isolate\"\ntarget = \"leader\"",
@@ -222,7 +222,7 @@ fn a_fault_that_cannot_happen_is_refused_before_anything_starts() {
 }
 
 #[test]
-fn a_file_that_is_no_scenario_is_refused_with_its_line() {
+fn invalid_scenario_file_is_rejected_with_its_line_number() {
     let home = tempfile::tempdir().expect("a folder");
     let broken = TWO_FAULTS.replace("kind = \"kill\"", "kind = \"murder\"");
     let file = home.path().join("mine.toml").display().to_string();
@@ -235,7 +235,7 @@ fn a_file_that_is_no_scenario_is_refused_with_its_line() {
 }
 
 #[test]
-fn the_simulator_is_a_program_of_its_own_that_must_be_built() {
+fn sim_engine_runs_the_simulator_program_or_explains_how_to_build_it() {
     let home = tempfile::tempdir().expect("a folder");
     // A copy in its own target folder has no simulator next to it.
     let alone = home.path().join("release/zonemq");

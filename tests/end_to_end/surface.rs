@@ -24,7 +24,7 @@ fn commands_keep_their_flags_variables_and_exit_codes() {
 }
 
 #[test]
-fn files_that_people_write_keep_their_keys() {
+fn configuration_and_scenario_files_keep_their_keys() {
     promised::check("files.txt", &files::keys());
 }
 
@@ -43,7 +43,7 @@ async fn json_keeps_its_keys_and_types_and_metrics_keep_their_names_and_labels()
 }
 
 #[test]
-fn the_manual_explains_every_key_and_word_of_scenarios() {
+fn manual_documents_every_key_and_value_of_scenario_files() {
     let manual = include_str!("../../docs/scenarios.md");
     let lines = include_str!("../surface/files.txt").lines();
     for line in lines.filter_map(|line| line.strip_prefix("scenario: ")) {

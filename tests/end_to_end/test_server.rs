@@ -18,7 +18,7 @@ fn start() -> (Server, Api) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_test_server_makes_deleted_queues_again_at_once_and_is_empty_after_a_reset() {
+async fn test_server_recreates_deleted_queues_at_once_and_is_empty_after_a_reset() {
     let (_server, api) = start();
     let orders = json!({ "QueueName": "orders" });
     let made = api.call("CreateQueue", &orders).await.value();
@@ -44,7 +44,7 @@ async fn a_test_server_makes_deleted_queues_again_at_once_and_is_empty_after_a_r
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_test_in_rust_advances_the_clock_and_its_server_ends_with_it() {
+async fn rust_test_server_advances_its_clock_and_stops_when_dropped() {
     let (server, api) = start();
     let later = json!({ "QueueName": "later" });
     let made = api.call("CreateQueue", &later).await.value();

@@ -88,7 +88,7 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_renewed_certificate_counts_at_once_and_a_wrong_one_never_and_no_call_fails() {
+async fn certificate_is_reloaded_without_failed_requests_once_its_key_matches() {
     let authority = authority();
     let mut roots = RootCertStore::empty();
     roots.add(authority.der().clone()).expect("it is one");
@@ -157,7 +157,7 @@ async fn a_renewed_certificate_counts_at_once_and_a_wrong_one_never_and_no_call_
 }
 
 #[tokio::test]
-async fn an_operator_is_told_of_a_certificate_that_expires_by_the_log_and_by_metrics() {
+async fn certificate_expiry_is_reported_in_the_log_and_in_metrics() {
     let mut about = localhost();
     about.not_before = date_time_ymd(2000, 1, 1);
     about.not_after = date_time_ymd(2001, 1, 1);

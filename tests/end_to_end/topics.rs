@@ -124,21 +124,19 @@ async fn take_posts(listener: TcpListener, posted: mpsc::Sender<Posted>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn web_servers_hear_of_what_is_published() {
+async fn http_and_https_subscribers_receive_published_messages() {
     let folder = tempfile::tempdir().expect("a folder");
     let (server, address, certificate) = WebServer::start_with_tls().await;
     let file = folder.path().join("authorities.pem");
     std::fs::write(&file, certificate).expect("a file");
     let file = file.to_str().expect("a name");
     let cluster = TestCluster::start_with(&["--zones", "a", "--webhooks-ca", file]);
-    a_message_that_a_web_server_answers_slowly_holds_up_no_other(&cluster).await;
-    a_web_server_hears_over_tls_of_its_subscription_from_beginning_to_end(
-        &cluster, &server, address,
-    )
-    .await;
+    slow_http_delivery_does_not_block_other_messages(&cluster).await;
+    https_endpoint_confirms_receives_unsubscribes_and_resubscribes(&cluster, &server, address)
+        .await;
 }
 
-async fn a_message_that_a_web_server_answers_slowly_holds_up_no_other(cluster: &TestCluster) {
+async fn slow_http_delivery_does_not_block_other_messages(cluster: &TestCluster) {
     const OTHERS: usize = 60;
     /// A little less than a node waits for an answer.
     const UNTIL_IT_IS_TRIED_AGAIN: Duration = Duration::from_secs(14);
@@ -186,7 +184,7 @@ async fn a_message_that_a_web_server_answers_slowly_holds_up_no_other(cluster: &
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_web_server_has_not_taken_is_sent_by_the_next_leader() {
+async fn failed_http_delivery_is_retried_by_the_next_leader() {
     let cluster = TestCluster::start();
     let leader = cluster.leader().await;
     let survivor = if leader == 1 { 2 } else { 1 };
@@ -212,7 +210,7 @@ async fn what_a_web_server_has_not_taken_is_sent_by_the_next_leader() {
     assert_eq!(taken["Message"], "an order");
 }
 
-async fn a_web_server_hears_over_tls_of_its_subscription_from_beginning_to_end(
+async fn https_endpoint_confirms_receives_unsubscribes_and_resubscribes(
     cluster: &TestCluster,
     server: &WebServer,
     address: SocketAddr,

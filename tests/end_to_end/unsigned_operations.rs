@@ -354,7 +354,7 @@ fn said(operation: &str, is_of_topics: bool) -> &'static str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operation_without_a_signature_is_for_those_whom_a_policy_lets_in() {
+async fn unsigned_requests_succeed_only_where_a_policy_allows_them() {
     let cluster = TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let node = cluster.api(1);
     let caller = |node, headers| Caller {

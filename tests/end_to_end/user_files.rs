@@ -35,7 +35,7 @@ fn queue_names(output: &Output) -> Vec<Value> {
 }
 
 #[test]
-fn an_elasticmq_file_starts_with_its_includes_and_warns_once_of_each_adjustment() {
+fn elasticmq_config_loads_includes_and_warns_once_per_adjusted_setting() {
     let home = tempfile::tempdir().expect("a folder");
     let config = home.path().join("config");
     fs::create_dir(&config).expect("a folder");
@@ -57,7 +57,7 @@ fn an_elasticmq_file_starts_with_its_includes_and_warns_once_of_each_adjustment(
 }
 
 #[test]
-fn with_creates_the_queues_of_a_pipe() {
+fn queue_file_can_be_read_from_a_pipe() {
     let home = tempfile::tempdir().expect("a folder");
     let (reader, mut writer) = std::io::pipe().expect("a pipe");
     writer.write_all(b"[queues.orders]").expect("written");
@@ -71,7 +71,7 @@ fn with_creates_the_queues_of_a_pipe() {
 }
 
 #[test]
-fn endless_input_is_refused_with_its_limit() {
+fn endless_input_file_is_rejected_with_the_size_limit() {
     let home = tempfile::tempdir().expect("a folder");
     std::os::unix::fs::symlink("/dev/zero", home.path().join("zero.toml")).expect("a link");
     fs::write(home.path().join("a.conf"), "include \"/dev/zero\"").expect("a file");
@@ -137,7 +137,7 @@ fn node_with(folder: &Path, name: &str, value: &str) -> String {
 }
 
 #[test]
-fn a_comment_after_the_value_of_a_variable_is_named_as_the_cause() {
+fn error_points_out_a_trailing_comment_in_an_environment_variable() {
     let home = tempfile::tempdir().expect("a folder");
     for (name, value) in [
         ("ZONEMQ_CLUSTER", "orders # of the shop"),
@@ -166,7 +166,7 @@ fn a_comment_after_the_value_of_a_variable_is_named_as_the_cause() {
 }
 
 #[test]
-fn switches_in_variables_accept_the_usual_words_in_any_case() {
+fn boolean_environment_variables_accept_common_spellings_in_any_case() {
     let home = tempfile::tempdir().expect("a folder");
     let accepted = node_with(home.path(), "ZONEMQ_BOOTSTRAP", "true");
     for (name, value) in [

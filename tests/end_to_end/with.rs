@@ -37,7 +37,7 @@ fn said(output: &Output) -> String {
 }
 
 #[test]
-fn a_command_finds_the_cluster_by_the_variables_of_the_sdks_and_its_exit_code_is_told() {
+fn wrapped_command_gets_the_sdk_variables_and_its_exit_code_is_returned() {
     let temporary = folder();
     let script = "echo $AWS_ENDPOINT_URL_SQS $AWS_REGION $AWS_PROFILE $ZONEMQ_ENDPOINT; exit 7";
     let mut command = with(temporary.path(), &["--", "sh", "-c", script]);
@@ -56,7 +56,7 @@ fn a_command_finds_the_cluster_by_the_variables_of_the_sdks_and_its_exit_code_is
 }
 
 #[test]
-fn endpoints_of_other_services_stay_and_those_of_sqs_and_sns_are_replaced() {
+fn only_the_sqs_and_sns_endpoint_variables_are_replaced() {
     let temporary = folder();
     let names = ["", "_STS", "_SQS", "_SNS"].map(|ending| format!("AWS_ENDPOINT_URL{ending}"));
     let mut command = with(temporary.path(), &["--", "printenv"]);
@@ -68,7 +68,7 @@ fn endpoints_of_other_services_stay_and_those_of_sqs_and_sns_are_replaced() {
 }
 
 #[test]
-fn a_command_that_is_killed_or_is_not_there_leaves_nothing() {
+fn killed_or_missing_command_leaves_no_temporary_files() {
     for (command, code) in [
         (&["sh", "-c", "kill -KILL $$"][..], 137),
         (&["no-such-command"], 127),
@@ -84,7 +84,7 @@ fn a_command_that_is_killed_or_is_not_there_leaves_nothing() {
 }
 
 #[test]
-fn the_cluster_ends_and_its_folder_goes_also_when_the_one_who_started_it_is_killed() {
+fn temporary_cluster_is_removed_when_its_parent_process_is_killed() {
     let temporary = folder();
     let mut with = with(temporary.path(), &["--", "cat"]);
     // The command ends with its input, which this test holds.
@@ -104,7 +104,7 @@ fn the_cluster_ends_and_its_folder_goes_also_when_the_one_who_started_it_is_kill
 }
 
 #[test]
-fn queues_of_a_file_are_there_from_the_start() {
+fn queues_from_a_queue_file_exist_before_the_command_starts() {
     let temporary = folder();
     let files = folder();
     let file = files.path().join("queues.toml");

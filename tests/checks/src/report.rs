@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_holds_only_if_something_was_measured_and_nothing_missed() {
+    fn report_passes_only_if_it_has_results_and_all_meet_their_targets() {
         let mut report = Report::begin("a check");
         assert!(!report.end());
         report.at_most("size", 2.0, 2.0, "MiB");

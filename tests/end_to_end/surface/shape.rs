@@ -78,7 +78,7 @@ impl Shape {
 }
 
 #[test]
-fn a_shape_has_a_line_for_each_key_whatever_the_names_and_the_number_of_elements_are() {
+fn json_shape_ignores_resource_names_and_array_lengths() {
     let mut shape = Shape::default();
     for answer in [
         serde_json::json!({"nodes": [{"id": 1, "role": null}, {"id": 2, "role": "leader"}], "none": []}),

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_client_has_one_message_under_way() {
+    async fn each_client_has_one_message_in_flight() {
         let load = Load {
             in_flight: 8,
             receive: false,

@@ -169,7 +169,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_median_of_the_ratios_within_rounds_counts() {
+    fn comparison_uses_the_median_of_the_ratios_within_each_round() {
         let record = record(&[[30.0, 10.0, 60.0], [80.0, 20.0, 20.0], [20.0, 10.0, 10.0]]);
         let medians: Vec<Option<f64>> = record.rows.iter().map(|row| row.median_ahead).collect();
         assert_eq!(medians, [Some(1.0), Some(3.0), Some(2.0)]);
@@ -179,13 +179,13 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn only_who_promises_the_same_is_judged() {
+    fn verdict_considers_only_brokers_that_fsync_before_acknowledging() {
         assert!(record(&[[20.0, 10.0, 40.0]]).is_ahead());
         assert!(!record(&[[20.0, 30.0, 10.0]]).is_ahead());
     }
 
     #[test]
-    fn a_run_with_errors_does_not_count() {
+    fn runs_with_errors_are_excluded() {
         let mut record = record(&[[20.0, 10.0, 10.0]]);
         record.runs[1].measured.errors = 1;
         record.rows = rows(record.subjects.len(), &record.scale, &record.runs);

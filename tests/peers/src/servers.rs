@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_ends_with_its_value_and_takes_along_what_it_started() {
+    fn dropping_a_server_kills_it_and_its_child_processes() {
         let folder = tempfile::tempdir().expect("a folder");
         let mut command = Command::new("sh");
         command.args(["-c", "sleep 600 & setsid sleep 600 & echo ready; wait"]);

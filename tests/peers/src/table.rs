@@ -149,7 +149,7 @@ mod tests {
     use crate::record::tests::record;
 
     #[test]
-    fn each_queue_stands_beside_its_promise_and_the_judged_ones_beside_the_verdict() {
+    fn table_shows_each_broker_with_its_durability_and_verdict() {
         let told = told(&record(&[[20.0, 10.0, 40.0]]));
         let lines = |start: &str| {
             let lines = told.lines().filter(|line| line.starts_with(start));

@@ -31,7 +31,7 @@ async fn read(disk: &SimDisk) -> std::io::Result<Vec<u8>> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_synced_with_its_name_survives_and_what_was_written_later_does_not() {
+async fn power_loss_keeps_synced_data_and_drops_later_writes() {
     let coverage = Coverage::default();
     let disk = disk(&coverage).await;
     let file = write(&disk, b"durable").await;
@@ -53,7 +53,7 @@ async fn a_new_file_is_gone_when_its_directory_was_not_synced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_torn_write_is_there_in_whole_sectors() {
+async fn torn_write_keeps_only_whole_sectors() {
     let coverage = Coverage::default();
     let disk = disk(&coverage).await;
     let file = write(&disk, &vec![1; 512 * 64]).await;
@@ -74,7 +74,7 @@ async fn a_torn_write_is_there_in_whole_sectors() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_sync_is_not_made_good_by_the_next_one() {
+async fn data_of_a_failed_fsync_is_not_saved_by_the_next_fsync() {
     let disk = disk(&Coverage::default()).await;
     disk.sync_dir(Path::new(FOLDER)).await.unwrap();
     let file = write(&disk, b"lost").await;

@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_two_cases_have_the_same_name() {
+    fn benchmark_cases_have_unique_names() {
         let scale = Scale::full();
         let all = [idle(&scale), beside_the_yardstick(&scale), backlogs(&scale)].concat();
         let names: BTreeSet<&str> = all.iter().map(|case| case.name).collect();
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn every_case_of_the_yardstick_is_followed_by_the_same_load_on_the_cluster() {
+    fn each_reference_server_case_is_followed_by_the_same_load_on_zonemq() {
         let cases = beside_the_yardstick(&Scale::full());
         for pair in cases.windows(2) {
             if let [yardstick, cluster] = pair

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_is_read_as_the_kernel_tells_it() {
+    fn machine_description_is_parsed_from_proc_files() {
         let processors = "processor\t: 0\nmodel name\t: Fast: 9\nprocessor\t: 1\n";
         assert_eq!(value(processors, "model name"), "Fast: 9");
         assert_eq!(memory("MemTotal:  16 kB\nMemFree: 1 kB\n"), 16 * 1024);
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_on_the_file_system_that_is_mounted_deepest_above_it() {
+    fn file_system_of_a_folder_is_that_of_the_longest_matching_mount() {
         let mounts = "/dev/a / ext4 rw 0 0\ntmpfs /run tmpfs rw 0 0\n/dev/b /run/disk xfs rw 0 0\n";
         let of = |folder: &str| file_system(mounts, Path::new(folder));
         assert_eq!(of("/srv/bench"), "ext4");

@@ -54,7 +54,7 @@ mod tests {
     use crate::speed::figures::{figures, tests::run};
 
     #[test]
-    fn a_record_reads_back_as_it_was_written() {
+    fn benchmark_record_round_trips_through_its_file() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("bench").join("record.json");
         let runs = vec![run(0, "64 send", 70.0)];

@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_stands_beside_what_it_must_be_and_what_it_was() {
+    fn table_shows_each_result_with_its_target_and_previous_value() {
         let told = told(&record(50.0), Some(&record(70.0)));
         let sends = line(&told, "sends, 64 clients: rate / yardstick");
         let shown = [
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_does_not_count_is_told_with_its_reason() {
+    fn table_lists_excluded_runs_with_the_reason() {
         let mut record = record(70.0);
         record.runs[1].leader_stayed = false;
         let told = told(&record, None);

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_is_read_as_the_kernel_tells_it() {
+    fn resident_memory_is_parsed_from_proc_status() {
         let told = "Name:\tzonemq\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\n";
         assert_eq!(kibibytes(told, "VmRSS:"), Some(1 << 20));
         assert_eq!(kibibytes(told, "VmHWM:"), Some(2 << 20));
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn the_disk_is_counted_in_blocks_and_through_folders() {
+    fn disk_usage_counts_allocated_blocks_recursively() {
         let folder = tempfile::tempdir().expect("a folder");
         let empty = disk_bytes(folder.path());
         let below = folder.path().join("below");

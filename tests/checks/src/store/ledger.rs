@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_acknowledged_and_never_came_out_is_missing() {
+    fn acknowledged_but_never_received_message_counts_as_missing() {
         let ledger = Ledger::new(64);
         let numbers: Vec<u64> = ledger.take(3).collect();
         ledger.acknowledged(numbers[0]);
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_comes_out_after_its_delete_came_back() {
+    fn message_received_after_its_delete_is_detected() {
         let ledger = Ledger::new(64);
         let body = ledger.body(ledger.take(1).start);
         ledger.acknowledged(0);
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_body_is_strange() {
+    fn corrupted_body_is_detected() {
         let ledger = Ledger::new(64);
         let mut body = ledger.body(ledger.take(1).start);
         assert_eq!(body.len(), 64);

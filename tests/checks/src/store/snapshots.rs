@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_metrics_of_such_work_tell() {
+    fn only_snapshot_and_compaction_metrics_are_selected() {
         let metrics = "# HELP zonemq_raft_snapshot_index The last\n\
             zonemq_raft_snapshot_index{group=\"0\"} 7\n\
             zonemq_raft_term{group=\"0\"} 1\n\

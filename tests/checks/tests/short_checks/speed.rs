@@ -5,7 +5,7 @@ use zonemq_checks::speed::cases::{Scale, backlogs, beside_the_yardstick, idle};
 use zonemq_checks::speed::figures::figures;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_case_of_the_standard_set_can_be_measured_beside_the_yardstick() {
+async fn every_benchmark_case_runs_without_errors_and_yields_a_result() {
     let folder = tempfile::tempdir().expect("a folder");
     let scale = Scale::quick();
     let checks = env!("CARGO_BIN_EXE_zonemq-checks").as_ref();

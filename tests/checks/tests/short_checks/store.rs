@@ -57,7 +57,7 @@ async fn killed_nodes_serve_again_soon_and_lose_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_lost_at_a_backlog_while_nodes_die() {
+async fn backlog_loses_no_messages_while_nodes_are_killed() {
     let mut report = Report::begin("soak");
     let args = SoakArgs {
         minutes: 0.25,
@@ -74,10 +74,10 @@ async fn nothing_is_lost_at_a_backlog_while_nodes_die() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn full_disks_refuse_sends_in_words_and_are_forgiven_when_they_have_space() {
+async fn full_disks_reject_sends_until_space_is_freed() {
     if !full_disk::can_mount() {
         // The simulator's scenario failing-disks shows the same where nobody may mount.
-        skip("full_disks_refuse_sends_in_words_and_are_forgiven_when_they_have_space");
+        skip("full_disks_reject_sends_until_space_is_freed");
         return;
     }
     let mut report = Report::begin("full disks");
@@ -160,7 +160,7 @@ fn contents_of(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn check_store_counts_what_is_there_changes_nothing_and_finds_each_kind_of_damage() {
+async fn check_store_counts_messages_and_detects_corruption_without_writing() {
     let mut cluster = TestCluster::start();
     let load = filled(&cluster, 10_000, 8 * BODY_BYTES).await;
     let snapshots = [1, 2, 3].map(|node| {
@@ -238,7 +238,7 @@ fn finds_each_kind_of_damage(folder: &Path, log: &[PathBuf]) {
 }
 
 #[test]
-fn check_store_says_what_to_name_where_there_is_no_store() {
+fn check_store_rejects_a_folder_without_node_data() {
     let folder = tempfile::tempdir().expect("a folder");
     let (said, code) = checked(folder.path());
     assert!(said.contains("neither a node nor a cluster"), "{said}");

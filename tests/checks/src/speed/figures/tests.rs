@@ -73,7 +73,7 @@ fn three_rounds() -> Vec<Run> {
 }
 
 #[test]
-fn a_ratio_is_of_two_runs_of_one_round_and_the_median_counts() {
+fn benchmark_result_is_the_median_of_the_ratios_within_each_round() {
     let sends = figure(&three_rounds(), SENDS);
     assert_eq!(sends.rounds, [0.7, 0.5, 0.9]);
     assert_eq!(sends.median, Some(0.7));
@@ -81,7 +81,7 @@ fn a_ratio_is_of_two_runs_of_one_round_and_the_median_counts() {
 }
 
 #[test]
-fn a_run_in_which_something_went_wrong_is_no_measurement() {
+fn runs_with_errors_or_a_leader_change_are_excluded() {
     let mut runs = three_rounds();
     runs[1].leader_stayed = false;
     runs[5].results.errors.insert("OverLimit".to_owned(), 1);
@@ -91,7 +91,7 @@ fn a_run_in_which_something_went_wrong_is_no_measurement() {
 }
 
 #[test]
-fn what_was_not_measured_does_not_hold() {
+fn target_without_a_measurement_is_missed() {
     for figure in figures(&[]) {
         assert_eq!((figure.median, figure.holds), (None, false), "{figure:?}");
     }
@@ -101,7 +101,7 @@ fn what_was_not_measured_does_not_hold() {
 }
 
 #[test]
-fn idle_long_polls_are_held_against_what_one_of_them_takes() {
+fn memory_of_idle_long_polls_is_measured_against_a_single_poll() {
     let mut many = run(0, IDLE_MANY, 0.0);
     if let Some(servers) = &mut many.results.servers {
         servers.resident_bytes += 50 << 20;
@@ -114,7 +114,7 @@ fn idle_long_polls_are_held_against_what_one_of_them_takes() {
 }
 
 #[test]
-fn a_median_of_an_even_number_lies_in_between() {
+fn median_of_an_even_count_is_the_midpoint() {
     assert_eq!(median(&[4.0, 1.0, 3.0, 2.0]), Some(2.5));
     assert_eq!(median(&[7.0]), Some(7.0));
     assert_eq!(median(&[]), None);
