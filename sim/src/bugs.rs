@@ -16,7 +16,7 @@ use crate::args::BugsArgs;
 const BROKEN: i32 = 1;
 
 /// The result for a bug.
-struct Hunted {
+struct Detection {
     bug: Bug,
     /// The seed that found it, and the start of the verdict.
     caught: Option<(u64, String)>,
@@ -39,7 +39,7 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
             .context("the template of the progress bar")?,
     );
     let next = AtomicUsize::new(0);
-    let hunted: Mutex<Vec<Hunted>> = Mutex::default();
+    let detections: Mutex<Vec<Detection>> = Mutex::default();
     std::thread::scope(|scope| {
         for _ in 0..jobs {
             scope.spawn(|| {
@@ -63,42 +63,44 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                         lines.find(|line| {
                             line.starts_with("violation: ") || line.starts_with("bit ")
                         });
-                        let story = lines.next().unwrap_or_default();
-                        let story = story.trim().to_owned();
-                        (output.status.code() == Some(BROKEN)).then_some((seed, story))
+                        let violation = lines.next().unwrap_or_default();
+                        let violation = violation.trim().to_owned();
+                        (output.status.code() == Some(BROKEN)).then_some((seed, violation))
                     });
                     bar.inc(1);
-                    let mut hunted = hunted.lock().unwrap_or_else(PoisonError::into_inner);
-                    hunted.push(Hunted { bug, caught });
+                    let mut detections = detections.lock().unwrap_or_else(PoisonError::into_inner);
+                    detections.push(Detection { bug, caught });
                 }
             });
         }
     });
     bar.finish_and_clear();
-    let mut hunted = hunted.into_inner().unwrap_or_else(PoisonError::into_inner);
-    hunted.sort_by_key(|hunted| hunted.bug);
-    Ok(tell(&hunted))
+    let mut detections = detections
+        .into_inner()
+        .unwrap_or_else(PoisonError::into_inner);
+    detections.sort_by_key(|detection| detection.bug);
+    Ok(print_results(&detections))
 }
 
-fn tell(hunted: &[Hunted]) -> ExitCode {
+fn print_results(detections: &[Detection]) -> ExitCode {
     println!("{:<32} {:<22} {:>6}  caught by", "bug", "scenario", "seeds");
-    for Hunted { bug, caught } in hunted {
+    for Detection { bug, caught } in detections {
         let (name, scenario) = (bug.as_str(), scenario_for(*bug));
         match caught {
-            Some((seed, story)) => println!("{name:<32} {scenario:<22} {seed:>6}  {story}"),
+            Some((seed, violation)) => println!("{name:<32} {scenario:<22} {seed:>6}  {violation}"),
             None => println!("{name:<32} {scenario:<22}      -  it got away"),
         }
     }
-    let caught = hunted
+    let caught = detections
         .iter()
-        .filter(|hunted| hunted.caught.is_some())
+        .filter(|detection| detection.caught.is_some())
         .count();
-    println!("{caught} of {} bugs caught", hunted.len());
+    println!("{caught} of {} bugs caught", detections.len());
     println!(
         "`cargo sim run SCENARIO --plant BUG --seed N` shows how, where N is the number of seeds. \
          Bugs of queue groups need `--queue-groups 3` as well"
     );
-    if caught == hunted.len() {
+    if caught == detections.len() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

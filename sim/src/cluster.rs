@@ -20,7 +20,7 @@ use crate::builds::{Builds, Installed};
 use crate::coverage::Coverage;
 use crate::joining::{JoinRequest, Joining};
 use crate::signatures;
-use crate::software::{API_PORT, End, Layout, Life, LifeState, Software, node_config};
+use crate::software::{API_PORT, End, Layout, NodeHandle, NodeHandleState, Software, node_config};
 use crate::world::disk::PowerLoss;
 use crate::world::{self, Fabric, SimWorld};
 
@@ -58,7 +58,7 @@ pub(crate) struct Host {
     /// How it joins the cluster, if it is not one of the first nodes.
     pub(crate) joining: Option<Joining>,
     /// State that is shared with the software on the host.
-    life: Life,
+    handle: NodeHandle,
 }
 
 /// All hosts and their network.
@@ -117,7 +117,7 @@ impl Cluster {
                 is_up: true,
                 build: builds.first(),
                 joining: None,
-                life: Life::default(),
+                handle: NodeHandle::default(),
             });
         }
         let clients = (0..client_hosts).map(|number| {
@@ -168,7 +168,7 @@ impl Cluster {
             api,
             is_up: true,
             build: Installed::newest(),
-            life: Life::default(),
+            handle: NodeHandle::default(),
         };
         let config = node_config(&host, &self.hosts, self.layout, self.credentials.as_ref());
         install(&mut self.sim, &host, config, &self.addresses);
@@ -219,7 +219,7 @@ impl Cluster {
             if let Some(id) = host.joining.as_ref().and_then(Joining::id) {
                 host.id = id;
             }
-            if let Some(end) = self.hosts[index].life.with(|state| state.end.take()) {
+            if let Some(end) = self.hosts[index].handle.with(|state| state.end.take()) {
                 self.crash(HostIndex(index), Crash::Process);
                 ended.push((HostIndex(index), end));
             }
@@ -249,7 +249,8 @@ impl Cluster {
         if let Crash::Power(_) = crash {
             self.fabric.set_power(host.ip, false);
         }
-        host.life.with(|state| *state = LifeState::default());
+        host.handle
+            .with(|state| *state = NodeHandleState::default());
         self.sim.crash(host.name.as_str());
         if let Crash::Power(loss) = crash {
             host.world.disk().lose_power(loss);
@@ -281,13 +282,13 @@ impl Cluster {
 
     /// The same for any group.
     pub(crate) fn replica(&self, index: HostIndex, group: GroupId) -> Option<Arc<Group>> {
-        let life = &self.host(index).life;
-        life.with(|state| state.groups.iter().find(|it| it.id() == group).cloned())
+        let handle = &self.host(index).handle;
+        handle.with(|state| state.groups.iter().find(|it| it.id() == group).cloned())
     }
 
     /// All replicas of all groups on the nodes that are running and ready.
     pub(crate) fn replicas(&self) -> Vec<(HostIndex, Arc<Group>)> {
-        let groups = |index| self.host(index).life.with(|state| state.groups.clone());
+        let groups = |index| self.host(index).handle.with(|state| state.groups.clone());
         let of_host = |index| groups(index).into_iter().map(move |group| (index, group));
         self.indexes().flat_map(of_host).collect()
     }
@@ -425,7 +426,7 @@ fn install(sim: &mut Sim<'static>, host: &Host, config: NodeConfig, addresses: &
         build: host.build.clone(),
         addresses: addresses.clone(),
         joining: host.joining.clone(),
-        life: host.life.clone(),
+        handle: host.handle.clone(),
     };
     sim.host(host.name.as_str(), move || software.clone().run());
 }

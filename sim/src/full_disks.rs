@@ -15,15 +15,15 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Calls that free space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sort {
+enum CallKind {
     Receive,
     Delete,
 }
 
-fn sort_of(operation: &Operation) -> Option<Sort> {
+fn kind_of(operation: &Operation) -> Option<CallKind> {
     match operation {
-        Operation::Receive { .. } => Some(Sort::Receive),
-        Operation::Delete { .. } => Some(Sort::Delete),
+        Operation::Receive { .. } => Some(CallKind::Receive),
+        Operation::Delete { .. } => Some(CallKind::Delete),
         _ => None,
     }
 }
@@ -43,7 +43,7 @@ pub(crate) fn broken(events: &[Event], faults: &[Fault]) -> Option<String> {
                 .iter()
                 .any(|fault| fault.from < until && at < fault.to + within)
     };
-    let mut sorts = BTreeMap::new();
+    let mut kinds = BTreeMap::new();
     let mut asked = Vec::new();
     let mut answered = Vec::new();
     for event in events {
@@ -51,32 +51,32 @@ pub(crate) fn broken(events: &[Event], faults: &[Fault]) -> Option<String> {
             EventKind::Invoke {
                 call, operation, ..
             } => {
-                if let Some(sort) = sort_of(operation) {
-                    sorts.insert(*call, sort);
-                    asked.push((event.at, sort));
+                if let Some(kind) = kind_of(operation) {
+                    kinds.insert(*call, kind);
+                    asked.push((event.at, kind));
                 }
             }
             EventKind::Ok { call, .. } => {
-                if let Some(sort) = sorts.get(call) {
-                    answered.push((event.at, *sort));
+                if let Some(kind) = kinds.get(call) {
+                    answered.push((event.at, *kind));
                 }
             }
             _ => {}
         }
     }
-    let is_answered = |at: u64, sort: Sort| {
+    let is_answered = |at: u64, kind: CallKind| {
         let later = answered.partition_point(|(answered, _)| *answered < at);
         let mut soon = answered[later..].iter();
         soon.by_ref()
             .take_while(|(answered, _)| *answered <= at + within)
-            .any(|(_, of)| *of == sort)
+            .any(|(_, of)| *of == kind)
     };
-    let (at, sort) = asked
+    let (at, kind) = asked
         .into_iter()
-        .find(|(at, sort)| only_disks_fill(*at) && !is_answered(*at, *sort))?;
+        .find(|(at, kind)| only_disks_fill(*at) && !is_answered(*at, *kind))?;
     let at = Duration::from_micros(at).as_secs_f64();
     Some(format!(
-        "liveness: disks were full, and no {sort:?} that was asked for from {at:.2} s on was answered within {RESPONSE_TIMEOUT:?}"
+        "liveness: disks were full, and no {kind:?} that was asked for from {at:.2} s on was answered within {RESPONSE_TIMEOUT:?}"
     ))
 }
 

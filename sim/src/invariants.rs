@@ -103,9 +103,9 @@ impl Invariants {
         let known = self.seen(group.id()).hosts.entry(index).or_default();
         let (voted, durable) = (known.vote_term, known.durable);
         known.vote_term = voted.max(status.vote_term);
-        let life = Arc::downgrade(group);
-        let is_new = !known.group.ptr_eq(&life);
-        known.group = life;
+        let handle = Arc::downgrade(group);
+        let is_new = !known.group.ptr_eq(&handle);
+        known.group = handle;
         let name = &cluster.host(index).name;
         if status.vote_term < voted {
             self.report_of(group.id(), &format!(

@@ -129,18 +129,18 @@ impl Seen {
         std::mem::take(&mut self.messages).finish()
     }
 
-    fn talk(&mut self, node: usize, at: u64, said: &Fields) {
-        let peer = said.peer.and_then(|id| usize::try_from(id - 1).ok());
-        let (Some(peer), Some(service)) = (peer, &said.service) else {
+    fn record_message(&mut self, node: usize, at: u64, event: &Fields) {
+        let peer = event.peer.and_then(|id| usize::try_from(id - 1).ok());
+        let (Some(peer), Some(service)) = (peer, &event.service) else {
             return;
         };
-        if let Some(about) = &said.about {
+        if let Some(about) = &event.about {
             let words = about.clone();
-            let is_reply = said.is_reply;
+            let is_reply = event.is_reply;
             self.messages.describe(node, peer, service, is_reply, words);
             return;
         }
-        let step = match said.step.as_deref() {
+        let step = match event.step.as_deref() {
             Some("Ask") => MessageStep::Ask,
             Some("Asked") => MessageStep::Asked,
             Some("Answer") => MessageStep::Answer,
@@ -155,8 +155,8 @@ impl Seen {
             peer,
             step,
             service,
-            exchange: said.exchange.unwrap_or(0),
-            part: said.part,
+            exchange: event.exchange.unwrap_or(0),
+            part: event.part,
         };
         self.messages.add(at, transfer, 0);
     }
@@ -197,7 +197,7 @@ impl<S: Subscriber + for<'s> LookupSpan<'s>> Layer<S> for Listener {
         event.record(&mut fields);
         let mut seen = self.0.locked();
         if event.metadata().target() == message_trace::TARGET {
-            seen.talk(node, at, &fields);
+            seen.record_message(node, at, &fields);
         } else if seen.logs.len() < MAX_LINES {
             seen.logs.push(LogLine {
                 at,

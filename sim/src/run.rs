@@ -273,12 +273,12 @@ impl Run {
             self.pool.note_drained();
         }
         let mut summary = String::new();
-        let mut told = Vec::new();
+        let mut judged = Vec::new();
         match judge(&self.pool.recorder.history()?) {
             Judged::Pass(counts) => summary = counts.to_string(),
             Judged::Violated(counts, broken) => {
                 summary = counts.to_string();
-                told.extend(broken.into_iter().map(|broken| Violation {
+                judged.extend(broken.into_iter().map(|broken| Violation {
                     promise: broken.invariant.as_str().to_owned(),
                     story: broken.story,
                     at: Some(broken.at),
@@ -299,7 +299,7 @@ impl Run {
         violations.splice(0..0, self.invariants.violations.drain(..));
         let mut violations: Vec<Violation> =
             violations.iter().map(|text| violation(text)).collect();
-        violations.append(&mut told);
+        violations.append(&mut judged);
         let verdict = if violations.is_empty() {
             Verdict::Pass
         } else {

@@ -60,7 +60,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
     let last = shrinker.attempt(&small)?;
     let after = size(&small, &last.calls)?;
     shrinker.bar.finish_and_clear();
-    print!("{}", last.told);
+    print!("{}", last.stdout);
     println!(
         "shrunk from {} faults and {} calls to {} and {} in {} runs: {out}",
         before.0,
@@ -97,7 +97,7 @@ struct Attempt {
     promises: BTreeSet<String>,
     /// The calls while clients worked, ordered by time.
     calls: Vec<CallName>,
-    told: String,
+    stdout: String,
 }
 
 struct Shrinker {
@@ -274,14 +274,14 @@ impl Shrinker {
             .arg(&history)
             .output()
             .context("a try was not run")?;
-        let told = String::from_utf8_lossy(&output.stdout).into_owned();
-        let told = told.replace(&file.display().to_string(), &self.out);
-        let lines = told.lines().filter_map(|line| line.strip_prefix("  "));
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        let stdout = stdout.replace(&file.display().to_string(), &self.out);
+        let lines = stdout.lines().filter_map(|line| line.strip_prefix("  "));
         let promises = lines.filter_map(|line| line.split_once(':'));
         Ok(Attempt {
             promises: promises.map(|(promise, _)| promise.to_owned()).collect(),
             calls: calls_in(&history).unwrap_or_default(),
-            told,
+            stdout,
         })
     }
 }

@@ -46,17 +46,17 @@ impl End {
 
 /// The state of a running node for the simulator. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Life(Arc<Mutex<LifeState>>);
+pub(crate) struct NodeHandle(Arc<Mutex<NodeHandleState>>);
 
 #[derive(Debug, Default)]
-pub(crate) struct LifeState {
+pub(crate) struct NodeHandleState {
     /// The groups of a running node, the cluster's own first.
     pub(crate) groups: Vec<Arc<Group>>,
     pub(crate) end: Option<End>,
 }
 
-impl Life {
-    pub(crate) fn with<T>(&self, look: impl FnOnce(&mut LifeState) -> T) -> T {
+impl NodeHandle {
+    pub(crate) fn with<T>(&self, look: impl FnOnce(&mut NodeHandleState) -> T) -> T {
         look(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
@@ -70,7 +70,7 @@ pub(crate) struct Software {
     pub(crate) addresses: AddressBook,
     /// How it joins the cluster, if it is not one of the first nodes.
     pub(crate) joining: Option<Joining>,
-    pub(crate) life: Life,
+    pub(crate) handle: NodeHandle,
 }
 
 impl Software {
@@ -82,12 +82,12 @@ impl Software {
             build,
             addresses,
             joining,
-            life,
+            handle,
         } = self;
         config.build.knows = build.knows();
         let Some(joining) = joining else {
             addresses.apply(&mut config);
-            return run_node(world, config, life).await;
+            return run_node(world, config, handle).await;
         };
         config.bootstrap = false;
         let peer = SocketAddr::new(config.peers.ip(), addresses.peer_port());
@@ -97,20 +97,20 @@ impl Software {
         }
         addresses.apply(&mut config);
         let (running, ()) = tokio::join!(
-            run_node(world.clone(), config, life),
+            run_node(world.clone(), config, handle),
             joining.operate(&world)
         );
         running
     }
 }
 
-async fn run_node(world: SimWorld, config: NodeConfig, life: Life) -> turmoil::Result {
+async fn run_node(world: SimWorld, config: NodeConfig, handle: NodeHandle) -> turmoil::Result {
     let end = match Node::start(world, config).await {
         Ok(node) => {
             let mut news = node.group_news();
             let show_groups = async {
                 loop {
-                    life.with(|state| state.groups = node.groups());
+                    handle.with(|state| state.groups = node.groups());
                     // The sender lives as long as the node.
                     let _ = news.changed().await;
                 }
@@ -131,7 +131,7 @@ async fn run_node(world: SimWorld, config: NodeConfig, life: Life) -> turmoil::R
         },
     };
     tracing::warn!(?end, "the node gives up");
-    life.with(|state| state.end = Some(end));
+    handle.with(|state| state.end = Some(end));
     std::future::pending().await
 }
 

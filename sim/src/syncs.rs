@@ -134,7 +134,7 @@ struct Counts {
 }
 
 impl Counts {
-    fn add(&mut self, ran: &Ran) {
+    fn add(&mut self, ran: &RunResult) {
         match ran.code {
             0 => self.passed += 1,
             1 => self.violations += 1,
@@ -191,7 +191,7 @@ enum Call {
 }
 
 /// The result of a run.
-struct Ran {
+struct RunResult {
     code: u8,
     call: Call,
     /// Number of nodes that stopped by themselves.
@@ -244,10 +244,10 @@ impl Runs<'_> {
     }
 
     /// Runs the scenario with this failed call.
-    fn with(&self, call: &FailingSync) -> Ran {
+    fn with(&self, call: &FailingSync) -> RunResult {
         let mut command = self.command();
         let output = command.args(["--failing-sync", &call.to_string()]).output();
-        let failed = |text: String| Ran {
+        let failed = |text: String| RunResult {
             code: HARNESS_FAILED,
             call: Call::OfSnapshots,
             stops: 0,
@@ -271,7 +271,7 @@ impl Runs<'_> {
             ));
         };
         let of_log = count(&stdout, "disk: syncs of the log failed");
-        Ran {
+        RunResult {
             code,
             call: of_log.map_or(Call::OfSnapshots, |_| Call::OfLog),
             stops: count(&stdout, "node: gave up by itself").unwrap_or(0),

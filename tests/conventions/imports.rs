@@ -5,9 +5,9 @@ use std::fs;
 use std::path::Path;
 
 const CRATES: [&str; 4] = ["node", "queue", "raft", "zonemq"];
-const LARGEST_CIRCLE_FILES: usize = 4;
+const MAX_CYCLE_FILES: usize = 4;
 /// The maximum length of a chain of re-exports.
-const LONGEST_CHAIN: usize = 8;
+const MAX_REEXPORTS: usize = 8;
 
 /// The path of a module in its crate, such as `["members", "plan"]`. It is empty for the root.
 type ModulePath = Vec<String>;
@@ -182,7 +182,7 @@ fn owner<'a>(modules: &'a Modules, path: &[String], chain: usize) -> Option<&'a 
     let (end, (module, read)) =
         ends.find_map(|end| Some((end, modules.get_key_value(&path[..end])?)))?;
     match path.get(end).and_then(|name| read.exported.get(name)) {
-        Some(behind) if chain < LONGEST_CHAIN => owner(modules, behind, chain + 1),
+        Some(behind) if chain < MAX_REEXPORTS => owner(modules, behind, chain + 1),
         _ => Some(module),
     }
 }
@@ -226,7 +226,7 @@ fn import_cycles_stay_within_their_limit() {
             .map(|path| (path, reached(&imports, path)))
             .collect();
         for (path, reaches) in &all_reached {
-            let circle: Vec<String> = reaches
+            let cycle: Vec<String> = reaches
                 .iter()
                 .filter(|other| all_reached[*other].contains(path))
                 .map(|module| {
@@ -237,11 +237,11 @@ fn import_cycles_stay_within_their_limit() {
                     }
                 })
                 .collect();
-            if circle.len() > LARGEST_CIRCLE_FILES {
+            if cycle.len() > MAX_CYCLE_FILES {
                 too_large.insert(format!(
                     "{name}, {} files: {}",
-                    circle.len(),
-                    circle.join(", ")
+                    cycle.len(),
+                    cycle.join(", ")
                 ));
             }
         }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::root;
 
 /// The layers of crates/README.md: each crate, and the workspace crates that it may depend on.
-const ARROWS: &[(&str, &[&str])] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-contracts", &[]),
     ("zonemq-bug-injection", &[]),
     ("zonemq-keys", &[]),
@@ -156,14 +156,14 @@ const NOT_IN_PURE: [&str; 9] = [
 ];
 
 /// Dependencies that one crate hides from all others.
-const HIDDEN: [(&str, &str); 3] = [
+const WRAPPED: [(&str, &str); 3] = [
     ("jsonschema", "zonemq-contracts"),
     ("openraft", "zonemq-raft"),
     ("bincode", "zonemq-raft"),
 ];
 
 /// I/O, time and randomness that bypass `world`, which the simulator could not control.
-const AROUND_THE_WORLD: [&str; 14] = [
+const DIRECT_IO: [&str; 14] = [
     "std::env",
     "std::fs",
     "std::net::Tcp",
@@ -179,7 +179,7 @@ const AROUND_THE_WORLD: [&str; 14] = [
     "tokio::process",
     "tokio::signal",
 ];
-const AT_THE_EDGE: &[&str] = &[
+const MAY_USE_DIRECT_IO: &[&str] = &[
     "zonemq",
     "zonemq-bench",
     "zonemq-checks",
@@ -190,14 +190,14 @@ const AT_THE_EDGE: &[&str] = &[
     "zonemq-tests",
     "zonemq-workload",
 ];
-const THE_REAL_WORLD: &str = "crates/world/src/real.rs";
+const REAL_WORLD_FILE: &str = "crates/world/src/real.rs";
 
-const LONGEST_FILE_LINES: usize = 500;
-const NAMES_THAT_SAY_NOTHING: [&str; 7] = [
+const MAX_FILE_LINES: usize = 500;
+const GENERIC_NAMES: [&str; 7] = [
     "common", "helper", "helpers", "manager", "misc", "util", "utils",
 ];
 
-const PATHS_OF_ONE_MACHINE: [&str; 3] = ["/home/", "/root/", "/work/"];
+const MACHINE_SPECIFIC_PATHS: [&str; 3] = ["/home/", "/root/", "/work/"];
 const THIS_FILE: &str = "tests/conventions/tidy.rs";
 
 /// One of our crates, as cargo sees it.
@@ -286,13 +286,13 @@ fn is_test_file(path: &Path) -> bool {
         .any(|part| part.as_os_str() == "tests" || part.as_os_str() == "tests.rs")
 }
 
-fn nothing_found(what: &str, found: &[String]) {
+fn assert_none(what: &str, found: &[String]) {
     assert!(found.is_empty(), "{what}:\n  {}", found.join("\n  "));
 }
 
 #[test]
 fn crates_depend_only_on_lower_layers() {
-    let allowed: BTreeMap<&str, &[&str]> = ARROWS.iter().copied().collect();
+    let allowed: BTreeMap<&str, &[&str]> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     let crates = our_crates();
     let ours: BTreeSet<&str> = crates.iter().map(|known| known.name.as_str()).collect();
     assert_eq!(
@@ -314,7 +314,7 @@ fn crates_depend_only_on_lower_layers() {
                 .map(|to| format!("{} -> {to}", from.name))
         })
         .collect();
-    nothing_found("forbidden dependencies", &wrong);
+    assert_none("forbidden dependencies", &wrong);
 }
 
 #[test]
@@ -330,7 +330,7 @@ fn pure_crates_have_no_runtime_network_or_random_dependencies() {
                 .map(|(to, _)| format!("{} -> {to}", known.name))
         })
         .collect();
-    nothing_found("pure crates with impure dependencies", &wrong);
+    assert_none("pure crates with impure dependencies", &wrong);
 }
 
 #[test]
@@ -338,7 +338,7 @@ fn wrapped_libraries_are_dependencies_of_one_crate_only() {
     let wrong: Vec<String> = our_crates()
         .iter()
         .flat_map(|known| {
-            HIDDEN
+            WRAPPED
                 .iter()
                 // Tests may measure what the codec makes of a value.
                 .filter(|(hidden, owner)| {
@@ -348,18 +348,18 @@ fn wrapped_libraries_are_dependencies_of_one_crate_only() {
                 .map(|(hidden, _)| format!("{} -> {hidden}", known.name))
         })
         .collect();
-    nothing_found("wrapped libraries that other crates use", &wrong);
+    assert_none("wrapped libraries that other crates use", &wrong);
 }
 
 #[test]
 fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
     let mut wrong = Vec::new();
     for known in our_crates() {
-        if AT_THE_EDGE.contains(&known.name.as_str()) {
+        if MAY_USE_DIRECT_IO.contains(&known.name.as_str()) {
             continue;
         }
         for file in rust_files(&known.folder.join("src")) {
-            if is_test_file(&file) || relative(&file) == THE_REAL_WORLD {
+            if is_test_file(&file) || relative(&file) == REAL_WORLD_FILE {
                 continue;
             }
             // By convention, unit tests are at the end of a file.
@@ -367,7 +367,7 @@ fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
                 .into_iter()
                 .take_while(|(_, line)| !line.contains("#[cfg(test)]"))
             {
-                for name in AROUND_THE_WORLD {
+                for name in DIRECT_IO {
                     if line.contains(name) {
                         wrong.push(format!("{}:{number}: {name}", relative(&file)));
                     }
@@ -384,7 +384,7 @@ fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
             }
         }
     }
-    nothing_found("code that bypasses crates/world", &wrong);
+    assert_none("code that bypasses crates/world", &wrong);
 }
 
 #[test]
@@ -394,10 +394,10 @@ fn no_rust_file_exceeds_500_lines() {
         .flat_map(|known| rust_files(&known.folder))
         .filter_map(|file| {
             let lines = fs::read_to_string(&file).expect("readable").lines().count();
-            (lines > LONGEST_FILE_LINES).then(|| format!("{}: {lines} lines", relative(&file)))
+            (lines > MAX_FILE_LINES).then(|| format!("{}: {lines} lines", relative(&file)))
         })
         .collect();
-    nothing_found("too long", &wrong);
+    assert_none("too long", &wrong);
 }
 
 #[test]
@@ -413,7 +413,7 @@ fn every_rust_file_starts_with_a_module_comment() {
         })
         .map(|file| relative(&file))
         .collect();
-    nothing_found("files without a module comment", &wrong);
+    assert_none("files without a module comment", &wrong);
 }
 
 #[test]
@@ -428,7 +428,7 @@ fn every_test_file_is_declared_as_a_module() {
         .filter(|stem| *stem != "main" && !program.contains(&format!("mod {stem};")))
         .map(str::to_owned)
         .collect();
-    nothing_found("main.rs does not name the module", &forgotten);
+    assert_none("main.rs does not name the module", &forgotten);
 }
 
 #[test]
@@ -439,12 +439,12 @@ fn no_file_has_a_generic_name_such_as_utils() {
         .filter(|file| {
             file.file_stem().is_some_and(|stem| {
                 stem.to_str()
-                    .is_none_or(|stem| NAMES_THAT_SAY_NOTHING.contains(&stem))
+                    .is_none_or(|stem| GENERIC_NAMES.contains(&stem))
             })
         })
         .map(|file| relative(&file))
         .collect();
-    nothing_found("files with generic names", &wrong);
+    assert_none("files with generic names", &wrong);
 }
 
 #[test]
@@ -457,9 +457,13 @@ fn no_source_file_contains_a_machine_specific_path() {
             let name = relative(&file);
             code_lines(&file)
                 .into_iter()
-                .filter(|(_, line)| PATHS_OF_ONE_MACHINE.iter().any(|path| line.contains(path)))
+                .filter(|(_, line)| {
+                    MACHINE_SPECIFIC_PATHS
+                        .iter()
+                        .any(|path| line.contains(path))
+                })
                 .map(move |(number, _)| format!("{name}:{number}"))
         })
         .collect();
-    nothing_found("machine-specific paths", &wrong);
+    assert_none("machine-specific paths", &wrong);
 }

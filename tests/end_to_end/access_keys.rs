@@ -15,10 +15,10 @@ use zonemq_tests::cluster::TestCluster;
 
 /// Runs `zonemq keys`, and returns the access key and the secret that it prints.
 fn printed(cluster: &TestCluster, words: &[&str]) -> (String, String) {
-    let told = cluster.stdout(&[&["keys"], words].concat());
+    let reported = cluster.stdout(&[&["keys"], words].concat());
     let value = |name: &str| {
-        let line = told.lines().find_map(|line| line.strip_prefix(name));
-        line.expect(&told).to_owned()
+        let line = reported.lines().find_map(|line| line.strip_prefix(name));
+        line.expect(&reported).to_owned()
     };
     (
         value("export AWS_ACCESS_KEY_ID="),
@@ -147,8 +147,8 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
         "--account",
         "222222222222",
     ];
-    let told = cluster.stdout(&[&explain[..], &["--user", "shop"]].concat());
-    assert_eq!(told, "allowed: the statement \"shop\" allows it\n");
+    let reported = cluster.stdout(&[&explain[..], &["--user", "shop"]].concat());
+    assert_eq!(reported, "allowed: the statement \"shop\" allows it\n");
 
     let shop = connect_as(nodes[1], &id, &secret);
     let began = Instant::now();
@@ -169,13 +169,13 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
     );
     let stranger = reqwest::get(asked).await.expect("an answer");
     assert_eq!(stranger.status().as_u16(), 403);
-    let told = stranger.text().await.expect("text");
+    let reported = stranger.text().await.expect("text");
     assert!(
-        told.contains(&format!(
+        reported.contains(&format!(
             "Access to the resource http://{}/ is denied.",
             nodes[0]
         )),
-        "{told}"
+        "{reported}"
     );
 }
 
@@ -294,17 +294,17 @@ async fn auth_advise_mode_serves_invalid_signatures_and_logs_them() {
     let cluster = TestCluster::start_with(&["--auth", "advise", "--zones", "a"]);
     let api = cluster.status().nodes[0].api;
     let (id, secret) = printed(&cluster, &["root"]);
-    let told = || {
+    let run = || {
         let log = cluster.node_folder(1).join("node.log");
         let log = fs::read_to_string(log).expect("a log");
         log.matches("a request would be refused").count()
     };
     assert_eq!(refusal(api, &(id.clone(), secret)).await, None);
-    assert_eq!(told(), 0);
+    assert_eq!(run(), 0);
     assert_eq!(refusal(api, &(id, "another".to_owned())).await, None);
     assert_eq!(
         refusal(api, &("any".to_owned(), "any".to_owned())).await,
         None
     );
-    assert_eq!(told(), 2);
+    assert_eq!(run(), 2);
 }

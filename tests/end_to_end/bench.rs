@@ -10,8 +10,8 @@ use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
 
 fn results(output: &Output) -> Value {
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{told}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
     serde_json::from_slice(&output.stdout).expect("JSON")
 }
 
@@ -57,7 +57,7 @@ async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestClu
         &plot_argument,
     ]);
     let results = results(&output);
-    let promised = [
+    let documented = [
         "batch",
         "body_bytes",
         "clients",
@@ -83,9 +83,9 @@ async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestClu
         "timeline",
         "workload",
     ];
-    let mut told = keys(&results);
-    told.sort_unstable();
-    assert_eq!(told, promised);
+    let mut actual = keys(&results);
+    actual.sort_unstable();
+    assert_eq!(actual, documented);
     assert_eq!(results["workload"], "mixed");
     assert_eq!(results["ended"], "time");
     assert_eq!(results["errors"], serde_json::json!({}));
@@ -191,10 +191,14 @@ async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
     loop {
         let received = cluster.client(1).get_queue_attributes().queue_url(&url);
         let names = aws_sdk_sqs::types::QueueAttributeName::All;
-        let told = received.attribute_names(names).send().await.expect("told");
+        let response = received
+            .attribute_names(names)
+            .send()
+            .await
+            .expect("attributes");
         let in_flight =
             &aws_sdk_sqs::types::QueueAttributeName::ApproximateNumberOfMessagesNotVisible;
-        if told
+        if response
             .attributes()
             .and_then(|them| them.get(in_flight))
             .is_some_and(|count| count == "1")
@@ -214,24 +218,28 @@ async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
 
 #[test]
 fn bad_endpoint_or_option_fails_the_benchmark_with_a_one_line_error() {
-    let told = |output: Output, code| {
-        let told = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(code), "{told}");
-        assert_eq!(told.trim().lines().count(), 1, "one sentence: {told}");
-        told
+    let output_of = |output: Output, code| {
+        let output_of = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{output_of}");
+        assert_eq!(
+            output_of.trim().lines().count(),
+            1,
+            "one sentence: {output_of}"
+        );
+        output_of
     };
     // The port is closed once the listener is dropped.
     let free = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let nobody = format!("http://{}", free.local_addr().expect("an address"));
     drop(free);
     let output = binary::run(&["bench", "send", "--endpoint", &nobody]);
-    let sentence = told(output, 1);
+    let sentence = output_of(output, 1);
     assert!(sentence.contains("cannot be reached"), "{sentence}");
     assert!(sentence.contains("`zonemq up`"), "{sentence}");
 
     let output = binary::run(&["bench", "--endpoint", &nobody, "--clients", "0"]);
-    assert!(told(output, 2).contains("clients: 0 is not between 2 and 20000"));
+    assert!(output_of(output, 2).contains("clients: 0 is not between 2 and 20000"));
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().join("none").display().to_string();
-    assert!(told(binary::run(&["bench", "--data", &data]), 2).contains("there is no cluster"));
+    assert!(output_of(binary::run(&["bench", "--data", &data]), 2).contains("there is no cluster"));
 }

@@ -11,10 +11,10 @@ use zonemq_tests::binary;
 use zonemq_tests::cluster::{Status, TestCluster};
 
 fn assert_refused(output: &Output, part_of_the_sentence: &str) {
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{told}");
-    assert_eq!(told.trim().lines().count(), 1, "one sentence: {told}");
-    assert!(told.contains(part_of_the_sentence), "{told}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert_eq!(printed.trim().lines().count(), 1, "one sentence: {printed}");
+    assert!(printed.contains(part_of_the_sentence), "{printed}");
 }
 
 #[test]
@@ -111,10 +111,10 @@ fn cluster_exits_with_an_error_when_its_data_folder_is_removed() {
     let is_last = |line: &io::Result<String>| line.as_ref().is_ok_and(|it| it.contains("Ctrl-C"));
     assert!(lines.any(|line| is_last(&line)), "it is ready");
     std::fs::remove_dir_all(&data).expect("removed");
-    let told: Vec<String> = lines.map_while(Result::ok).collect();
+    let actual: Vec<String> = lines.map_while(Result::ok).collect();
     let ended = up.wait_with_output().expect("it ends");
     let why = String::from_utf8_lossy(&ended.stderr);
-    assert_eq!(ended.status.code(), Some(66), "{told:?} {why}");
+    assert_eq!(ended.status.code(), Some(66), "{actual:?} {why}");
     assert!(
         why.contains("was removed while the cluster was running"),
         "{why}"
@@ -227,13 +227,13 @@ async fn nodes_stop_when_zonemq_up_is_killed_or_zonemq_down_is_run() {
 
     let up = cluster.zonemq(&["up", "--detach"]);
     assert!(up.status.success(), "{up:?}");
-    let told = String::from_utf8_lossy(&up.stdout);
+    let printed = String::from_utf8_lossy(&up.stdout);
     for part in [
         "AWS_ENDPOINT_URL_SQS=http://127.0.0.1:",
         "AWS_ACCESS_KEY_ID=",
         "n3",
     ] {
-        assert!(told.contains(part), "{part} is missing: {told}");
+        assert!(printed.contains(part), "{part} is missing: {printed}");
     }
     // The cluster answers as soon as a majority does.
     cluster.caught_up().await;
@@ -243,10 +243,10 @@ async fn nodes_stop_when_zonemq_up_is_killed_or_zonemq_down_is_run() {
 
 async fn status_marks_a_leader_without_a_quorum(cluster: &TestCluster) {
     let leader = cluster.leader().await;
-    let told = |words: &[&str]| String::from_utf8_lossy(&cluster.zonemq(words).stdout).into_owned();
+    let run = |words: &[&str]| String::from_utf8_lossy(&cluster.zonemq(words).stdout).into_owned();
     let leads = format!("n{leader} leads in term ");
     let but = "but has no connection to a majority: it cannot accept requests.";
-    assert!(!told(&["status"]).contains("majority"));
+    assert!(!run(&["status"]).contains("majority"));
     cluster.fault("isolate", "leader");
     let is_alone = |status: &Status| {
         let hearing = |majority| {
@@ -260,12 +260,12 @@ async fn status_marks_a_leader_without_a_quorum(cluster: &TestCluster) {
         .await;
     for words in [&["status"][..], &["top"]] {
         assert!(
-            told(words).contains("leader without majority"),
+            run(words).contains("leader without majority"),
             "{}",
-            told(words)
+            run(words)
         );
     }
-    let status = told(&["status"]);
+    let status = run(&["status"]);
     assert_eq!(status.matches(but).count(), 1, "{status}");
     assert_eq!(status.matches(&leads).count(), 1, "{status}");
     let (health, why) = cluster.health(leader, "/health").await;
@@ -280,7 +280,7 @@ async fn status_marks_a_leader_without_a_quorum(cluster: &TestCluster) {
             .all(|node| node.hears_majority != Some(false))
     };
     cluster.wait_until("nobody leads alone", nobody).await;
-    assert!(!told(&["status"]).contains("majority"));
+    assert!(!run(&["status"]).contains("majority"));
 }
 
 /// A closed pipe, as when `head` has exited.
@@ -310,13 +310,13 @@ async fn commands_finish_quietly_when_stdout_is_closed(cluster: &TestCluster) {
         "learn",
     ] {
         let ended = zonemq(line).stdout(unread()).output().expect("it starts");
-        let told = String::from_utf8_lossy(&ended.stderr);
-        assert_eq!((ended.status.code(), &*told), (Some(0), ""), "{line}");
+        let printed = String::from_utf8_lossy(&ended.stderr);
+        assert_eq!((ended.status.code(), &*printed), (Some(0), ""), "{line}");
     }
     let broken = cluster.zonemq(&["fault", "status"]);
     let broken = String::from_utf8_lossy(&broken.stdout);
     assert!(broken.contains("slow n1-n2"), "it was done: {broken}");
-    cluster.told("heal");
+    cluster.fault_json("heal");
     // A usage error keeps its exit code, even if standard error is closed too.
     let mistake = zonemq("peek nowhere")
         .stdout(unread())
@@ -333,7 +333,7 @@ fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
     let sent = r#"{"at":2,"event":"invoke","client":"c","call":2,"operation":{"name":"Send","queue":"q","messages":[{"body":"m"}]}}"#;
     let accepted = r#"{"at":3,"event":"ok","call":2,"outcome":{"kind":"sent","messages":[{"Ok":{"message_id":"id","sequence_number":null}}]}}"#;
     let drained = r#"{"at":4,"event":"drained","queue":"q"}"#;
-    for (lines, code, told) in [
+    for (lines, code, printed) in [
         (&[created, sent, drained][..], 0, "pass: 0 calls answered"),
         (
             &[created, sent, accepted, drained],
@@ -351,6 +351,6 @@ fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
         let output = binary::run(&["check", &file.display().to_string()]);
         let text = String::from_utf8_lossy(&output.stdout);
         assert_eq!(output.status.code(), Some(code), "{text}");
-        assert!(text.starts_with(told), "{text}");
+        assert!(text.starts_with(printed), "{text}");
     }
 }

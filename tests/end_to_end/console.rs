@@ -7,11 +7,11 @@ use reqwest::{Client, Method};
 use serde_json::{Value, json};
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
-use zonemq_tests::pictures::Pictures;
+use zonemq_tests::console_events::ClusterViews;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum median time from a send until the console shows it.
-const TOLD_WITHIN: Duration = Duration::from_millis(250);
+const MAX_PUSH_LATENCY: Duration = Duration::from_millis(250);
 
 fn url(cluster: &TestCluster, id: u64, path: &str) -> String {
     format!("http://{}{path}", cluster.api(id))
@@ -24,8 +24,8 @@ async fn json_of(cluster: &TestCluster, id: u64, path: &str) -> Value {
     answer.json().await.expect("it is JSON")
 }
 
-fn all_seen(picture: &Value) -> bool {
-    let nodes = picture["nodes"].as_array().expect("a list");
+fn all_seen(view: &Value) -> bool {
+    let nodes = view["nodes"].as_array().expect("a list");
     nodes.len() == 3 && nodes.iter().all(|node| node["seen"].is_object())
 }
 
@@ -34,7 +34,7 @@ async fn a_lagging_follower_shows_a_queue_as_soon_as_its_creation_is_acknowledge
     let cluster = TestCluster::start();
     let leader = cluster.leader().await;
     let follower = leader % 3 + 1;
-    cluster.told(&format!("slow n{follower} --latency 100ms"));
+    cluster.fault_json(&format!("slow n{follower} --latency 100ms"));
     create_queue(&cluster.client(leader), "new").await;
     let shown = json_of(&cluster, follower, "/admin/queues/new").await;
     assert_eq!(shown["name"], "new");
@@ -103,7 +103,7 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
         };
         nodes.iter().map(place).collect::<Vec<_>>()
     };
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let traces = loop {
         let traces = json_of(cluster, 1, &path).await;
         // A follower that was not needed for the majority applies and syncs the entry later.
@@ -117,14 +117,14 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
     let places = places(&traces);
     assert!(places.iter().all(|place| *place == places[0]), "{traces:#}");
 
-    let told = cluster.stdout(&["trace", id]);
+    let printed = cluster.stdout(&["trace", id]);
     assert!(
-        told.contains("visible in traced, received 0 times"),
-        "{told}"
+        printed.contains("visible in traced, received 0 times"),
+        "{printed}"
     );
-    assert!(told.contains("On the disk of 3 of 3 nodes"), "{told}");
+    assert!(printed.contains("On the disk of 3 of 3 nodes"), "{printed}");
     assert!(
-        !told.contains('\u{1b}'),
+        !printed.contains('\u{1b}'),
         "no colours where there is no terminal"
     );
 
@@ -150,10 +150,10 @@ async fn console_shows_a_sent_message_within_250_ms() {
     let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "pushed").await;
-    let mut pictures = Pictures::of(cluster, 3).await;
-    pictures.until("all nodes are seen", all_seen).await;
-    let visible = |picture: &Value| {
-        let nodes = picture["nodes"].as_array().expect("a list");
+    let mut views = ClusterViews::of(cluster, 3).await;
+    views.until("all nodes are seen", all_seen).await;
+    let visible = |view: &Value| {
+        let nodes = view["nodes"].as_array().expect("a list");
         let counts = nodes
             .iter()
             .map(|node| &node["seen"]["queues"][0]["visible"]);
@@ -164,14 +164,14 @@ async fn console_shows_a_sent_message_within_250_ms() {
         let send = client.send_message().queue_url(&queue).message_body("one");
         send.send().await.expect("sent");
         let sent_at = Instant::now();
-        let is_told = |picture: &Value| visible(picture) == Some(count);
-        pictures.until("it is told", is_told).await;
+        let is_shown = |view: &Value| visible(view) == Some(count);
+        views.until("the message is shown", is_shown).await;
         took.push(sent_at.elapsed());
     }
     took.sort();
     let median = took[took.len() / 2];
     assert!(
-        median <= TOLD_WITHIN,
+        median <= MAX_PUSH_LATENCY,
         "half took longer than {median:?}: {took:?}"
     );
 }
@@ -188,15 +188,15 @@ async fn expired_visibility_timeout_shows_in_the_counts_of_an_idle_queue() {
     assert_eq!(received.expect("an answer").messages().len(), 1);
     let received_at = Instant::now();
     // Only the leader reports the queues.
-    let are = |picture: &Value, expected: (u64, u64)| {
-        let nodes = picture["nodes"].as_array().expect("a list");
+    let are = |view: &Value, expected: (u64, u64)| {
+        let nodes = view["nodes"].as_array().expect("a list");
         let queues = nodes.iter().map(|node| &node["seen"]["queues"][0]);
-        let mut told = queues.filter(|queue| !queue.is_null());
-        told.all(|it| it["visible"] == expected.0 && it["in_flight"] == expected.1)
+        let mut actual = queues.filter(|queue| !queue.is_null());
+        actual.all(|it| it["visible"] == expected.0 && it["in_flight"] == expected.1)
     };
-    let mut pictures = Pictures::of(cluster, 2).await;
-    pictures.until("in flight", |now| are(now, (0, 1))).await;
-    pictures.until("visible", |now| are(now, (1, 0))).await;
+    let mut views = ClusterViews::of(cluster, 2).await;
+    views.until("in flight", |now| are(now, (0, 1))).await;
+    views.until("visible", |now| are(now, (1, 0))).await;
     assert!(received_at.elapsed() < Duration::from_secs(3));
     for id in 1..=3 {
         let is_visible = |line: &str| line.contains("state=\"visible\"") && line.ends_with(" 1");
@@ -218,9 +218,9 @@ async fn open_consoles_are_limited_and_closing_one_frees_a_slot() {
     let cluster = &TestCluster::start();
     let mut watching = Vec::new();
     for _ in 0..16 {
-        let mut pictures = Pictures::of(cluster, 2).await;
-        pictures.next().await;
-        watching.push(pictures);
+        let mut views = ClusterViews::of(cluster, 2).await;
+        views.next().await;
+        watching.push(views);
     }
     let one_more = reqwest::get(url(cluster, 2, "/console/events")).await;
     let one_more = one_more.expect("an answer");
@@ -228,7 +228,7 @@ async fn open_consoles_are_limited_and_closing_one_frees_a_slot() {
     let sentence = one_more.text().await.expect("a sentence");
     assert!(sentence.contains("16 open consoles"), "{sentence}");
     watching.pop();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let again = reqwest::get(url(cluster, 2, "/console/events")).await;
         if again.expect("an answer").status() == 200 {
@@ -241,8 +241,8 @@ async fn open_consoles_are_limited_and_closing_one_frees_a_slot() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() {
     let cluster = &TestCluster::start();
-    let mut pictures = Pictures::of(cluster, 1).await;
-    pictures.until("all nodes are seen", all_seen).await;
+    let mut views = ClusterViews::of(cluster, 1).await;
+    views.until("all nodes are seen", all_seen).await;
     let held = json!({ "passage": "held" });
     let cut = json!({ "words": "isolate n1", "left_millis": 60_000, "effects": [
         { "on": "link", "from": 1, "to": 2, "rule": held },
@@ -265,22 +265,22 @@ async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() 
         nodes.len() == 3 && nodes.iter().all(|node| node["done"] == true)
     };
     assert!(done(&set), "{set:#}");
-    let shows_fault = |picture: &Value| {
-        let nodes = picture["nodes"].as_array().expect("a list");
+    let shows_fault = |view: &Value| {
+        let nodes = view["nodes"].as_array().expect("a list");
         let has = |node: &Value| node["seen"]["faults"][0]["words"] == "isolate n1";
         nodes.iter().all(has)
     };
     // The isolated node still shows all nodes.
-    pictures.until("the cut is seen", shows_fault).await;
+    views.until("the cut is seen", shows_fault).await;
     let undone = http.delete(format!("{faults}/1")).send().await;
     let undone: Value = undone.expect("an answer").json().await.expect("JSON");
     assert!(done(&undone), "{undone:#}");
-    let is_whole = |picture: &Value| {
-        let nodes = picture["nodes"].as_array().expect("a list");
+    let is_whole = |view: &Value| {
+        let nodes = view["nodes"].as_array().expect("a list");
         let calm = |node: &Value| node["seen"]["faults"] == json!([]);
         nodes.iter().all(calm)
     };
-    pictures.until("nothing is broken", is_whole).await;
+    views.until("nothing is broken", is_whole).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -301,10 +301,10 @@ async fn leader_counts_sends_receives_and_deletes_from_all_nodes() {
     delete.receipt_handle(handle).send().await.expect("deleted");
     let leader = cluster.leader().await;
     let overview = json_of(cluster, leader, "/admin/overview").await;
-    let told = &overview["queues"][0];
-    assert_eq!(told["sent"], 3, "{told}");
-    assert_eq!(told["received"], received.messages().len(), "{told}");
-    assert_eq!(told["deleted"], 1, "{told}");
+    let actual = &overview["queues"][0];
+    assert_eq!(actual["sent"], 3, "{actual}");
+    assert_eq!(actual["received"], received.messages().len(), "{actual}");
+    assert_eq!(actual["deleted"], 1, "{actual}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -314,8 +314,8 @@ async fn console_forwards_only_valid_sqs_calls_to_the_chosen_node() {
     let http = Client::new();
     let call = async |id: u64, operation: &str, input: &Value| {
         let path = format!("/console/nodes/{id}");
-        let said = json!({ "operation": operation, "input": input });
-        let asked = http.post(url(cluster, 1, &path)).json(&said);
+        let request = json!({ "operation": operation, "input": input });
+        let asked = http.post(url(cluster, 1, &path)).json(&request);
         let answer = asked.send().await.expect("an answer");
         (answer.status().as_u16(), answer.text().await.expect("text"))
     };

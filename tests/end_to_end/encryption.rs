@@ -46,8 +46,8 @@ async fn bodies_are_not_stored_in_plaintext_and_survive_a_restart(cluster: &Test
     topics.subscribe(&topic, &queue.arn().await, &raw).await;
     topics.publish(&topic, "marked-of-a-topic").await;
 
-    let told = queue.attribute(QueueAttributeName::SqsManagedSseEnabled);
-    assert_eq!(told.await, "true");
+    let actual = queue.attribute(QueueAttributeName::SqsManagedSseEnabled);
+    assert_eq!(actual.await, "true");
     cluster.kill_and_restart_all().await;
     let encrypted = ["of-a-queue", "of-a-key", "once", "of-a-topic"];
     for text in encrypted.map(|text| format!("marked-{text}")) {

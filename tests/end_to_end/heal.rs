@@ -20,10 +20,10 @@ use zonemq_world::real::RealWorld;
 
 const WORKLOADS: [Workload; 2] = [Workload::Standard, Workload::Fifo];
 const FAULTS: usize = 20;
-const WHOLE_WITHIN: Duration = Duration::from_secs(5);
+const MAX_HEAL_TIME: Duration = Duration::from_secs(5);
 
 /// `*` stands for the target.
-const ON_NODES: [&str; 13] = [
+const NODE_FAULTS: [&str; 13] = [
     "isolate *",
     "cut *",
     "slow * --latency 20ms --jitter 10ms",
@@ -41,7 +41,7 @@ const ON_NODES: [&str; 13] = [
 const NODES: [&str; 8] = [
     "n1", "n2", "n3", "leader", "follower", "minority", "majority", "zone:b",
 ];
-const ELSE: [&str; 9] = [
+const OTHER_FAULTS: [&str; 9] = [
     "partition leader rest",
     "partition a b c",
     "cut all->leader",
@@ -54,9 +54,9 @@ const ELSE: [&str; 9] = [
 ];
 
 fn random_fault(random: &mut StdRng) -> String {
-    let kind = random.random_range(0..ON_NODES.len() + ELSE.len());
-    let Some(word) = ON_NODES.get(kind) else {
-        return ELSE[kind - ON_NODES.len()].to_owned();
+    let kind = random.random_range(0..NODE_FAULTS.len() + OTHER_FAULTS.len());
+    let Some(word) = NODE_FAULTS.get(kind) else {
+        return OTHER_FAULTS[kind - NODE_FAULTS.len()].to_owned();
     };
     let fault = word.replace('*', NODES.choose(random).expect("a target"));
     match random.random_range(0..3) {
@@ -148,7 +148,7 @@ async fn cluster_recovers_from_twenty_random_faults_without_losing_messages() {
         pool.recorder.note(EventKind::Note {
             text: words.clone(),
         });
-        let output = cluster.fault_words(&format!("{words} --no-watch"));
+        let output = cluster.try_fault(&format!("{words} --no-watch"));
         let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         // A fault can fail: there may be no leader, or the node may be dead already.
         println!(
@@ -170,10 +170,10 @@ async fn cluster_recovers_from_twenty_random_faults_without_losing_messages() {
         }
     }
     let began = Instant::now();
-    let healed = cluster.told("heal");
+    let healed = cluster.fault_json("heal");
     let took = began.elapsed();
     println!("healed in {took:?}: {healed}");
-    assert!(took < WHOLE_WITHIN, "{took:?}");
+    assert!(took < MAX_HEAL_TIME, "{took:?}");
     pool.recorder.note(EventKind::Healed);
     wait_for_sends(&pool.recorder, 100).await;
     println!("100 more sends to each queue after {:?}", began.elapsed());
@@ -202,12 +202,16 @@ async fn heal_can_race_with_the_expiry_of_a_fault(cluster: &TestCluster) {
     // may remain.
     for early in [0, 50, 100, 150, 200, 250, 300, 350] {
         let set = Instant::now();
-        cluster.told("isolate n2 --no-watch");
-        cluster.told("kill n2 --for 1s --no-watch");
+        cluster.fault_json("isolate n2 --no-watch");
+        cluster.fault_json("kill n2 --for 1s --no-watch");
         let at = set + Duration::from_millis(1200 - early);
         tokio::time::sleep_until(at.into()).await;
-        cluster.told("heal");
-        assert_eq!(cluster.told("status"), json!({ "faults": [] }), "{early}");
+        cluster.fault_json("heal");
+        assert_eq!(
+            cluster.fault_json("status"),
+            json!({ "faults": [] }),
+            "{early}"
+        );
         cluster.caught_up().await;
     }
 }

@@ -9,7 +9,7 @@ use zonemq_tests::client;
 use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::single_node::SingleNode;
 
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Polls until the path responds with this status, and returns the text.
@@ -17,11 +17,11 @@ async fn wait_for(node: &SingleNode, path: &str, status: u16) -> String {
     let began = Instant::now();
     loop {
         let request = reqwest::Client::new().get(format!("http://{}{path}", node.api));
-        match request.timeout(PATIENCE).send().await {
+        match request.timeout(TIMEOUT).send().await {
             Ok(response) if response.status() == status => {
                 return response.text().await.expect("text");
             }
-            other => assert!(began.elapsed() < PATIENCE, "{path}: {other:?}"),
+            other => assert!(began.elapsed() < TIMEOUT, "{path}: {other:?}"),
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -79,7 +79,7 @@ async fn during_the_shutdown_delay_a_node_is_unhealthy_and_serves_until_a_second
 
     terminate(&node);
     assert!(node.process.wait().expect("it ends").success());
-    assert_eq!(node.says("stopped"), 1, "it has closed its log");
+    assert_eq!(node.count_in_log("stopped"), 1, "it has closed its log");
 }
 
 #[tokio::test]

@@ -34,9 +34,9 @@ async fn oversized_request_is_rejected(cluster: &TestCluster) {
             "InvalidParameterValue",
             400,
         );
-        let told: Value = serde_json::from_str(&refused.body).expect("JSON");
+        let response: Value = serde_json::from_str(&refused.body).expect("JSON");
         assert_eq!(
-            told["message"],
+            response["message"],
             "One or more parameters are invalid. Reason: Message must be shorter than 1048576 \
              bytes."
         );
@@ -87,9 +87,9 @@ async fn chunked_body_is_accepted(cluster: &TestCluster) {
     let answer = api
         .exchange((head.clone() + &chunks.concat()).as_bytes())
         .await;
-    let (told, body) = answer.split_once("\r\n\r\n").expect("a head");
-    assert!(told.starts_with("HTTP/1.1 200 "), "{answer}");
-    assert!(told.contains("x-amzn-requestid: "), "{answer}");
+    let (text, body) = answer.split_once("\r\n\r\n").expect("a head");
+    assert!(text.starts_with("HTTP/1.1 200 "), "{answer}");
+    assert!(text.contains("x-amzn-requestid: "), "{answer}");
     let body: Value = serde_json::from_str(body).expect("JSON");
     assert_eq!(body, json!({ "QueueUrls": [url] }));
 
@@ -115,7 +115,7 @@ async fn truncated_body_is_not_reported_as_too_large(cluster: &TestCluster) {
          {{\"QueueName\":\"half\"}}",
         api.address
     );
-    let answer = api.break_off(request.as_bytes()).await;
+    let answer = api.send_truncated(request.as_bytes()).await;
     // The node need not respond, but if it does, the status is 400.
     assert!(
         answer.is_empty() || answer.starts_with("HTTP/1.1 400 "),
@@ -133,9 +133,9 @@ async fn cross_origin_request_cannot_purge_a_queue(cluster: &TestCluster) {
         let asked = api.request(Method::GET, &purge).header(header, value);
         let refused = asked.send().await.expect("an answer");
         assert_eq!(refused.status(), StatusCode::FORBIDDEN);
-        let told = refused.text().await.expect("text");
-        assert!(told.contains("<Code>AccessDenied</Code>"), "{told}");
-        assert!(told.contains("--host-name"), "{told}");
+        let body = refused.text().await.expect("text");
+        assert!(body.contains("<Code>AccessDenied</Code>"), "{body}");
+        assert!(body.contains("--host-name"), "{body}");
     }
     assert_eq!(api.get(&purge).await.status, 200);
 }

@@ -8,18 +8,18 @@ use zonemq_tests::cluster::TestCluster;
 /// Runs a lesson, and returns its output.
 fn played(cluster: &TestCluster, lesson: &str) -> String {
     let output = cluster.zonemq(&["learn", lesson, "--demo"]);
-    let told = String::from_utf8_lossy(&output.stdout).into_owned();
-    println!("{told}");
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    println!("{printed}");
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{lesson}: {errors}\n{told}");
-    assert!(told.contains("The end of the lesson."), "{told}");
-    told
+    assert!(output.status.success(), "{lesson}: {errors}\n{printed}");
+    assert!(printed.contains("The end of the lesson."), "{printed}");
+    printed
 }
 
 fn assert_refused(output: &Output, part: &str) {
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{told}");
-    assert!(told.contains(part), "{told}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains(part), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,10 +42,10 @@ async fn every_tutorial_lesson_runs_and_leaves_no_queues_or_faults() {
     ];
     for (lesson, seen) in seen {
         assert!(listed.contains(lesson), "{lesson} is not listed: {listed}");
-        let told = played(&cluster, lesson);
-        assert!(told.contains(seen), "{lesson} has not seen {seen}");
+        let actual = played(&cluster, lesson);
+        assert!(actual.contains(seen), "{lesson} has not seen {seen}");
         cluster.caught_up().await;
-        let active = cluster.told("status");
+        let active = cluster.fault_json("status");
         assert_eq!(active["faults"].as_array().map(Vec::len), Some(0));
         let queues = cluster.client(1).list_queues().send().await;
         let queues = queues.expect("a list");
@@ -66,10 +66,10 @@ async fn lesson_requires_a_terminal_or_demo_mode_and_a_healthy_cluster() {
     );
     let simulated = cluster.zonemq(&["learn", "power", "--demo"]);
     assert_refused(&simulated, "run `zonemq learn --lecture lecture.html`");
-    cluster.told("slow n1-n2 --latency 1ms --no-watch");
+    cluster.fault_json("slow n1-n2 --latency 1ms --no-watch");
     let broken = cluster.zonemq(&["learn", "quorum", "--demo"]);
     assert_refused(&broken, "`zonemq fault heal` repairs it");
-    cluster.told("heal");
+    cluster.fault_json("heal");
     let nowhere = tempfile::tempdir().expect("a folder");
     let data = nowhere.path().join("data").display().to_string();
     let none = binary::run(&["learn", "quorum", "--demo", "--data", &data]);

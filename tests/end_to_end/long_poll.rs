@@ -139,7 +139,7 @@ async fn abandoned_long_polls_do_not_block_new_ones(cluster: &TestCluster) {
     for node in 1..=3 {
         let api = Api::of(cluster, node);
         for _ in 0..CROWD {
-            api.send_and_go(request.as_bytes()).await;
+            api.send_and_disconnect(request.as_bytes()).await;
         }
         let client = cluster.client(node);
         let waiting = waiting_receiver(cluster, &client, &url).await;

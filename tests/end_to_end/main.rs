@@ -1,12 +1,11 @@
 //! End-to-end tests: they run the `zonemq` program and real clusters. Each module covers one feature.
 
 mod access_keys;
-mod access_table;
 mod bench;
 mod command_line;
 mod console;
 mod encryption;
-mod fault_words;
+mod fault_command;
 mod faults;
 mod first_minute;
 mod heal;
@@ -19,6 +18,7 @@ mod long_poll;
 mod majority_loss;
 mod migration;
 mod move_tasks;
+mod path_access;
 mod paused_leader;
 mod queue_groups;
 mod queue_urls;
@@ -32,4 +32,4 @@ mod tls;
 mod topics;
 mod unsigned_operations;
 mod user_files;
-mod with;
+mod with_command;

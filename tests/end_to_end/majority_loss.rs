@@ -141,22 +141,22 @@ async fn lost_single_voter_is_restored_from_a_learner() {
 }
 
 /// Starts a node, and waits until all others would notice if its disk went back to what it was before.
-async fn restart_and_be_known(cluster: &TestCluster, node: u64) {
+async fn restart_and_wait_for_peers(cluster: &TestCluster, node: u64) {
     let log = cluster.node_folder(node).join("node.log");
     let begins = fs::read_to_string(&log).expect("a log").len();
     let program = binary::path().display().to_string();
     let name = format!("n{node}");
     let restart = ["fault", "restart", &name, "--no-watch"];
-    let telling = ["ZONEMQ_LOG=info,zonemq_raft::repair=debug", &program];
-    let restarted = cluster.run(Path::new("env"), &[&telling[..], &restart].concat());
+    let verbose = ["ZONEMQ_LOG=info,zonemq_raft::repair=debug", &program];
+    let restarted = cluster.run(Path::new("env"), &[&verbose[..], &restart].concat());
     assert!(restarted.status.success(), "{restarted:?}");
     let others = (1..=3).filter(|other| *other != node);
     let others: Vec<String> = others.map(|other| format!("peer={other} ")).collect();
     let is_known = |_: &Status| {
         let text = fs::read_to_string(&log).expect("a log");
-        let told = text[begins..].lines();
-        let told: Vec<&str> = told.filter(|line| line.contains("knows=true")).collect();
-        let knows = |other: &String| told.iter().any(|line| line.contains(other));
+        let actual = text[begins..].lines();
+        let actual: Vec<&str> = actual.filter(|line| line.contains("knows=true")).collect();
+        let knows = |other: &String| actual.iter().any(|line| line.contains(other));
         others.iter().all(knows)
     };
     cluster.wait_until("the others know it", is_known).await;
@@ -170,7 +170,7 @@ async fn node_with_a_rolled_back_disk_forms_no_quorum_with_a_stale_node() {
     cluster.end(2).await;
     let backup = tempfile::tempdir().expect("a folder");
     copied(&cluster.node_folder(2), &backup.path().join("n2"));
-    restart_and_be_known(&cluster, 2).await;
+    restart_and_wait_for_peers(&cluster, 2).await;
     cluster.end(1).await;
     let mut senders = Senders::start(&[cluster.client(3)], &url, 1);
     senders.acknowledge(10).await;
@@ -190,8 +190,8 @@ async fn node_with_a_rolled_back_disk_forms_no_quorum_with_a_stale_node() {
             status.leader().is_none(),
             "a majority has forgotten: {status:#?}"
         );
-        let told = fs::read_to_string(&log).expect("a log");
-        told.contains("this node's disk was rolled back to an older state")
+        let logged = fs::read_to_string(&log).expect("a log");
+        logged.contains("this node's disk was rolled back to an older state")
     };
     cluster
         .wait_until("n2 notices its old disk", is_noticed)

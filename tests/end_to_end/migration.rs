@@ -142,10 +142,10 @@ async fn only_queues_from_an_elasticmq_config_are_found_by_name_alone() {
     let (orders, own) = (json!({"QueueName": "orders"}), json!({"QueueName": "own"}));
     elsewhere.call("CreateQueue", &orders).await.value();
     for client in [&server.api, &elsewhere, &worker] {
-        let told = client.call("GetQueueUrl", &orders).await.value();
-        let told = told["QueueUrl"].as_str().expect("a URL");
+        let response = client.call("GetQueueUrl", &orders).await.value();
+        let response = response["QueueUrl"].as_str().expect("a URL");
         for url in [
-            told,
+            response,
             "http://h/queue/orders",
             "http://h/000000000000/orders",
         ] {
@@ -189,8 +189,8 @@ async fn reset_can_recreate_the_queues_and_topics_of_the_queue_file() {
     publish(api, "before").await;
     let other = json!({"QueueName": "other"});
     api.call("CreateQueue", &other).await.value();
-    let (status, told) = api.page(Method::POST, "/admin/reset?recreate").await;
-    assert_eq!(status, 200, "{told}");
+    let (status, text) = api.page(Method::POST, "/admin/reset?recreate").await;
+    assert_eq!(status, 200, "{text}");
     assert_eq!(api.call("GetQueueUrl", &other).await.status, 400);
     publish(api, "after").await;
     assert_eq!(receive(api, "orders").await, "after");

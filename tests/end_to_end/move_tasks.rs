@@ -19,7 +19,7 @@ const LEADER_KILLS: usize = 3;
 /// Without a rate limit, the task would finish before the first kill. The task catches up after a time without a
 /// leader, and a busy machine needs seconds for each restart.
 const MOVED_PER_SECOND: i32 = 150;
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 fn moved_messages() -> usize {
     std::env::var("ZONEMQ_MOVED_MESSAGES").map_or(DEFAULT_MOVED_MESSAGES, |text| {
@@ -29,29 +29,29 @@ fn moved_messages() -> usize {
 
 /// A dead-letter queue, and another one.
 struct Queues {
-    graves: Queue,
+    dead_letters: Queue,
     elsewhere: Queue,
 }
 
 impl Queues {
     async fn create(client: &Client) -> Queues {
-        let graves = Queue::create(client, "graves", &[]).await;
-        let target = graves.arn().await;
+        let dead_letters = Queue::create(client, "graves", &[]).await;
+        let target = dead_letters.arn().await;
         let policy =
             serde_json::json!({ "deadLetterTargetArn": target, "maxReceiveCount": 1 }).to_string();
         let attributes = [(QueueAttributeName::RedrivePolicy, policy.as_str())];
         Queue::create(client, "orders", &attributes).await;
         Queues {
             elsewhere: Queue::create(client, "elsewhere", &[]).await,
-            graves,
+            dead_letters,
         }
     }
 
     /// Starts to move the dead letters elsewhere, and returns the task's handle.
     async fn start_move(&self, per_second: Option<i32>) -> String {
-        let start = self.graves.client.start_message_move_task();
+        let start = self.dead_letters.client.start_message_move_task();
         let start = start
-            .source_arn(self.graves.arn().await)
+            .source_arn(self.dead_letters.arn().await)
             .destination_arn(self.elsewhere.arn().await)
             .set_max_number_of_messages_per_second(per_second);
         let started = start.send().await.expect("started");
@@ -60,7 +60,12 @@ impl Queues {
 
     /// The latest tasks, as many as this.
     async fn tasks(&self, most: i32) -> Vec<Task> {
-        tasks(&self.graves.client, &self.graves.arn().await, most).await
+        tasks(
+            &self.dead_letters.client,
+            &self.dead_letters.arn().await,
+            most,
+        )
+        .await
     }
 
     /// Waits until the latest task is like this, and returns it.
@@ -68,16 +73,16 @@ impl Queues {
         &self,
         what: &str,
         within: Duration,
-        is_so: impl Fn(&Task) -> bool,
+        condition: impl Fn(&Task) -> bool,
     ) -> Task {
         let deadline = Instant::now() + within;
         loop {
             let task = self.tasks(1).await.remove(0);
-            if is_so(&task) {
+            if condition(&task) {
                 return task;
             }
             assert!(Instant::now() < deadline, "not in time: {what}: {task:?}");
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -135,9 +140,9 @@ async fn move_task_moves_each_message_exactly_once_despite_leader_kills() {
     let cluster = TestCluster::start();
     let clients = cluster.clients_except(0);
     let queues = Queues::create(&clients[0]).await;
-    let sent = send_many(&clients, &queues.graves, count).await;
+    let sent = send_many(&clients, &queues.dead_letters, count).await;
     assert_eq!(sent.len(), count);
-    let source = queues.graves.arn().await;
+    let source = queues.dead_letters.arn().await;
 
     let began = Instant::now();
     let handle = queues.start_move(Some(MOVED_PER_SECOND)).await;
@@ -152,7 +157,7 @@ async fn move_task_moves_each_message_exactly_once_despite_leader_kills() {
                 break task;
             }
             assert!(began.elapsed() < within, "{task:?}");
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         };
         assert_eq!(task.status(), Some("RUNNING"), "kill {kill} comes too late");
         assert_eq!(task.task_handle(), Some(handle.as_str()));
@@ -173,7 +178,7 @@ async fn move_task_moves_each_message_exactly_once_despite_leader_kills() {
     let moved = completed.approximate_number_of_messages_moved();
     assert_eq!(usize::try_from(moved), Ok(count));
 
-    assert_empty(&clients[1], &queues.graves.url).await;
+    assert_empty(&clients[1], &queues.dead_letters.url).await;
     let came_out = drain(&clients, &queues.elsewhere.url).await;
     let mut once = BTreeSet::new();
     for (_, body) in came_out {

@@ -55,11 +55,11 @@ async fn deposed_leader_causes_no_duplicates_or_stale_reads_after_a_pause() {
     senders.acknowledge(50).await;
     cluster.fault("resume", &format!("n{old}"));
 
-    let told = asked_asleep.await.expect("no panic").expect("an answer");
+    let response = asked_asleep.await.expect("no panic").expect("an answer");
     assert_eq!(
-        told.attributes().expect("attributes")[&QueueAttributeName::VisibilityTimeout],
+        response.attributes().expect("attributes")[&QueueAttributeName::VisibilityTimeout],
         "77",
-        "the deposed leader told old news"
+        "the deposed leader served a stale read"
     );
     sent_asleep.await.expect("no panic").expect("an answer");
     senders.acknowledge(200).await;

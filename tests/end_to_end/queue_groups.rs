@@ -8,7 +8,7 @@ use aws_sdk_sqs::types::QueueAttributeName;
 use serde_json::{Value, json};
 use zonemq_tests::binary;
 use zonemq_tests::cluster::{Status, TestCluster};
-use zonemq_tests::faulted::SOON;
+use zonemq_tests::fault_cluster::LONG_TIMEOUT;
 use zonemq_tests::queue::Queue;
 use zonemq_tests::queue_groups::BusyQueues;
 
@@ -118,7 +118,7 @@ async fn a_dead_letter_queue_shows_its_sources_on_other_nodes(
     let redrive = redrive.attributes(QueueAttributeName::RedrivePolicy, policy);
     redrive.send().await.expect("the other group has the queue");
     // Nodes cache this list for a second.
-    let until = Instant::now() + SOON;
+    let until = Instant::now() + LONG_TIMEOUT;
     while admin(cluster, 2, "queues?show=dead-letters").await["queues"][0]["name"] != **target {
         assert!(Instant::now() < until, "{target} is no dead-letter queue");
     }
@@ -130,15 +130,15 @@ async fn a_fault_hits_the_leader_of_a_queue(cluster: &TestCluster, queue: &str) 
     let group = group_of(cluster, queue).await;
     let leads = |status: &Status| status.queue_groups[group].leader == Some(4);
     cluster.wait_until("n4 leads the group", leads).await;
-    let told = cluster.told(&format!("kill leader --queue {queue}"));
-    assert_eq!(told["fault"], "kill leader (n4)");
-    let seen = &told["observation"];
+    let fault = cluster.fault_json(&format!("kill leader --queue {queue}"));
+    assert_eq!(fault["fault"], "kill leader (n4)");
+    let seen = &fault["observation"];
     assert_eq!(
         (&seen["before"]["leader"], &seen["as_expected"]),
         (&json!(4), &json!(true)),
-        "{told}"
+        "{fault}"
     );
-    cluster.told("heal");
+    cluster.fault_json("heal");
 }
 
 /// Empties the disks of the other nodes of a stopped cluster, and starts it.
@@ -159,7 +159,7 @@ async fn existing_queues_exchange_dead_letters_with_queues_in_new_raft_groups() 
     )
     .await;
     old.send("letter").await;
-    cluster.found_queue_groups(2).await;
+    cluster.enable_queue_groups(2).await;
 
     let new = Queue::create(&cluster.client(2), "new", &[]).await;
     let policy = json!({"deadLetterTargetArn": new.arn().await, "maxReceiveCount": 1});

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::Api;
 
-use super::access_table::console_of;
+use super::path_access::console_session;
 
 const MISSING: &str = "AWS.SimpleQueueService.NonExistentQueue";
 
@@ -91,7 +91,7 @@ async fn with_auth_on_public_queues_are_found_and_errors_reveal_no_regions() {
         let answer = node.call("SendMessage", &send).await;
         assert_eq!(answer.status, status, "{answer:?}");
     }
-    let operator = console_of(&cluster, node.address).await;
+    let operator = console_session(&cluster, node.address).await;
     let ask = node.request(Method::GET, "/?Action=GetQueueUrl&QueueName=private");
     let missing = zonemq_tests::raw_http::answer(ask.headers(operator)).await;
     assert!(missing.body.contains(MISSING), "{missing:?}");

@@ -60,9 +60,12 @@ fn new_node_cannot_use_the_address_of_a_running_node(cluster: &TestCluster) {
     let join = ["node", "--join", &asked, "--zone", "b", "--data", &folder];
     let place = ["--listen", &taken, "--cluster-key", &key];
     let refused = binary::run(&[&join[..], &place].concat());
-    let told = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert_eq!(refused.status.code(), Some(2), "{told}");
-    assert!(told.contains(&format!("n2 runs at {taken}")), "{told}");
+    let printed = String::from_utf8_lossy(&refused.stderr).into_owned();
+    assert_eq!(refused.status.code(), Some(2), "{printed}");
+    assert!(
+        printed.contains(&format!("n2 runs at {taken}")),
+        "{printed}"
+    );
 }
 
 async fn unsafe_membership_change_is_rejected_with_advice(cluster: &TestCluster) {
@@ -74,18 +77,18 @@ async fn unsafe_membership_change_is_rejected_with_advice(cluster: &TestCluster)
         (["replace", "n9"], 2, "n9 is no node of this cluster"),
     ] {
         let refused = cluster.zonemq(&[&["member"], &words[..]].concat());
-        let told = String::from_utf8_lossy(&refused.stderr).into_owned();
-        assert_eq!(refused.status.code(), Some(code), "{words:?}: {told}");
-        assert!(told.contains(part), "{words:?}: {told}");
+        let printed = String::from_utf8_lossy(&refused.stderr).into_owned();
+        assert_eq!(refused.status.code(), Some(code), "{words:?}: {printed}");
+        assert!(printed.contains(part), "{words:?}: {printed}");
     }
     cluster.fault("kill", "n2");
-    let told = cluster.zonemq(&["status"]);
-    let told = String::from_utf8_lossy(&told.stdout).into_owned();
-    assert!(told.contains("`zonemq member replace n2`"), "{told}");
+    let printed = cluster.zonemq(&["status"]);
+    let printed = String::from_utf8_lossy(&printed.stdout).into_owned();
+    assert!(printed.contains("`zonemq member replace n2`"), "{printed}");
     for words in [["add", "--zone", "b"].as_slice(), &["replace", "n2"]] {
         cluster.stdout(&[&["member"], words].concat());
     }
     let broken = cluster.zonemq(&["fault", "status"]);
-    let told = String::from_utf8_lossy(&broken.stdout).into_owned();
-    assert_eq!(told, "No fault is active.\n");
+    let printed = String::from_utf8_lossy(&broken.stdout).into_owned();
+    assert_eq!(printed, "No fault is active.\n");
 }

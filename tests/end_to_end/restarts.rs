@@ -165,15 +165,15 @@ impl Attempt {
 /// A message that was received too often, and its dead-letter queue.
 struct DeadLetter {
     orders: Queue,
-    graves: Queue,
+    dead_letters: Queue,
     sent: SendMessageOutput,
     delivered: Message,
 }
 
 impl DeadLetter {
     async fn receive(client: &Client) -> DeadLetter {
-        let graves = Queue::create(client, "graves", &[]).await;
-        let target = graves.arn().await;
+        let dead_letters = Queue::create(client, "graves", &[]).await;
+        let target = dead_letters.arn().await;
         let policy = serde_json::json!({ "deadLetterTargetArn": target, "maxReceiveCount": 1 });
         let policy = policy.to_string();
         let attributes = [
@@ -185,7 +185,7 @@ impl DeadLetter {
         let delivered = orders.receive_one().await;
         DeadLetter {
             orders,
-            graves,
+            dead_letters,
             sent,
             delivered,
         }
@@ -197,7 +197,7 @@ impl DeadLetter {
     }
 
     async fn assert_dead(&self) {
-        let dead = self.graves.receive_one().await;
+        let dead = self.dead_letters.receive_one().await;
         assert_eq!(dead.message_id(), self.sent.message_id());
         assert_eq!(system(&dead, &Name::ApproximateReceiveCount), "2");
         let source = system(&dead, &Name::DeadLetterQueueSourceArn);

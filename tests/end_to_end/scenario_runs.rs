@@ -9,7 +9,7 @@ use zonemq_tests::binary;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 
-use crate::surface::promised;
+use crate::surface::baseline;
 use crate::surface::shape::Shape;
 
 const TWO_FAULTS: &str = r#"
@@ -61,11 +61,11 @@ fn zonemq(command: &str, home: &Path, text: &str, arguments: &[&str]) -> Output 
 }
 
 fn assert_refused(output: &Output, parts: &[&str]) {
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(3), "{told}");
-    assert_eq!(told.trim().lines().count(), 1, "one sentence: {told}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert_eq!(printed.trim().lines().count(), 1, "one sentence: {printed}");
     for part in parts {
-        assert!(told.contains(part), "{told}");
+        assert!(printed.contains(part), "{printed}");
     }
 }
 
@@ -79,18 +79,18 @@ fn fault_scenario_passes_on_real_processes_and_its_report_lists_the_faults() {
         TWO_FAULTS,
         &["--json", "--report", &report_name],
     );
-    let told: Value = serde_json::from_slice(&output.stdout)
+    let json: Value = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("it prints JSON: {error}: {output:?}"));
-    println!("{told:#}");
-    assert_eq!(output.status.code(), Some(0), "{told:#}");
+    println!("{json:#}");
+    assert_eq!(output.status.code(), Some(0), "{json:#}");
     let mut shape = Shape::default();
-    shape.add(&told, &[]);
-    promised::check("json-of-runs.txt", &shape.lines("run --json"));
-    assert_eq!(told["verdict"], "pass");
-    assert_eq!(told["engine"], "real");
-    assert!(told["figures"]["elections"].as_u64() >= Some(1));
-    assert!(told["figures"]["longest_gap_millis"].as_f64() > Some(100.0));
-    let faults = told["faults"].as_array().expect("a list");
+    shape.add(&json, &[]);
+    baseline::check("json-of-runs.txt", &shape.lines("run --json"));
+    assert_eq!(json["verdict"], "pass");
+    assert_eq!(json["engine"], "real");
+    assert!(json["figures"]["elections"].as_u64() >= Some(1));
+    assert!(json["figures"]["longest_gap_millis"].as_f64() > Some(100.0));
+    let faults = json["faults"].as_array().expect("a list");
     let words: Vec<&str> = faults
         .iter()
         .map(|fault| fault["words"].as_str().unwrap_or("nothing"))
@@ -98,7 +98,7 @@ fn fault_scenario_passes_on_real_processes_and_its_report_lists_the_faults() {
     assert_eq!(words.len(), 2, "{words:?}");
     assert!(words[0].starts_with("kill leader (n"), "{words:?}");
     assert!(words[1].starts_with("isolate leader (n"), "{words:?}");
-    assert!(faults[1]["at_millis"].as_u64() >= Some(4000), "{told:#}");
+    assert!(faults[1]["at_millis"].as_u64() >= Some(4000), "{json:#}");
     let page = fs::read_to_string(&report).expect("a report");
     for word in words {
         assert!(page.contains(word), "{word} is not in the report");
@@ -172,12 +172,12 @@ async fn scenario_on_an_existing_cluster_deletes_only_its_own_queues() {
     let calm = "teaches = \"\"\n[workload]\nlanes = [\"dead-letters\"]\n";
     let arguments = ["--seconds", "1.5", "--data", &data];
     let output = run(home.path(), calm, &arguments);
-    let told = String::from_utf8_lossy(&output.stdout);
-    println!("{told}");
+    let printed = String::from_utf8_lossy(&output.stdout);
+    println!("{printed}");
     // It would report queues that it could not delete on standard error.
-    assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{told}");
-    assert_eq!(output.status.code(), Some(0), "{told}");
-    assert!(told.contains("pass: "), "{told}");
+    assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{printed}");
+    assert_eq!(output.status.code(), Some(0), "{printed}");
+    assert!(printed.contains("pass: "), "{printed}");
 
     let queues = client.list_queues().send().await.expect("a list");
     assert_eq!(queues.queue_urls(), std::slice::from_ref(&url));
@@ -265,7 +265,7 @@ fn sim_engine_runs_the_simulator_program_or_explains_how_to_build_it() {
         fs::set_permissions(&stand_in, mode).expect("a program");
         let output = run("/nowhere");
         assert_eq!(output.status.code(), Some(2), "{output:?}");
-        let told = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(told.trim(), format!("{place} run smoke --seed 5"));
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(printed.trim(), format!("{place} run smoke --seed 5"));
     }
 }

@@ -1,12 +1,12 @@
 //! The public interface stays compatible. The lists in `tests/surface` have one line for each command, flag, variable,
 //! exit code, metric, JSON key and file key. After an addition, run these tests with `REWRITE=1` to update the lists.
 
-mod answers;
+pub(crate) mod baseline;
+mod command_output;
 mod commands;
 mod content;
 mod files;
 mod metrics;
-pub(crate) mod promised;
 mod requests;
 pub(crate) mod shape;
 
@@ -20,12 +20,12 @@ use self::content::Content;
 fn commands_keep_their_flags_variables_and_exit_codes() {
     let mut lines = BTreeSet::new();
     commands::describe("", &mut lines);
-    promised::check("commands.txt", &lines);
+    baseline::check("commands.txt", &lines);
 }
 
 #[test]
 fn configuration_and_scenario_files_keep_their_keys() {
-    promised::check("files.txt", &files::keys());
+    baseline::check("files.txt", &files::keys());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -35,11 +35,11 @@ async fn json_keeps_its_keys_and_types_and_metrics_keep_their_names_and_labels()
     let cluster = TestCluster::start_with(&["--tls", "auto", "--queues", &queues]);
     let content = Content::create(&cluster).await;
     let metrics = metrics::series(&cluster).await;
-    let mut lines = answers::of_commands(&cluster, &content);
+    let mut lines = command_output::of_commands(&cluster, &content);
     lines.extend(requests::answers(&cluster, &content).await);
-    lines.extend(answers::of_faults(&cluster));
-    promised::check("json.txt", &lines);
-    promised::check("metrics.txt", &metrics);
+    lines.extend(command_output::of_faults(&cluster));
+    baseline::check("json.txt", &lines);
+    baseline::check("metrics.txt", &metrics);
 }
 
 #[test]

@@ -33,8 +33,8 @@ async fn test_server_recreates_deleted_queues_at_once_and_is_empty_after_a_reset
     assert_eq!(refused.status(), 403);
     let reset = reset().timeout(Duration::from_secs(20));
     let reset = reset.send().await.expect("an answer").text().await;
-    let told: Value = serde_json::from_str(&reset.expect("text")).expect("JSON");
-    assert_eq!(told, json!({ "queues": 1, "topics": 1 }));
+    let response: Value = serde_json::from_str(&reset.expect("text")).expect("JSON");
+    assert_eq!(response, json!({ "queues": 1, "topics": 1 }));
     let left = api.call("ListQueues", &json!({})).await.value();
     assert_eq!(
         left["QueueUrls"].as_array().map_or(0, Vec::len),
@@ -83,11 +83,11 @@ async fn a_queue_of_another_region_is_found_by_its_name() {
     create("eu-west-1").await;
     assert!(peek(&[]).status.success());
     create("eu-west-2").await;
-    let told = peek(&[]);
-    let told = String::from_utf8_lossy(&told.stderr).into_owned();
+    let output = peek(&[]);
+    let output = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(
-        told.contains("eu-west-1") && told.contains("eu-west-2"),
-        "{told}"
+        output.contains("eu-west-1") && output.contains("eu-west-2"),
+        "{output}"
     );
     assert!(peek(&["--region", "eu-west-2"]).status.success());
 }

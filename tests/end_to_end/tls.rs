@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use zonemq_tests::single_node::SingleNode;
 
-const SOON: Duration = Duration::from_secs(30);
+const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 /// Connections that stall in the handshake. The node closes them after ten seconds.
 const SILENT: usize = 100;
 const CALLERS: usize = 4;
@@ -63,15 +63,15 @@ fn replace(file: &Path, text: &str) {
 
 /// Makes a successful request on a new connection, and returns the server's certificate.
 async fn call(api: SocketAddr, tls: &TlsConnector) -> Result<CertificateDer<'static>, String> {
-    let told = |error: std::io::Error| error.to_string();
-    let stream = TcpStream::connect(api).await.map_err(told)?;
+    let run = |error: std::io::Error| error.to_string();
+    let stream = TcpStream::connect(api).await.map_err(run)?;
     let name = ServerName::try_from("localhost").expect("a name");
-    let mut stream = tls.connect(name, stream).await.map_err(told)?;
+    let mut stream = tls.connect(name, stream).await.map_err(run)?;
     let request = "POST / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-length: 2\r\n\
                    content-type: application/x-amz-json-1.0\r\nx-amz-target: AmazonSQS.ListQueues\r\n\r\n{}";
-    stream.write_all(request.as_bytes()).await.map_err(told)?;
+    stream.write_all(request.as_bytes()).await.map_err(run)?;
     let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.map_err(told)?;
+    stream.read_to_string(&mut answer).await.map_err(run)?;
     if !answer.starts_with("HTTP/1.1 200") {
         return Err(answer);
     }
@@ -79,10 +79,10 @@ async fn call(api: SocketAddr, tls: &TlsConnector) -> Result<CertificateDer<'sta
     Ok(shown.expect("a certificate")[0].clone())
 }
 
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     let began = Instant::now();
-    while !is_so().await {
-        assert!(began.elapsed() < SOON, "not in time: {what}");
+    while !condition().await {
+        assert!(began.elapsed() < LONG_TIMEOUT, "not in time: {what}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -139,7 +139,7 @@ async fn certificate_is_reloaded_without_failed_requests_once_its_key_matches() 
     replace(&node.file("cert"), &second.certificate);
     let refusal = "still using the previous certificate";
     until("the node refuses what does not fit", async || {
-        node.says(refusal) > 0
+        node.count_in_log(refusal) > 0
     })
     .await;
     assert_eq!(call(node.api, &tls).await, Ok(first.der));
@@ -151,7 +151,7 @@ async fn certificate_is_reloaded_without_failed_requests_once_its_key_matches() 
     for caller in callers {
         assert_eq!(caller.await.expect("no panic"), Ok(()));
     }
-    assert_eq!(node.says(refusal), 1);
+    assert_eq!(node.count_in_log(refusal), 1);
     assert!(calls.load(Ordering::Relaxed) > CALLERS);
     drop(silent);
 }
@@ -163,14 +163,16 @@ async fn certificate_expiry_is_reported_in_the_log_and_in_metrics() {
     about.not_after = date_time_ymd(2001, 1, 1);
     let node = start_node(&issue(&authority(), &about));
     until("the log tells of it", async || {
-        node.says("/cert expired on 2001-01-01, and clients reject it") == 1
+        node.count_in_log("/cert expired on 2001-01-01, and clients reject it") == 1
     })
     .await;
     let url = format!("http://{}/metrics", node.api);
     until("metrics tell of it", async || {
-        let told = reqwest::get(&url).await.ok();
-        let told = async { told?.text().await.ok() }.await.unwrap_or_default();
-        told.contains("\nzonemq_certificate_expiration_timestamp_seconds 978307200\n")
+        let response = reqwest::get(&url).await.ok();
+        let response = async { response?.text().await.ok() }
+            .await
+            .unwrap_or_default();
+        response.contains("\nzonemq_certificate_expiration_timestamp_seconds 978307200\n")
     })
     .await;
 }

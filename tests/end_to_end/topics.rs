@@ -19,21 +19,21 @@ use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::Api;
 
 /// An HTTP endpoint that handles one request at a time, with the status that the test chooses.
-struct WebServer {
+struct HttpEndpoint {
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
 }
 
-impl WebServer {
-    async fn start() -> (WebServer, SocketAddr) {
+impl HttpEndpoint {
+    async fn start() -> (HttpEndpoint, SocketAddr) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("its address");
         let tls = None;
-        (WebServer { listener, tls }, address)
+        (HttpEndpoint { listener, tls }, address)
     }
 
     /// Also returns its self-signed certificate for `localhost`.
-    async fn start_with_tls() -> (WebServer, SocketAddr, String) {
+    async fn start_with_tls() -> (HttpEndpoint, SocketAddr, String) {
         let certified = generate_simple_self_signed(["localhost".to_owned()]).expect("made");
         let key = PrivatePkcs8KeyDer::from(certified.signing_key.serialize_der());
         #[expect(deprecated, reason = "all our cryptography is that of ring")]
@@ -44,8 +44,8 @@ impl WebServer {
             .with_no_client_auth()
             .with_single_cert(vec![certified.cert.der().clone()], key.into());
         let tls = TlsAcceptor::from(Arc::new(config.expect("a certificate with its key")));
-        let (server, address) = WebServer::start().await;
-        let server = WebServer {
+        let (server, address) = HttpEndpoint::start().await;
+        let server = HttpEndpoint {
             tls: Some(tls),
             ..server
         };
@@ -78,8 +78,8 @@ async fn read_post(stream: &mut BufReader<impl AsyncRead + Unpin>) -> Option<Val
             return None;
         }
         let line = line.trim_end().to_ascii_lowercase();
-        if let Some(told) = line.strip_prefix("content-length: ") {
-            length = told.parse().expect("a number");
+        if let Some(text) = line.strip_prefix("content-length: ") {
+            length = text.parse().expect("a number");
         }
         if line.is_empty() {
             break;
@@ -126,7 +126,7 @@ async fn take_posts(listener: TcpListener, posted: mpsc::Sender<Posted>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn http_and_https_subscribers_receive_published_messages() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (server, address, certificate) = WebServer::start_with_tls().await;
+    let (server, address, certificate) = HttpEndpoint::start_with_tls().await;
     let file = folder.path().join("authorities.pem");
     std::fs::write(&file, certificate).expect("a file");
     let file = file.to_str().expect("a name");
@@ -139,9 +139,9 @@ async fn http_and_https_subscribers_receive_published_messages() {
 async fn slow_http_delivery_does_not_block_other_messages(cluster: &TestCluster) {
     const OTHERS: usize = 60;
     /// A little less than a node waits for an answer.
-    const UNTIL_IT_IS_TRIED_AGAIN: Duration = Duration::from_secs(14);
+    const BEFORE_THE_RETRY: Duration = Duration::from_secs(14);
     let topics = Api::at(cluster.api(1));
-    let (WebServer { listener, .. }, address) = WebServer::start().await;
+    let (HttpEndpoint { listener, .. }, address) = HttpEndpoint::start().await;
     let (posted, mut posts) = mpsc::channel(1);
     let mut server = JoinSet::new();
     server.spawn(take_posts(listener, posted));
@@ -178,7 +178,7 @@ async fn slow_http_delivery_does_not_block_other_messages(cluster: &TestCluster)
         messages
     };
     let all = async { tokio::join!(others, taken).1 };
-    let taken = timeout(UNTIL_IT_IS_TRIED_AGAIN, all).await;
+    let taken = timeout(BEFORE_THE_RETRY, all).await;
     assert!(!taken.expect("they wait for the slow one").contains("slow"));
     slow.answer.send(()).expect("the node still waits for it");
 }
@@ -189,7 +189,7 @@ async fn failed_http_delivery_is_retried_by_the_next_leader() {
     let leader = cluster.leader().await;
     let survivor = if leader == 1 { 2 } else { 1 };
     let topics = Api::at(cluster.api(survivor));
-    let (server, address) = WebServer::start().await;
+    let (server, address) = HttpEndpoint::start().await;
     let topic = topics.create_topic("orders", &[]).await;
     let endpoint = format!("http://{address}/");
     let at_once =
@@ -212,15 +212,15 @@ async fn failed_http_delivery_is_retried_by_the_next_leader() {
 
 async fn https_endpoint_confirms_receives_unsubscribes_and_resubscribes(
     cluster: &TestCluster,
-    server: &WebServer,
+    server: &HttpEndpoint,
     address: SocketAddr,
 ) {
     let topics = Api::at(cluster.api(1));
     let topic = topics.create_topic("parcels", &[]).await;
     let endpoint = format!("https://localhost:{}/", address.port());
     topics.subscribe(&topic, &endpoint, &[]).await;
-    let visit = async |told: &Value, link: &str| {
-        let link = told[link].as_str().expect("a link");
+    let visit = async |response: &Value, link: &str| {
+        let link = response[link].as_str().expect("a link");
         let answer = reqwest::get(link).await.expect("an answer");
         assert_eq!(answer.status(), 200, "{link}");
     };
@@ -235,18 +235,18 @@ async fn https_endpoint_confirms_receives_unsubscribes_and_resubscribes(
         ("MessageStructure", "json"),
     ];
     topics.sns("Publish", &publish).await.ok();
-    let told = server.answer("200 OK").await;
-    assert_eq!(told["Message"], "for web servers");
+    let response = server.answer("200 OK").await;
+    assert_eq!(response["Message"], "for web servers");
 
-    visit(&told, "UnsubscribeURL").await;
+    visit(&response, "UnsubscribeURL").await;
     let ended = server.answer("200 OK").await;
     assert_eq!(ended["Type"], "UnsubscribeConfirmation");
     topics.sns("Publish", &publish).await.ok();
     visit(&ended, "SubscribeURL").await;
     topics.sns("Publish", &publish).await.ok();
-    let told = server.answer("200 OK").await;
-    assert_eq!(told["Message"], "for web servers");
-    for message in [asked, told, ended] {
+    let response = server.answer("200 OK").await;
+    assert_eq!(response["Message"], "for web servers");
+    for message in [asked, response, ended] {
         assert_ne!(message["Signature"], "");
     }
 }

@@ -11,12 +11,12 @@ use serde_json::{Value, json};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::{FORM, JSON};
 
-use super::access_table::{console_of, proxy_to, rows};
+use super::path_access::{console_session, proxy_to, rows};
 
 const ACCOUNT: &str = "000000000000";
 
 /// A valid request for one operation.
-struct Asked {
+struct Call {
     operation: &'static str,
     is_of_topics: bool,
     input: Value,
@@ -30,8 +30,8 @@ struct Caller {
 }
 
 impl Caller {
-    async fn call(&self, asked: &Asked) -> (u16, String) {
-        let Asked {
+    async fn call(&self, asked: &Call) -> (u16, String) {
+        let Call {
             operation, input, ..
         } = asked;
         let url = format!("http://{}/", self.node);
@@ -59,7 +59,7 @@ impl Caller {
 
     /// The answer of SQS to a call that is allowed.
     async fn asked(&self, operation: &'static str, input: Value) -> Value {
-        let call = Asked {
+        let call = Call {
             operation,
             is_of_topics: false,
             input,
@@ -71,7 +71,7 @@ impl Caller {
 
     /// The answer of SNS to a call that is allowed.
     async fn asked_of_topics(&self, operation: &'static str, input: Value) -> String {
-        let call = Asked {
+        let call = Call {
             operation,
             is_of_topics: true,
             input,
@@ -84,10 +84,10 @@ impl Caller {
 
 /// All operations that the page names, and whether they are of SNS.
 fn operations() -> impl Iterator<Item = (&'static str, bool)> {
-    let is_operation = |said: &str| {
+    let is_operation = |documented_access: &str| {
         ["if the ", "never", "with the link"]
             .iter()
-            .any(|it| said.starts_with(it))
+            .any(|it| documented_access.starts_with(it))
     };
     let rows = rows().filter(move |(_, _, cells)| cells.len() == 1 && is_operation(cells[0]));
     rows.flat_map(|(first, names, _)| {
@@ -98,7 +98,7 @@ fn operations() -> impl Iterator<Item = (&'static str, bool)> {
 }
 
 /// One resource of each kind that operations refer to.
-struct Things {
+struct Resources {
     queue: String,
     dead_letters: String,
     receipt: String,
@@ -107,8 +107,8 @@ struct Things {
     subscription: String,
 }
 
-impl Things {
-    async fn made_by(operator: &Caller) -> Things {
+impl Resources {
+    async fn made_by(operator: &Caller) -> Resources {
         let create = async |name: &str| {
             let made = operator
                 .asked("CreateQueue", json!({ "QueueName": name }))
@@ -155,7 +155,7 @@ impl Things {
             .split("<SubscriptionArn>")
             .nth(1)
             .expect("it is there");
-        Things {
+        Resources {
             receipt: receipt.expect("a receipt").to_owned(),
             task: started["TaskHandle"].as_str().expect("a task").to_owned(),
             subscription: subscription.split('<').next().expect("an end").to_owned(),
@@ -185,9 +185,9 @@ impl Things {
     }
 
     /// A request for each operation, in an order in which each could be done.
-    fn requests(&self) -> Vec<Asked> {
+    fn requests(&self) -> Vec<Call> {
         let asked = |is_of_topics| {
-            move |(operation, input)| Asked {
+            move |(operation, input)| Call {
                 operation,
                 is_of_topics,
                 input,
@@ -199,7 +199,7 @@ impl Things {
     }
 
     fn of_queues(&self) -> Vec<(&'static str, Value)> {
-        let Things {
+        let Resources {
             queue,
             dead_letters,
             receipt,
@@ -273,7 +273,7 @@ impl Things {
     }
 
     fn of_topics(&self) -> Vec<(&'static str, Value)> {
-        let Things {
+        let Resources {
             topic,
             subscription,
             ..
@@ -345,7 +345,7 @@ fn arn(service: &str, name: &str) -> String {
 }
 
 /// What the page says of an operation without a signature.
-fn said(operation: &str, is_of_topics: bool) -> &'static str {
+fn documented_access(operation: &str, is_of_topics: bool) -> &'static str {
     let mut found = rows().filter(|(first, names, _)| {
         first.starts_with("SNS: ") == is_of_topics && names.contains(&operation)
     });
@@ -362,15 +362,15 @@ async fn unsigned_requests_succeed_only_where_a_policy_allows_them() {
         http: Client::new(),
         headers,
     };
-    let operator = caller(node, console_of(&cluster, node).await);
+    let operator = caller(node, console_session(&cluster, node).await);
     let stranger = caller(node, HeaderMap::new());
     let proxied = caller(proxy_to(node).await, HeaderMap::new());
 
-    let things = Things::made_by(&operator).await;
-    let requests = things.requests();
+    let resources = Resources::made_by(&operator).await;
+    let requests = resources.requests();
     for (name, is_of_topics) in operations() {
         // The link in a notification is its own authorization.
-        let is_linked = said(name, is_of_topics) == "with the link in a message";
+        let is_linked = documented_access(name, is_of_topics) == "with the link in a message";
         let mut asked = requests.iter().map(|it| (it.operation, it.is_of_topics));
         assert!(
             is_linked || asked.any(|it| it == (name, is_of_topics)),
@@ -383,10 +383,10 @@ async fn unsigned_requests_succeed_only_where_a_policy_allows_them() {
             assert_eq!(status, 403, "{}: {answer}", request.operation);
         }
     }
-    things.open(&operator).await;
+    resources.open(&operator).await;
     for request in &requests {
         let (status, answer) = stranger.call(request).await;
-        let is_refused = said(request.operation, request.is_of_topics) == "never";
+        let is_refused = documented_access(request.operation, request.is_of_topics) == "never";
         let expected = if is_refused { 403 } else { 200 };
         assert_eq!(status, expected, "{}: {answer}", request.operation);
         if is_refused {

@@ -17,11 +17,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A client of the node at this address.
 pub fn connect(api: SocketAddr) -> Client {
-    connect_for(api, REQUEST_TIMEOUT)
+    connect_with_timeout(api, REQUEST_TIMEOUT)
 }
 
 /// A client with this timeout for each request.
-pub fn connect_for(api: SocketAddr, request_timeout: Duration) -> Client {
+pub fn connect_with_timeout(api: SocketAddr, request_timeout: Duration) -> Client {
     client(api, request_timeout, RetryConfig::disabled(), any_key())
 }
 
@@ -32,7 +32,7 @@ pub fn connect_as(api: SocketAddr, access_key: &str, secret: &str) -> Client {
 }
 
 /// A client with the SDK's standard retries.
-pub fn connect_as_users_do(api: SocketAddr) -> Client {
+pub fn connect_with_retries(api: SocketAddr) -> Client {
     client(api, REQUEST_TIMEOUT, RetryConfig::standard(), any_key())
 }
 

@@ -18,9 +18,9 @@ use tempfile::TempDir;
 use crate::{binary, client};
 
 /// Enough for a debug build on a small, busy machine.
-const UP_WITHIN: Duration = Duration::from_mins(1);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// Each poll starts a process.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// By default, three zones with one node each. Dropping it kills all processes and removes the folder.
 pub struct TestCluster {
@@ -35,7 +35,7 @@ enum Home {
     /// Removed with the cluster.
     Own(TempDir),
     /// Owned by the caller.
-    Lent(PathBuf),
+    Borrowed(PathBuf),
 }
 
 impl Home {
@@ -125,7 +125,7 @@ impl TestCluster {
 
     /// Starts a new cluster in a folder that stays when it is dropped: `data` below `home`.
     pub fn start_in(home: &Path, arguments: &[&str]) -> TestCluster {
-        TestCluster::start_at(Home::Lent(home.to_owned()), arguments)
+        TestCluster::start_at(Home::Borrowed(home.to_owned()), arguments)
     }
 
     /// Starts a detached cluster with another program, such as an earlier release.
@@ -195,7 +195,7 @@ impl TestCluster {
             }
         });
         is_ready
-            .recv_timeout(UP_WITHIN)
+            .recv_timeout(START_TIMEOUT)
             .expect("`zonemq up` says that the cluster is ready");
     }
 
@@ -213,14 +213,14 @@ impl TestCluster {
     }
 
     /// Runs `zonemq fault WORDS --json`, which must succeed, and returns its JSON.
-    pub fn told(&self, words: &str) -> Value {
-        let output = self.fault_words(words);
+    pub fn fault_json(&self, words: &str) -> Value {
+        let output = self.try_fault(words);
         assert!(output.status.success(), "fault {words}: {output:?}");
         serde_json::from_slice(&output.stdout).expect("it prints JSON")
     }
 
     /// Runs `zonemq fault WORDS --json`, which may fail.
-    pub fn fault_words(&self, words: &str) -> Output {
+    pub fn try_fault(&self, words: &str) -> Output {
         let words: Vec<&str> = words.split_whitespace().collect();
         self.zonemq(&[&["fault"], &words[..], &["--json"]].concat())
     }
@@ -322,20 +322,20 @@ impl TestCluster {
     }
 
     /// Polls the status until the condition holds, and returns it.
-    pub async fn wait_until(&self, what: &str, is_so: impl Fn(&Status) -> bool) -> Status {
-        let deadline = Instant::now() + UP_WITHIN;
+    pub async fn wait_until(&self, what: &str, condition: impl Fn(&Status) -> bool) -> Status {
+        let deadline = Instant::now() + START_TIMEOUT;
         loop {
             let status = self.status();
             // `status` blocks the runtime. Yielding lets clients notice which connections have closed.
             tokio::task::yield_now().await;
-            if is_so(&status) {
+            if condition(&status) {
                 return status;
             }
             assert!(
                 Instant::now() < deadline,
                 "not within the time: {what}: {status:#?}"
             );
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -366,7 +366,7 @@ impl TestCluster {
     pub fn data(&self) -> PathBuf {
         match &self.home {
             Home::Own(folder) => folder.path().join("data"),
-            Home::Lent(folder) => folder.join("data"),
+            Home::Borrowed(folder) => folder.join("data"),
         }
     }
 

@@ -11,9 +11,9 @@
 pub mod binary;
 pub mod client;
 pub mod cluster;
+pub mod console_events;
 pub mod drain;
-pub mod faulted;
-pub mod pictures;
+pub mod fault_cluster;
 pub mod queue;
 pub mod queue_groups;
 pub mod raw_http;

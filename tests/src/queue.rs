@@ -140,7 +140,7 @@ impl Queue {
         let read = read.attribute_names(name.clone()).send().await;
         let attributes = read.expect("read").attributes.unwrap_or_default();
         let value = attributes.get(&name);
-        value.unwrap_or_else(|| panic!("{name} is told")).clone()
+        value.unwrap_or_else(|| panic!("{name} is missing")).clone()
     }
 
     /// The queue's Amazon Resource Name.
@@ -150,12 +150,12 @@ impl Queue {
 
     /// How many messages it holds.
     pub async fn counts(&self) -> Counts {
-        let counts = self.counts_if_told().await;
+        let counts = self.try_counts().await;
         counts.expect("the counts of a queue can be read")
     }
 
     /// How many messages it holds, if its node answers.
-    pub async fn counts_if_told(&self) -> Option<Counts> {
+    pub async fn try_counts(&self) -> Option<Counts> {
         let read = self.client.get_queue_attributes().queue_url(&self.url);
         let read = read.attribute_names(QueueAttributeName::All).send().await;
         let attributes = read.ok()?.attributes.unwrap_or_default();
@@ -181,7 +181,7 @@ pub fn bodies(messages: &[Message]) -> Vec<&str> {
 pub fn system<'m>(message: &'m Message, name: &MessageSystemAttributeName) -> &'m str {
     let attributes = message.attributes().expect("system attributes");
     let value = attributes.get(name);
-    value.unwrap_or_else(|| panic!("{name} is told"))
+    value.unwrap_or_else(|| panic!("{name} is missing"))
 }
 
 /// Parses a sequence number, because strings of different lengths would sort incorrectly.

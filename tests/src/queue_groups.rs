@@ -26,7 +26,7 @@ impl Status {
 
 impl TestCluster {
     /// Gives a running cluster queue groups, by a restart of its third node.
-    pub async fn found_queue_groups(&self, count: u32) {
+    pub async fn enable_queue_groups(&self, count: u32) {
         let path = self.data().join("cluster.json");
         let text = fs::read_to_string(&path).expect("the cluster has a file");
         let mut options: Value = serde_json::from_str(&text).expect("JSON");

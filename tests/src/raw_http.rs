@@ -151,14 +151,14 @@ impl Api {
     }
 
     /// Sends raw bytes, closes the sending half of the connection, and returns the whole response.
-    pub async fn break_off(&self, request: &[u8]) -> String {
+    pub async fn send_truncated(&self, request: &[u8]) -> String {
         let mut connection = self.connect_and_send(request).await;
         connection.shutdown().await.expect("said");
         read_to_end(&mut connection).await
     }
 
     /// Sends raw bytes, and disconnects without reading the response.
-    pub async fn send_and_go(&self, request: &[u8]) {
+    pub async fn send_and_disconnect(&self, request: &[u8]) {
         drop(self.connect_and_send(request).await);
     }
 
@@ -226,8 +226,8 @@ impl Answer {
             "{self:#?}"
         );
         let body: Value = serde_json::from_str(&self.body).expect("JSON");
-        let told = body["__type"].as_str().expect("a type");
-        assert_eq!(told.rsplit('#').next(), Some(shape), "{self:#?}");
+        let actual = body["__type"].as_str().expect("a type");
+        assert_eq!(actual.rsplit('#').next(), Some(shape), "{self:#?}");
         assert!(body["message"].is_string(), "{self:#?}");
     }
 

@@ -44,7 +44,7 @@ impl SingleNode {
     }
 
     /// How often this text occurs in the node's log.
-    pub fn says(&self, words: &str) -> usize {
+    pub fn count_in_log(&self, words: &str) -> usize {
         let log = fs::read_to_string(self.file("log")).expect("a log");
         log.matches(words).count()
     }

@@ -10,7 +10,7 @@ const PANICKED: i32 = 101;
 #[derive(Debug)]
 pub struct ProcessCopy {
     id: libc::pid_t,
-    told: BufReader<PipeReader>,
+    reader: BufReader<PipeReader>,
 }
 
 impl ProcessCopy {
@@ -22,7 +22,7 @@ impl ProcessCopy {
             let problem = "a process with several threads cannot be copied";
             return Err(io::Error::other(problem));
         }
-        let (told, mut tells) = io::pipe()?;
+        let (reader, mut writer) = io::pipe()?;
         // SAFETY: there is no other thread, so whatever the copy finds in memory is consistent.
         match unsafe { libc::fork() } {
             -1 => Err(io::Error::last_os_error()),
@@ -32,8 +32,8 @@ impl ProcessCopy {
                 unsafe {
                     libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
                 }
-                drop(told);
-                let worked = catch_unwind(AssertUnwindSafe(|| work(&mut tells)));
+                drop(reader);
+                let worked = catch_unwind(AssertUnwindSafe(|| work(&mut writer)));
                 let code = if worked.is_ok() { 0 } else { PANICKED };
                 // SAFETY: ends the copy at once. What the original has not yet written to its own
                 // streams is the original's to write.
@@ -41,7 +41,7 @@ impl ProcessCopy {
             }
             id => Ok(ProcessCopy {
                 id,
-                told: BufReader::new(told),
+                reader: BufReader::new(reader),
             }),
         }
     }
@@ -49,7 +49,7 @@ impl ProcessCopy {
     /// The next line of the child's output, or `None` at its end.
     pub fn next_line(&mut self) -> io::Result<Option<String>> {
         let mut line = String::new();
-        let length = self.told.read_line(&mut line)?;
+        let length = self.reader.read_line(&mut line)?;
         Ok((length > 0).then(|| line.trim_end_matches('\n').to_owned()))
     }
 

@@ -81,7 +81,7 @@ const COLUMNS: &str = " flipped harmless at start by scrub repaired   bad";
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     all: Tally,
-    told_again: u64,
+    reported_again: u64,
     drained: u64,
     files: BTreeMap<PathBuf, Tally>,
     /// Whether the start reads the data.
@@ -96,7 +96,7 @@ impl Counts {
         let kind = (!place.is_read, place.kind);
         self.kinds.entry(kind).or_default().add(outcome);
         self.drained += u64::from(outcome.is_drained);
-        self.told_again += u64::from(outcome.is_reported_again);
+        self.reported_again += u64::from(outcome.is_reported_again);
     }
 
     pub(super) fn bad(&self) -> u64 {
@@ -144,14 +144,14 @@ impl fmt::Display for Counts {
             unrepaired,
             failures,
         } = self.all;
-        let (told_again, drained) = (self.told_again, self.drained);
+        let (reported_again, drained) = (self.reported_again, self.drained);
         let noticed = at_start + by_scrub;
         write!(
             f,
             "{flipped} bits flipped, one at a time: {harmless} harmless, {noticed} noticed \
              ({at_start} at the start, {by_scrub} by the scrub), {repaired} repaired, {untold} \
              wanted and never noticed, {lost} lost, {unrepaired} not repaired, {failures} failures \
-             of the simulator; after {told_again} the next start told again of damage that no \
+             of the simulator; after {reported_again} the next start told again of damage that no \
              longer matters; {drained} times all messages were received through the node"
         )
     }

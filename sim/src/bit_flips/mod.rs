@@ -5,9 +5,9 @@
 //! exactly the same state, and do not influence each other.
 
 mod counts;
-mod scene;
+mod fixture;
+mod setup;
 mod stored;
-mod story;
 mod trial;
 
 use std::collections::VecDeque;
@@ -22,7 +22,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use zonemq_sim_determinism::ProcessCopy;
 
 use self::counts::Counts;
-use self::scene::Scene;
+use self::fixture::Fixture;
 use self::stored::{BitPosition, Stored};
 use self::trial::{Ending, Notice, Outcome};
 use crate::args::FlipsArgs;
@@ -51,10 +51,10 @@ enum Progress {
 /// Flips all selected bits and counts the results.
 pub(crate) fn flips(args: &FlipsArgs) -> anyhow::Result<ExitCode> {
     // The progress bar must start before other threads, and before time is simulated in this process.
-    let mut simulation = ProcessCopy::begin(|tells| {
-        if let Err(error) = simulate(args, tells) {
+    let mut simulation = ProcessCopy::begin(|pipe| {
+        if let Err(error) = simulate(args, pipe) {
             // The reader may have ended.
-            let _ = tell(tells, &Progress::Failed(format!("{error:#}")));
+            let _ = send_progress(pipe, &Progress::Failed(format!("{error:#}")));
         }
     })?;
     let bar = ProgressBar::new(0).with_style(
@@ -100,7 +100,7 @@ fn show(args: &FlipsArgs, number: u64, place: &BitPosition, outcome: &Outcome) {
     let all = [
         ("lost", &outcome.lost),
         ("not repaired", &outcome.unrepaired),
-        ("told", &outcome.told),
+        ("told", &outcome.warnings),
     ];
     for (what, texts) in all {
         for text in texts {
@@ -121,23 +121,23 @@ fn show(args: &FlipsArgs, number: u64, place: &BitPosition, outcome: &Outcome) {
     }
 }
 
-fn tell(tells: &mut PipeWriter, what: &Progress) -> anyhow::Result<()> {
+fn send_progress(pipe: &mut PipeWriter, what: &Progress) -> anyhow::Result<()> {
     let mut line = serde_json::to_string(what)?;
     line.push('\n');
-    Ok(tells.write_all(line.as_bytes())?)
+    Ok(pipe.write_all(line.as_bytes())?)
 }
 
 /// Simulates the history, and starts a copy of this process for each trial. Between trials, nothing may happen that
 /// influences the next one.
-fn simulate(args: &FlipsArgs, tells: &mut PipeWriter) -> anyhow::Result<()> {
+fn simulate(args: &FlipsArgs, pipe: &mut PipeWriter) -> anyhow::Result<()> {
     if let Some(bug) = args.plant {
         zonemq_bug_injection::inject(bug);
     }
     let observer = Observer::default();
     let layer = observer.layer_of_warnings();
     tracing_subscriber::registry().with(layer).init();
-    let mut scene = Scene::play(&args.node, args.seed, observer)?;
-    let stored = Stored::of(&scene);
+    let mut fixture = Fixture::play(&args.node, args.seed, observer)?;
+    let stored = Stored::of(&fixture);
     let bits = stored.bits();
     let stride = usize::try_from(args.stride).unwrap_or(usize::MAX);
     let is_wanted = |number: &u64| {
@@ -158,15 +158,15 @@ fn simulate(args: &FlipsArgs, tells: &mut PipeWriter) -> anyhow::Result<()> {
         None => std::thread::available_parallelism().map_or(1, usize::from),
     };
     if args.plant.is_none() {
-        check_without_flip(&mut scene)?;
+        check_without_flip(&mut fixture)?;
     }
-    let summary = stored.summary(&scene);
+    let summary = stored.summary(&fixture);
     let trials = numbers.len() as u64;
-    tell(tells, &Progress::Begun { summary, trials })?;
+    send_progress(pipe, &Progress::Begun { summary, trials })?;
     let mut running: VecDeque<(u64, BitPosition, ProcessCopy)> = VecDeque::new();
     for number in numbers {
         if running.len() == jobs {
-            collect(&mut running, tells)?;
+            collect(&mut running, pipe)?;
         }
         let place = stored.place(number).context("a bit of the store")?;
         let is_drained = args.bit.is_some() || number % DRAIN_EACH == 0;
@@ -175,32 +175,32 @@ fn simulate(args: &FlipsArgs, tells: &mut PipeWriter) -> anyhow::Result<()> {
         } else {
             Ending::AsItIs
         };
-        let copy = begin(&mut scene, Some(&place), ending)?;
+        let copy = begin(&mut fixture, Some(&place), ending)?;
         running.push_back((number, place, copy));
     }
     while !running.is_empty() {
-        collect(&mut running, tells)?;
+        collect(&mut running, pipe)?;
     }
     Ok(())
 }
 
 /// Starts a copy of this process that runs one trial.
 fn begin(
-    scene: &mut Scene,
+    fixture: &mut Fixture,
     place: Option<&BitPosition>,
     ending: Ending,
 ) -> std::io::Result<ProcessCopy> {
-    ProcessCopy::begin(|tells| {
-        let outcome = trial::run(scene, place, ending);
+    ProcessCopy::begin(|pipe| {
+        let outcome = trial::run(fixture, place, ending);
         let line = serde_json::to_string(&outcome).unwrap_or_default();
         // A trial without a message has failed.
-        let _ = writeln!(tells, "{line}");
+        let _ = writeln!(pipe, "{line}");
     })
 }
 
 fn collect(
     running: &mut VecDeque<(u64, BitPosition, ProcessCopy)>,
-    tells: &mut PipeWriter,
+    pipe: &mut PipeWriter,
 ) -> anyhow::Result<()> {
     let Some((number, place, copy)) = running.pop_front() else {
         return Ok(());
@@ -214,7 +214,7 @@ fn collect(
         place,
         outcome,
     };
-    tell(tells, &tried)
+    send_progress(pipe, &tried)
 }
 
 fn outcome(mut copy: ProcessCopy) -> anyhow::Result<Outcome> {
@@ -225,9 +225,9 @@ fn outcome(mut copy: ProcessCopy) -> anyhow::Result<Outcome> {
 }
 
 /// Checks that a trial without a flip reports nothing and loses nothing. Otherwise trials prove nothing.
-fn check_without_flip(scene: &mut Scene) -> anyhow::Result<()> {
-    let outcome = outcome(begin(scene, None, Ending::Drained)?)?;
-    let is_quiet = outcome.notice == Notice::Never && outcome.told.is_empty();
+fn check_without_flip(fixture: &mut Fixture) -> anyhow::Result<()> {
+    let outcome = outcome(begin(fixture, None, Ending::Drained)?)?;
+    let is_quiet = outcome.notice == Notice::Never && outcome.warnings.is_empty();
     if !outcome.is_good() || !is_quiet || !outcome.is_drained {
         bail!("without a flip it is not as it should be: {outcome:?}");
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use zonemq_wal::{Record, Region, RegionKind, regions};
 use zonemq_world::World;
 
-use super::scene::Scene;
+use super::fixture::Fixture;
 
 /// After its last byte that is not zero, a preallocated file only contains zeros. This number of them is also
 /// damaged, because a stray header could be read there.
@@ -129,11 +129,11 @@ pub(super) struct Stored {
 }
 
 impl Stored {
-    pub(super) fn of(scene: &Scene) -> Stored {
-        let disk = scene.cluster.host(scene.damaged).world.disk();
-        let last = scene.before.map_or(0, |before| before.last_log_index);
+    pub(super) fn of(fixture: &Fixture) -> Stored {
+        let disk = fixture.cluster.host(fixture.damaged).world.disk();
+        let last = fixture.before.map_or(0, |before| before.last_log_index);
         // The log ends with its last entry, and has no gaps.
-        let first = (last + 1).saturating_sub(scene.whole.entries);
+        let first = (last + 1).saturating_sub(fixture.whole.entries);
         let mut segments = Vec::new();
         for (path, bytes) in disk.files() {
             let bytes = Bytes::from(bytes);
@@ -199,7 +199,7 @@ impl Stored {
         None
     }
 
-    pub(super) fn summary(&self, scene: &Scene) -> String {
+    pub(super) fn summary(&self, fixture: &Fixture) -> String {
         let files = self.files.iter().map(|file| {
             let (bytes, path) = (file.bytes, file.path.display());
             let records = file.regions.iter().filter(|(_, kind)| {
@@ -217,10 +217,10 @@ impl Stored {
         let files: String = files.collect();
         format!(
             "{} stores {} bits, with {} entries that are not purged and the contents of {} messages:\n{}",
-            scene.cluster.host(scene.damaged).name,
+            fixture.cluster.host(fixture.damaged).name,
             self.bits(),
-            scene.whole.entries,
-            scene.whole.contents,
+            fixture.whole.entries,
+            fixture.whole.contents,
             files.trim_end()
         )
     }

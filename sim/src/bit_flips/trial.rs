@@ -9,9 +9,9 @@ use zonemq_history::{Verdict, judge};
 use zonemq_raft::GroupStatus;
 use zonemq_world::World;
 
-use super::scene::Scene;
+use super::fixture::Fixture;
+use super::setup::{SetupHandle, Step};
 use super::stored::BitPosition;
-use super::story::{Chapter, Story};
 use crate::cluster::Crash;
 use crate::run::panics;
 use crate::script::Scripted;
@@ -60,33 +60,36 @@ pub(super) struct Outcome {
     pub(super) is_reported_again: bool,
     pub(super) is_drained: bool,
     /// Warnings of the node.
-    pub(super) told: Vec<String>,
+    pub(super) warnings: Vec<String>,
     /// Why the simulator failed.
     pub(super) failure: Option<String>,
 }
 
 /// Flips the bit, if there is one, and runs the trial.
-pub(super) fn run(scene: &mut Scene, place: Option<&BitPosition>, ending: Ending) -> Outcome {
+pub(super) fn run(fixture: &mut Fixture, place: Option<&BitPosition>, ending: Ending) -> Outcome {
     let mut trial = Trial {
-        scene,
+        fixture,
         outcome: Outcome::default(),
     };
     if let Err(error) = trial.continue_trial(place, ending) {
         trial.outcome.failure = Some(format!("{error:#}"));
     }
-    let Trial { scene, mut outcome } = trial;
+    let Trial {
+        fixture,
+        mut outcome,
+    } = trial;
     outcome.is_unreported =
         outcome.notice == Notice::Never && place.is_some_and(BitPosition::must_be_reported);
     let panics = panics();
     outcome
         .lost
         .extend(panics.iter().map(|panic| format!("panic: {panic}")));
-    outcome.lost.append(&mut scene.invariants.violations);
+    outcome.lost.append(&mut fixture.invariants.violations);
     outcome
 }
 
 struct Trial<'s> {
-    scene: &'s mut Scene,
+    fixture: &'s mut Fixture,
     outcome: Outcome,
 }
 
@@ -96,15 +99,15 @@ impl Trial<'_> {
         place: Option<&BitPosition>,
         ending: Ending,
     ) -> anyhow::Result<()> {
-        let damaged = self.scene.damaged;
+        let damaged = self.fixture.damaged;
         if let Some(BitPosition {
             file, byte, bit, ..
         }) = place
         {
-            let disk = self.scene.cluster.host(damaged).world.disk();
+            let disk = self.fixture.cluster.host(damaged).world.disk();
             disk.flip(file, *byte, *bit)?;
         }
-        self.scene.take_warnings();
+        self.fixture.take_warnings();
         let first = self.start()?;
         if !self.is_repaired() {
             return Ok(());
@@ -116,7 +119,7 @@ impl Trial<'_> {
         self.wait_for_repair()?;
         self.note_warnings(Notice::ByScrub);
         if self.outcome.notice != Notice::Never && self.is_repaired() {
-            self.scene.cluster.crash(damaged, Crash::Process);
+            self.fixture.cluster.crash(damaged, Crash::Process);
             self.start_again()?;
         }
         if ending == Ending::Drained && self.is_repaired() {
@@ -130,38 +133,38 @@ impl Trial<'_> {
     }
 
     fn note_warnings(&mut self, when: Notice) {
-        let mut told = self.scene.take_warnings();
-        if !told.is_empty() && self.outcome.notice == Notice::Never {
+        let mut warnings = self.fixture.take_warnings();
+        if !warnings.is_empty() && self.outcome.notice == Notice::Never {
             self.outcome.notice = when;
         }
-        self.outcome.told.append(&mut told);
+        self.outcome.warnings.append(&mut warnings);
     }
 
     /// Starts the node and waits until it is up to date and votes. Returns its first position.
     fn start(&mut self) -> anyhow::Result<Option<GroupStatus>> {
-        let damaged = self.scene.damaged;
-        self.scene.cluster.restart(damaged);
+        let damaged = self.fixture.damaged;
+        self.fixture.cluster.restart(damaged);
         let mut first = None;
-        let is_whole = self.scene.until(CATCH_UP_TIMEOUT, |scene| {
-            first = first.or_else(|| scene.cluster.status(damaged));
-            !scene.refusals.is_empty() || is_up_to_date(scene)
+        let is_whole = self.fixture.until(CATCH_UP_TIMEOUT, |fixture| {
+            first = first.or_else(|| fixture.cluster.status(damaged));
+            !fixture.refusals.is_empty() || is_up_to_date(fixture)
         })?;
-        let scene = &mut *self.scene;
-        self.outcome.unrepaired.append(&mut scene.refusals);
+        let fixture = &mut *self.fixture;
+        self.outcome.unrepaired.append(&mut fixture.refusals);
         if !is_whole {
-            let standing = scene.cluster.describe_positions();
-            let votes = scene.cluster.group(damaged).map(|group| group.votes());
+            let standing = fixture.cluster.describe_positions();
+            let votes = fixture.cluster.group(damaged).map(|group| group.votes());
             self.outcome.unrepaired.push(format!(
                 "after {CATCH_UP_TIMEOUT:?} it is not up to date: {standing}; votes: {votes:?}"
             ));
-            self.outcome.told.append(&mut scene.take_warnings());
+            self.outcome.warnings.append(&mut fixture.take_warnings());
         }
         Ok(first)
     }
 
     /// Checks that acknowledged entries and the vote are present, or reported as lost.
     fn compare_with_before(&mut self, first: GroupStatus) {
-        let Some(before) = self.scene.before else {
+        let Some(before) = self.fixture.before else {
             return;
         };
         if first.vote_term < before.vote_term {
@@ -180,17 +183,17 @@ impl Trial<'_> {
 
     /// Reads all data on the node's own disk until everything is readable.
     fn wait_for_repair(&mut self) -> anyhow::Result<()> {
-        let damaged = self.scene.damaged;
-        let end = self.scene.cluster.now() + REPAIR_TIMEOUT;
+        let damaged = self.fixture.damaged;
+        let end = self.fixture.cluster.now() + REPAIR_TIMEOUT;
         let found = loop {
-            let found = self.scene.inspect(damaged)?.unwrap_or_default();
-            let is_over = self.scene.cluster.now() > end;
+            let found = self.fixture.inspect(damaged)?.unwrap_or_default();
+            let is_over = self.fixture.cluster.now() > end;
             if is_over || found.problems.is_empty() && found.contents > 0 {
                 break found;
             }
-            self.scene.pass(POLL_INTERVAL)?;
+            self.fixture.pass(POLL_INTERVAL)?;
         };
-        let whole = &self.scene.whole;
+        let whole = &self.fixture.whole;
         if !found.problems.is_empty() {
             self.outcome.unrepaired.extend(found.problems);
         } else if (found.contents, found.contents_hash) != (whole.contents, whole.contents_hash) {
@@ -204,18 +207,18 @@ impl Trial<'_> {
 
     /// Checks that the next start finds nothing to repair.
     fn start_again(&mut self) -> anyhow::Result<()> {
-        self.scene.take_warnings();
+        self.fixture.take_warnings();
         self.start()?;
         if !self.is_repaired() {
             return Ok(());
         }
-        let damaged = self.scene.damaged;
-        let found = self.scene.inspect(damaged)?.unwrap_or_default();
+        let damaged = self.fixture.damaged;
+        let found = self.fixture.inspect(damaged)?.unwrap_or_default();
         let after = |what: String| format!("after one more start: {what}");
         let unrepaired = &mut self.outcome.unrepaired;
         unrepaired.extend(found.problems.into_iter().map(after));
         let (stays, new): (Vec<String>, Vec<String>) = self
-            .scene
+            .fixture
             .take_warnings()
             .into_iter()
             .partition(|line| line.contains(STAYS));
@@ -226,34 +229,34 @@ impl Trial<'_> {
 
     /// Makes the node the leader, receives all messages through it, and judges the history.
     fn drain(&mut self) -> anyhow::Result<()> {
-        let scene = &mut *self.scene;
+        let fixture = &mut *self.fixture;
         for _ in 0..ELECTIONS {
-            if scene.cluster.leader() == Some(scene.damaged) {
+            if fixture.cluster.leader() == Some(fixture.damaged) {
                 break;
             }
-            scene.depose_leader()?;
+            fixture.depose_leader()?;
         }
-        if scene.cluster.leader() != Some(scene.damaged) {
+        if fixture.cluster.leader() != Some(fixture.damaged) {
             self.outcome.unrepaired.push(format!(
                 "it wins none of {ELECTIONS} elections: {}",
-                scene.cluster.describe_positions()
+                fixture.cluster.describe_positions()
             ));
             return Ok(());
         }
-        scene.story.recorder.note(EventKind::Healed);
-        scene.story.begin(Chapter::Drain);
-        let is_done = |scene: &Scene| scene.story.is_done(Chapter::Drain);
-        if !scene.until(DRAIN_TIMEOUT, is_done)? {
+        fixture.setup.recorder.note(EventKind::Healed);
+        fixture.setup.begin(Step::Drain);
+        let is_done = |fixture: &Fixture| fixture.setup.is_done(Step::Drain);
+        if !fixture.until(DRAIN_TIMEOUT, is_done)? {
             let what = format!("the queues are not drained within {DRAIN_TIMEOUT:?}");
             self.outcome.lost.push(what);
             return Ok(());
         }
-        for (queue, _) in Story::queues() {
+        for (queue, _) in SetupHandle::queues() {
             let queue = queue.to_owned();
-            scene.story.recorder.note(EventKind::Drained { queue });
+            fixture.setup.recorder.note(EventKind::Drained { queue });
         }
-        scene.invariants.check_states(&scene.cluster);
-        match judge(&scene.story.recorder.history()?) {
+        fixture.invariants.check_states(&fixture.cluster);
+        match judge(&fixture.setup.recorder.history()?) {
             Verdict::Pass(_) => self.outcome.is_drained = true,
             Verdict::Violated(_, broken) => self.outcome.lost.extend(
                 broken
@@ -267,9 +270,9 @@ impl Trial<'_> {
 }
 
 /// Whether the damaged node follows, votes, and has the same state as the others.
-fn is_up_to_date(scene: &Scene) -> bool {
-    let cluster = &scene.cluster;
-    let Some(group) = cluster.group(scene.damaged) else {
+fn is_up_to_date(fixture: &Fixture) -> bool {
+    let cluster = &fixture.cluster;
+    let Some(group) = cluster.group(fixture.damaged) else {
         return false;
     };
     let leader = cluster.leader().and_then(|leader| cluster.group(leader));

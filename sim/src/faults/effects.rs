@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, HostIndex};
 use crate::world::disk::DiskFaults;
 
 /// A rule for packets from the first hosts to the second ones.
-pub(super) type Ruled = (Vec<IpAddr>, Vec<IpAddr>, LinkRule);
+pub(super) type LinkFault = (Vec<IpAddr>, Vec<IpAddr>, LinkRule);
 
 impl Injector {
     /// The links that a fault changes, with their rules.
@@ -23,7 +23,7 @@ impl Injector {
         fault: &Fault,
         hosts: &[HostIndex],
         members: &Members,
-    ) -> Vec<Ruled> {
+    ) -> Vec<LinkFault> {
         let Fault { kind, amount, .. } = *fault;
         let Links::Of(target) = &fault.target else {
             return self.between(cluster, fault, members);
@@ -99,7 +99,7 @@ impl Injector {
     }
 
     /// The same kinds of faults for individual links.
-    fn between(&self, cluster: &Cluster, fault: &Fault, members: &Members) -> Vec<Ruled> {
+    fn between(&self, cluster: &Cluster, fault: &Fault, members: &Members) -> Vec<LinkFault> {
         let rule = match fault.kind {
             Kind::Isolate => self.cut(),
             Kind::HalfOpen => LinkRule::passing(Passage::Swallowed),
@@ -147,7 +147,7 @@ pub(super) fn quality(kind: Kind, amount: f64) -> LinkRule {
 }
 
 /// Cuts all links except those between neighbours. With three nodes, this is one link.
-fn ring(nodes: &[IpAddr], cut: LinkRule) -> Vec<Ruled> {
+fn ring(nodes: &[IpAddr], cut: LinkRule) -> Vec<LinkFault> {
     let count = nodes.len();
     let mut links = Vec::new();
     for one in 0..count {

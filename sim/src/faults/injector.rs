@@ -10,7 +10,7 @@ use zonemq_scenario::{Kind, Planned};
 use zonemq_world::World;
 use zonemq_world::faulty::LinkRule;
 
-use super::effects::{Ruled, disk_faults, millis, whole};
+use super::effects::{LinkFault, disk_faults, millis, whole};
 use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::observer::micros;
@@ -35,7 +35,7 @@ pub(super) struct Active {
     kind: Kind,
     pub(super) hosts: Vec<HostIndex>,
     until: Duration,
-    pub(super) links: Vec<Ruled>,
+    pub(super) links: Vec<LinkFault>,
     disk: DiskFaults,
     /// Hosts that must not run now.
     down: Vec<HostIndex>,

@@ -22,7 +22,7 @@ const SAVE_INTERVAL: Duration = Duration::from_millis(250);
 struct DiskState {
     at: Duration,
     disk: PastDisk,
-    told: ReportedDiskTimes,
+    reported: ReportedDiskTimes,
 }
 
 /// The saved states of all disks.
@@ -33,7 +33,7 @@ pub(super) struct DiskHistories {
     voters: BTreeSet<u64>,
     of_disks: BTreeMap<HostIndex, Vec<DiskState>>,
     /// The disk times that were reported to peers since then.
-    told: BTreeMap<HostIndex, ReportedDiskTimes>,
+    reported: BTreeMap<HostIndex, ReportedDiskTimes>,
 }
 
 impl DiskHistories {
@@ -52,13 +52,13 @@ impl DiskHistories {
             let Some(group) = cluster.group(index) else {
                 continue;
             };
-            let told = group.reported_disk_times();
-            self.told.insert(index, told.clone());
+            let reported = group.reported_disk_times();
+            self.reported.insert(index, reported.clone());
             let disk = cluster.host(index).world.disk().durable();
             let past = DiskState {
                 at: now,
                 disk,
-                told,
+                reported,
             };
             self.of_disks.entry(index).or_default().push(past);
         }
@@ -70,11 +70,11 @@ impl DiskHistories {
         let now = cluster.now();
         let me = cluster.host(index).id;
         let others = self.voters.iter().filter(|voter| **voter != me);
-        let told = self.told.get(&index)?;
+        let reported = self.reported.get(&index)?;
         let disk_histories = self.of_disks.get_mut(&index)?;
         let is_noticed = |past: &DiskState| {
             let mut others = others.clone();
-            past.at + by <= now && others.all(|peer| past.told.differs_for(*peer, told))
+            past.at + by <= now && others.all(|peer| past.reported.differs_for(*peer, reported))
         };
         let place = disk_histories.iter().rposition(is_noticed)?;
         // Later states no longer exist.

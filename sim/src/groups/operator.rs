@@ -140,7 +140,7 @@ impl Operator {
     }
 
     /// Repeats a request of the operator until the node accepts it.
-    pub(super) fn insist(
+    pub(super) fn retry_until_ok(
         &mut self,
         node: HostIndex,
         path: &'static str,

@@ -76,7 +76,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     }
     // With its vote, the survivor is elected, and sends its data to both.
     let from = json!({"from": operator.cluster.host(survivor).id});
-    operator.insist(lost[0], "/admin/recover", &from)?;
+    operator.retry_until_ok(lost[0], "/admin/recover", &from)?;
     operator.settle()?;
     publish(&mut operator, "after")?;
 

@@ -8,7 +8,7 @@ use zonemq_lessons::{Check, Fault, Target};
 use zonemq_recording::{Fault as RecordedFault, Recording, Role, RoleChange, micros};
 use zonemq_world::faulty::{LinkRule, Passage};
 
-use super::classroom::Classroom;
+use super::runner::LessonRunner;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::script::Scripted;
 use crate::world::disk::PowerLoss;
@@ -63,31 +63,31 @@ impl Faults {
         self.mute
     }
 
-    pub(super) fn inject(&mut self, fault: Fault, room: &mut Classroom) -> anyhow::Result<()> {
-        let leader = room.notes.former;
+    pub(super) fn inject(&mut self, fault: Fault, runner: &mut LessonRunner) -> anyhow::Result<()> {
+        let leader = runner.notes.former;
         match fault {
             Fault::Kill { who } | Fault::Isolate { who } => {
                 let node = match who {
                     Target::Leader => Some(leader),
                     Target::Follower => {
-                        let mut followers = room.followers().into_iter();
+                        let mut followers = runner.followers().into_iter();
                         followers.find(|id| !self.is_away(*id))
                     }
                 };
                 let node = node.context("there is no follower")?;
-                self.isolate(node, &room.cluster);
-                room.notes.behind.get_or_insert(node);
+                self.isolate(node, &runner.cluster);
+                runner.notes.behind.get_or_insert(node);
             }
             Fault::SwapSides => {
-                let follower = room.notes.behind.context("no follower is cut off")?;
-                self.isolate(leader, &room.cluster);
-                self.connect(follower, &room.cluster);
+                let follower = runner.notes.behind.context("no follower is cut off")?;
+                self.isolate(leader, &runner.cluster);
+                self.connect(follower, &runner.cluster);
             }
             Fault::LoseResponses => {
                 self.mute = Some(leader);
-                self.begin(format!("lose-responses n{leader}"), &room.cluster);
+                self.begin(format!("lose-responses n{leader}"), &runner.cluster);
             }
-            Fault::PowerFailure { machines } => self.cut_power(machines, room)?,
+            Fault::PowerFailure { machines } => self.cut_power(machines, runner)?,
         }
         Ok(())
     }
@@ -150,33 +150,33 @@ impl Faults {
     }
 
     /// Cuts the power of some machines, the leader's first, and returns it.
-    fn cut_power(&mut self, machines: usize, room: &mut Classroom) -> anyhow::Result<()> {
-        let mut ids = vec![room.notes.former];
-        ids.extend(room.followers());
+    fn cut_power(&mut self, machines: usize, runner: &mut LessonRunner) -> anyhow::Result<()> {
+        let mut ids = vec![runner.notes.former];
+        ids.extend(runner.followers());
         ids.truncate(machines);
         ids.sort_unstable();
-        let hosts = room.cluster.hosts_of(&ids);
+        let hosts = runner.cluster.hosts_of(&ids);
         let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
         let dark = hosts.iter().map(|host| {
-            let status = room.cluster.status(*host);
+            let status = runner.cluster.status(*host);
             (*host, status.map_or(0, |status| status.term))
         });
         let dark = dark.collect();
         let words = format!("power failure on {}", names.join(", "));
-        self.begin(words, &room.cluster).dark = dark;
+        self.begin(words, &runner.cluster).dark = dark;
         for host in &hosts {
             let crash = Crash::Power(PowerLoss::LosesUnsynced);
-            room.cluster.crash(*host, crash);
+            runner.cluster.crash(*host, crash);
         }
         if machines == 1 {
-            room.look(&Check::NewLeader)?;
+            runner.look(&Check::NewLeader)?;
         }
-        room.pass(WITHOUT_POWER)?;
+        runner.pass(WITHOUT_POWER)?;
         for host in hosts {
-            room.cluster.restart(host);
+            runner.cluster.restart(host);
         }
         if let Some(fault) = self.all.last_mut() {
-            fault.to = Some(room.cluster.now());
+            fault.to = Some(runner.cluster.now());
         }
         Ok(())
     }

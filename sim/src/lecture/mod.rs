@@ -3,9 +3,9 @@
 //! The recordings are those of the nodes themselves. They are also compared with what the simulator has seen: messages,
 //! roles and logs.
 
-mod classroom;
 mod faults;
 mod nodes;
+mod runner;
 
 use std::process::{Command, ExitCode};
 use std::sync::Mutex;
@@ -16,7 +16,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use zonemq_lessons::{COURSE, Lesson, RecordedStep, named};
 use zonemq_recording::Recording;
 
-use self::classroom::Classroom;
+use self::runner::LessonRunner;
 use crate::args::LectureArgs;
 use crate::observer::Observer;
 
@@ -85,12 +85,12 @@ fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<usize> {
 fn run(lesson: &Lesson) -> anyhow::Result<Vec<RecordedStep<Recording>>> {
     let observer = Observer::default();
     tracing_subscriber::registry().with(observer.layer()).init();
-    let mut room = Classroom::enter(lesson, observer)?;
+    let mut runner = LessonRunner::enter(lesson, observer)?;
     let mut steps = Vec::new();
     for (number, step) in lesson.steps.iter().enumerate() {
-        let recorded = room.take(step);
+        let recorded = runner.take(step);
         steps.push(recorded.with_context(|| format!("step {}", number + 1))?);
     }
-    room.check_recording()?;
+    runner.check_recording()?;
     Ok(steps)
 }

@@ -12,7 +12,7 @@ use zonemq_recording::{
     micros,
 };
 
-use super::classroom::Classroom;
+use super::runner::LessonRunner;
 use crate::cluster::HostIndex;
 use crate::observer::Seen;
 use crate::script::Scripted;
@@ -21,18 +21,18 @@ const EDGE_MICROS: u64 = 20_000;
 
 /// Combines the recordings of all nodes between two moments.
 pub(super) fn recorded(
-    room: &mut Classroom,
+    runner: &mut LessonRunner,
     start: Duration,
     end: Duration,
 ) -> anyhow::Result<Recording> {
-    if let Some(left) = end.checked_sub(room.cluster.now()) {
-        room.pass(left)?;
+    if let Some(left) = end.checked_sub(runner.cluster.now()) {
+        runner.pass(left)?;
     }
     let mut buffers = Vec::new();
-    for index in room.members_since(start) {
-        let commands = commands(room, index)?;
-        let now = room.cluster.now();
-        let host = room.cluster.host(index);
+    for index in runner.members_since(start) {
+        let commands = commands(runner, index)?;
+        let now = runner.cluster.now();
+        let host = runner.cluster.host(index);
         buffers.push(NodeBuffer {
             id: host.id,
             node: Node {
@@ -48,32 +48,31 @@ pub(super) fn recorded(
         election_timeout: timing::millis(timing::ELECTION_TIMEOUT) * 1000,
         ..merge(&buffers, micros(start), micros(end))
     };
-    room.complete(&mut recording, start);
+    runner.complete(&mut recording, start);
     Ok(recording)
 }
 
 /// The last entries in the log of a node; none while it is down.
-fn commands(room: &mut Classroom, index: HostIndex) -> anyhow::Result<Vec<EntryCommand>> {
-    let Some(group) = room.cluster.group(index) else {
+fn commands(runner: &mut LessonRunner, index: HostIndex) -> anyhow::Result<Vec<EntryCommand>> {
+    let Some(group) = runner.cluster.group(index) else {
         return Ok(Vec::new());
     };
-    let entries = wait_for(
-        room,
-        async move { group.last_entries(MAX_RECENT_ENTRIES).await },
-    )?;
+    let entries = wait_for(runner, async move {
+        group.last_entries(MAX_RECENT_ENTRIES).await
+    })?;
     let entries = entries.context("the log cannot be read")?;
     Ok(entries.iter().map(EntryCommand::from).collect())
 }
 
 /// Polls a future of a node from outside of its host.
-fn wait_for<T>(room: &mut Classroom, future: impl Future<Output = T>) -> anyhow::Result<T> {
+fn wait_for<T>(runner: &mut LessonRunner, future: impl Future<Output = T>) -> anyhow::Result<T> {
     let mut future = pin!(future);
     loop {
         let mut waiting = Waiting::from_waker(Waker::noop());
         if let Poll::Ready(output) = future.as_mut().poll(&mut waiting) {
             return Ok(output);
         }
-        room.pass(Duration::from_millis(1))?;
+        runner.pass(Duration::from_millis(1))?;
     }
 }
 

@@ -49,7 +49,9 @@ fn flags_and_variables(help: &str) -> impl Iterator<Item = &str> {
 
 /// The numbers in `Exit codes: 0 if …, 1 if …`, or at the beginnings of the lines that follow.
 fn exit_codes(help: &str) -> impl Iterator<Item = u8> {
-    let told = help.split_once("Exit codes:").map(|(_, told)| told);
-    let codes = told.into_iter().flat_map(|told| told.split([',', '\n']));
+    let actual = help.split_once("Exit codes:").map(|(_, actual)| actual);
+    let codes = actual
+        .into_iter()
+        .flat_map(|actual| actual.split([',', '\n']));
     codes.filter_map(|code| code.split_whitespace().next()?.parse().ok())
 }

@@ -91,9 +91,9 @@ fn describe(at: &str, refusal: &dyn Fn(&str) -> String, lines: &mut BTreeSet<Str
 
 /// What an error expects instead of the unknown word: `` unknown field `our-key`, expected one of `a`, `b` ``.
 fn expected(error: &str, kind: &str) -> Vec<String> {
-    let told = error.split_once(&format!("unknown {kind} `{UNKNOWN}`, expected "));
-    let words = told
-        .map_or("", |(_, told)| told)
+    let actual = error.split_once(&format!("unknown {kind} `{UNKNOWN}`, expected "));
+    let words = actual
+        .map_or("", |(_, actual)| actual)
         .split('`')
         .skip(1)
         .step_by(2);

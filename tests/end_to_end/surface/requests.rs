@@ -15,7 +15,7 @@ use zonemq_tests::cluster::TestCluster;
 
 use super::content::Content;
 use super::shape::Shape;
-use crate::access_table;
+use crate::path_access;
 
 /// A request for each path and method, in this order. `QUEUE`, `MESSAGE` and `STORY` stand for what the cluster holds.
 const REQUESTS: &[(&str, &str, &str)] = &[
@@ -156,7 +156,7 @@ async fn assert_complete(operator: &Operator, node: SocketAddr) {
     let asked: BTreeSet<(&str, &str)> = asked.collect();
     let what_to_do =
         "is new: add a request for it to REQUESTS in tests/end_to_end/surface/requests.rs";
-    let documented = access_table::rows().flat_map(|(_, names, _)| names);
+    let documented = path_access::rows().flat_map(|(_, names, _)| names);
     for path in documented.filter(|name| name.starts_with('/')) {
         let is_asked = asked.iter().any(|(_, asked)| is_example(asked, path));
         assert!(

@@ -191,9 +191,9 @@ pub(crate) fn float(number: u64) -> f64 {
 mod tests {
     use super::*;
 
-    struct Takes(Duration);
+    struct SlowClient(Duration);
 
-    impl Client for Takes {
+    impl Client for SlowClient {
         async fn next_message(&mut self) -> anyhow::Result<()> {
             tokio::time::sleep(self.0).await;
             Ok(())
@@ -209,10 +209,10 @@ mod tests {
             warm_up: Duration::from_millis(50),
             duration: Duration::from_millis(200),
         };
-        let senders = (0..load.senders()).map(|_| Takes(Duration::from_millis(20)));
+        let senders = (0..load.senders()).map(|_| SlowClient(Duration::from_millis(20)));
         let measured = run(
             senders.collect(),
-            Vec::<Takes>::new(),
+            Vec::<SlowClient>::new(),
             &load,
             &[std::process::id()],
         )

@@ -14,21 +14,21 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
-use zonemq_tests::binary;
 use zonemq_checks::speed::BODY_BYTES;
 use zonemq_checks::speed::machine::Machine;
+use zonemq_tests::binary;
 
 mod load;
 mod nats;
 mod rabbitmq;
 mod record;
+mod rounds;
 mod servers;
-mod stage;
 mod table;
 mod zonemq;
 
 use record::{Record, rows};
-use stage::{Scale, Stage};
+use rounds::{Brokers, Scale};
 
 /// Compares zonemq with RabbitMQ and NATS, with three nodes each, the same bodies and the same concurrency.
 ///
@@ -132,7 +132,7 @@ fn run(cli: &Cli) -> anyhow::Result<ExitCode> {
             _ = hang_up.recv() => return Ok(ExitCode::from(129)),
         };
         record.write(&cli.record)?;
-        print!("{}", table::told(&record));
+        print!("{}", table::render(&record));
         println!("All of it is in {}.", cli.record.display());
         if cli.quick {
             println!("These figures say nothing: it was short.");
@@ -155,13 +155,13 @@ async fn measure(cli: &Cli) -> anyhow::Result<Record> {
         .nats
         .clone()
         .unwrap_or_else(|| tools.join("usr/sbin/nats-server"));
-    let stage = Stage::start(&scale, &tools, &nats, &cli.revision, folder.path()).await?;
-    let runs = stage.run(&scale).await?;
+    let brokers = Brokers::start(&scale, &tools, &nats, &cli.revision, folder.path()).await?;
+    let runs = brokers.run(&scale).await?;
     Ok(Record {
         revision: cli.revision.clone(),
         machine,
-        rows: rows(stage.subjects.len(), &scale, &runs),
-        subjects: stage.subjects.clone(),
+        rows: rows(brokers.subjects.len(), &scale, &runs),
+        subjects: brokers.subjects.clone(),
         scale,
         runs,
     })

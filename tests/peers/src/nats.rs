@@ -224,7 +224,7 @@ fn configuration(
 pub(crate) fn version(program: &Path) -> anyhow::Result<String> {
     let output = Command::new(program).arg("--version").output();
     let output = output.context("nats-server cannot be started")?;
-    let told = String::from_utf8_lossy(&output.stdout);
-    let version = told.trim().rsplit('v').next().unwrap_or_default();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let version = printed.trim().rsplit('v').next().unwrap_or_default();
     Ok(version.to_owned())
 }

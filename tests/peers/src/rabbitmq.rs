@@ -143,10 +143,10 @@ impl RabbitMq {
         let channel = connection.create_channel().await?;
         erlang.ctl(&["await_online_nodes", &NODES.to_string()])?;
         declare(&channel, QUEUE).await?;
-        let told = erlang.ctl(&["list_queues", "--silent", "type", "members", "online"])?;
+        let listed = erlang.ctl(&["list_queues", "--silent", "type", "members", "online"])?;
         ensure!(
-            told.starts_with("quorum") && told.matches("rabbit").count() == 2 * NODES,
-            "the queue of RabbitMQ does not have {NODES} members: {told}"
+            listed.starts_with("quorum") && listed.matches("rabbit").count() == 2 * NODES,
+            "the queue of RabbitMQ does not have {NODES} members: {listed}"
         );
         channel
             .queue_delete(QUEUE.into(), QueueDeleteOptions::default())

@@ -9,7 +9,7 @@ use zonemq_checks::speed::figures::median;
 use zonemq_checks::speed::machine::Machine;
 
 use crate::load::{Measured, float};
-use crate::stage::{Durability, Run, Scale, Subject};
+use crate::rounds::{Durability, Run, Scale, Subject};
 
 /// The results of one comparison.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use crate::record::{Record, Row};
-use crate::stage::Durability;
+use crate::rounds::Durability;
 
 /// Shown for a value that was not measured.
 const NOTHING: &str = "-";
@@ -11,14 +11,14 @@ const NOTHING: &str = "-";
 const AIM: f64 = 3.0;
 
 /// One table for each load, the settings of the clients, and the verdict.
-pub(crate) fn told(record: &Record) -> String {
+pub(crate) fn render(record: &Record) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     for in_flight in &record.scale.in_flight {
         let _ = write_load(&mut out, record, *in_flight);
     }
     let _ = write_clients(&mut out, record);
-    let _ = write_marred(&mut out, record);
+    let _ = write_invalid_runs(&mut out, record);
     let _ = write_verdict(&mut out, record);
     out
 }
@@ -89,7 +89,7 @@ fn write_clients(out: &mut String, record: &Record) -> std::fmt::Result {
     )
 }
 
-fn write_marred(out: &mut String, record: &Record) -> std::fmt::Result {
+fn write_invalid_runs(out: &mut String, record: &Record) -> std::fmt::Result {
     for run in record.runs.iter().filter(|run| run.measured.errors > 0) {
         writeln!(
             out,
@@ -150,20 +150,20 @@ mod tests {
 
     #[test]
     fn table_shows_each_broker_with_its_durability_and_verdict() {
-        let told = told(&record(&[[20.0, 10.0, 40.0]]));
+        let table = render(&record(&[[20.0, 10.0, 40.0]]));
         let lines = |start: &str| {
-            let lines = told.lines().filter(|line| line.starts_with(start));
+            let lines = table.lines().filter(|line| line.starts_with(start));
             lines.map(str::to_owned).collect::<Vec<_>>()
         };
         let careful = lines("careful ");
-        assert!(careful[0].contains(" 2.00 "), "{told}");
+        assert!(careful[0].contains(" 2.00 "), "{table}");
         assert!(
             careful[0].ends_with("on disk (fsync) on a majority"),
-            "{told}"
+            "{table}"
         );
-        assert!(careful[1].ends_with("is   2.00  ok"), "{told}");
+        assert!(careful[1].ends_with("is   2.00  ok"), "{table}");
         let hasty = lines("hasty ");
-        assert_eq!(hasty.len(), 1, "{told}");
-        assert!(hasty[0].contains(" 0.50 "), "{told}");
+        assert_eq!(hasty.len(), 1, "{table}");
+        assert!(hasty[0].contains(" 0.50 "), "{table}");
     }
 }

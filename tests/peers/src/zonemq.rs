@@ -6,9 +6,9 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use zonemq_bench::{Options, QueueKind, Results, Workload};
-use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_checks::speed::cases::{Case, Subject};
 use zonemq_checks::speed::{at_the_leader, pids};
+use zonemq_tests::cluster::{Status, TestCluster};
 
 use crate::load::{Load, Measured};
 

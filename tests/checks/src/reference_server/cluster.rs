@@ -59,12 +59,14 @@ impl Node {
             .spawn()
             .context("the reference server cannot be started")?;
         let mut line = String::new();
-        let told = process.stdout.take().map(BufReader::new);
+        let printed = process.stdout.take().map(BufReader::new);
         let mut node = Node {
             process,
             address: String::new(),
         };
-        told.context("its output is piped")?.read_line(&mut line)?;
+        printed
+            .context("its output is piped")?
+            .read_line(&mut line)?;
         let address = line.trim().strip_prefix("ready ");
         let address = address.context("the reference server ended before it was ready")?;
         address.clone_into(&mut node.address);

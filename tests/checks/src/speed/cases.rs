@@ -49,7 +49,7 @@ impl Scale {
 /// The server to which the clients connect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    Yardstick,
+    Reference,
     Leader,
     /// All clients use the same follower.
     Follower,
@@ -74,15 +74,15 @@ pub struct Case {
 }
 
 // Records call the reference server "yardstick".
-pub(super) const YARDSTICK_SEND_1: &str = "yardstick: 1 sends";
+pub(super) const REFERENCE_SEND_1: &str = "yardstick: 1 sends";
 pub(super) const SEND_1: &str = "1 sends";
-pub(super) const YARDSTICK_SEND_64: &str = "yardstick: 64 send";
+pub(super) const REFERENCE_SEND_64: &str = "yardstick: 64 send";
 pub(super) const SEND_64: &str = "64 send";
 pub(super) const SEND_64_FOLLOWER: &str = "64 send to a follower";
 pub(super) const SEND_64_FIFO: &str = "64 send to 64 FIFO groups";
-pub(super) const YARDSTICK_SEND_256: &str = "yardstick: 256 send";
+pub(super) const REFERENCE_SEND_256: &str = "yardstick: 256 send";
 pub(super) const SEND_256: &str = "256 send";
-pub(super) const YARDSTICK_BATCH_64: &str = "yardstick: 64 send tens";
+pub(super) const REFERENCE_BATCH_64: &str = "yardstick: 64 send tens";
 pub(super) const BATCH_64: &str = "64 send tens";
 pub(super) const MIXED_64: &str = "32 send, 32 receive + delete";
 /// Shown for comparison with the previous case. It has no target.
@@ -141,16 +141,16 @@ pub fn idle(scale: &Scale) -> Vec<Case> {
 }
 
 /// Each case follows the case that it is compared with, which usually runs on the reference server.
-pub fn beside_the_yardstick(scale: &Scale) -> Vec<Case> {
+pub fn compared_with_reference(scale: &Scale) -> Vec<Case> {
     let sends = |name, subject, clients| Case::sends(name, subject, clients, scale);
     let tens = |name, subject| Case {
         batch: BATCH,
         ..sends(name, subject, 64)
     };
     vec![
-        sends(YARDSTICK_SEND_1, Subject::Yardstick, 1),
+        sends(REFERENCE_SEND_1, Subject::Reference, 1),
         sends(SEND_1, Subject::Leader, 1),
-        sends(YARDSTICK_SEND_64, Subject::Yardstick, 64),
+        sends(REFERENCE_SEND_64, Subject::Reference, 64),
         sends(SEND_64, Subject::Leader, 64),
         sends(SEND_64_FOLLOWER, Subject::Follower, 64),
         Case {
@@ -164,9 +164,9 @@ pub fn beside_the_yardstick(scale: &Scale) -> Vec<Case> {
             receive_up_to: BATCH,
             ..Case::mixed(MIXED_64_TENS, None, scale)
         },
-        sends(YARDSTICK_SEND_256, Subject::Yardstick, 256),
+        sends(REFERENCE_SEND_256, Subject::Reference, 256),
         sends(SEND_256, Subject::Leader, 256),
-        tens(YARDSTICK_BATCH_64, Subject::Yardstick),
+        tens(REFERENCE_BATCH_64, Subject::Reference),
         tens(BATCH_64, Subject::Leader),
     ]
 }
@@ -189,22 +189,27 @@ mod tests {
     #[test]
     fn benchmark_cases_have_unique_names() {
         let scale = Scale::full();
-        let all = [idle(&scale), beside_the_yardstick(&scale), backlogs(&scale)].concat();
+        let all = [
+            idle(&scale),
+            compared_with_reference(&scale),
+            backlogs(&scale),
+        ]
+        .concat();
         let names: BTreeSet<&str> = all.iter().map(|case| case.name).collect();
         assert_eq!(names.len(), all.len());
     }
 
     #[test]
     fn each_reference_server_case_is_followed_by_the_same_load_on_zonemq() {
-        let cases = beside_the_yardstick(&Scale::full());
+        let cases = compared_with_reference(&Scale::full());
         for pair in cases.windows(2) {
-            if let [yardstick, cluster] = pair
-                && yardstick.subject == Subject::Yardstick
+            if let [reference, cluster] = pair
+                && reference.subject == Subject::Reference
             {
-                assert_eq!(yardstick.name, format!("yardstick: {}", cluster.name));
-                assert_eq!(yardstick.clients, cluster.clients);
-                assert_eq!(yardstick.batch, cluster.batch);
-                assert_eq!(yardstick.workload, cluster.workload);
+                assert_eq!(reference.name, format!("yardstick: {}", cluster.name));
+                assert_eq!(reference.clients, cluster.clients);
+                assert_eq!(reference.batch, cluster.batch);
+                assert_eq!(reference.workload, cluster.workload);
             }
         }
     }

@@ -61,7 +61,7 @@ pub async fn run(args: &BenchArgs) -> anyhow::Result<bool> {
     let before = args.before.as_deref().map(Record::read).transpose()?;
     let record = measure(args).await?;
     record.write(&args.record)?;
-    print!("{}", table::told(&record, before.as_ref()));
+    print!("{}", table::render(&record, before.as_ref()));
     println!("All results are in {}.", args.record.display());
     if args.quick || record.profile != "release" {
         println!(
@@ -79,7 +79,7 @@ async fn measure(args: &BenchArgs) -> anyhow::Result<Record> {
     let folder = tempfile::tempdir_in(beside)?;
     let machine = Machine::this(folder.path());
     let scale = args.scale();
-    let least = speed::takes_at_least(&scale).as_secs();
+    let least = speed::minimum_duration(&scale).as_secs();
     eprintln!("This takes at least {least} s, and what the long queue takes to be filled.");
     let runs = speed::run(&scale, &std::env::current_exe()?, folder.path()).await?;
     Ok(Record {

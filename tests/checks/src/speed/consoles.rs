@@ -11,7 +11,7 @@ use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::Api;
 
 use super::at_the_leader;
-use super::cases::{Case, SEND_64, Scale, beside_the_yardstick};
+use super::cases::{Case, SEND_64, Scale, compared_with_reference};
 use crate::report::Report;
 
 #[derive(Args, Clone, Debug)]
@@ -49,7 +49,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
         run: Duration::from_secs(args.seconds),
         ..Scale::full()
     };
-    let cases = beside_the_yardstick(&scale);
+    let cases = compared_with_reference(&scale);
     let case = cases.iter().find(|case| case.name == SEND_64);
     let case = case.context("the case is in the set")?;
     // The first run is a warm-up.
@@ -122,7 +122,7 @@ struct Seen {
 /// Makes the requests of a console until it is dropped or the connection ends.
 async fn watch(api: Api, detail: String, seen: Arc<Seen>) -> anyhow::Result<()> {
     let count = |bytes: usize| seen.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-    let pictures = async {
+    let views = async {
         let events = api.request(
             reqwest::Method::GET,
             &format!("/console/events?detail={detail}"),
@@ -144,7 +144,7 @@ async fn watch(api: Api, detail: String, seen: Arc<Seen>) -> anyhow::Result<()> 
         }
     };
     tokio::select! {
-        ended = pictures => ended,
+        ended = views => ended,
         ended = lists, if detail == "nodes" => ended,
     }
 }

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 use zonemq_bench::Results;
 
 use super::cases::{
-    BATCH_64, IDLE_MANY, IDLE_ONE, LONG_BACKLOG, MIXED_64, SEND_1, SEND_64, SEND_64_FIFO,
-    SEND_64_FOLLOWER, SEND_256, SHORT_BACKLOG, YARDSTICK_BATCH_64, YARDSTICK_SEND_1,
-    YARDSTICK_SEND_64, YARDSTICK_SEND_256,
+    BATCH_64, IDLE_MANY, IDLE_ONE, LONG_BACKLOG, MIXED_64, REFERENCE_BATCH_64, REFERENCE_SEND_1,
+    REFERENCE_SEND_64, REFERENCE_SEND_256, SEND_1, SEND_64, SEND_64_FIFO, SEND_64_FOLLOWER,
+    SEND_256, SHORT_BACKLOG,
 };
 
 /// One measurement of one case.
@@ -22,7 +22,7 @@ pub struct Run {
 
 impl Run {
     /// Whether the run had errors or a change of the leader, which excludes it from the results.
-    pub fn is_marred(&self) -> bool {
+    pub fn is_invalid(&self) -> bool {
         !self.leader_stayed || self.results.error_count() > 0
     }
 }
@@ -76,27 +76,27 @@ const MEASURES: [Measure; 11] = [
     Measure {
         name: "sends, 64 clients: rate / yardstick",
         bound: at_least(0.6, 1.0),
-        of: |round| round.ratio(rate, SEND_64, YARDSTICK_SEND_64),
+        of: |round| round.ratio(rate, SEND_64, REFERENCE_SEND_64),
     },
     Measure {
         name: "sends, 256 clients: rate / yardstick",
         bound: at_least(0.6, 1.0),
-        of: |round| round.ratio(rate, SEND_256, YARDSTICK_SEND_256),
+        of: |round| round.ratio(rate, SEND_256, REFERENCE_SEND_256),
     },
     Measure {
         name: "batches of 10, 64 clients: rate / yardstick",
         bound: at_least(0.6, 1.0),
-        of: |round| round.ratio(rate, BATCH_64, YARDSTICK_BATCH_64),
+        of: |round| round.ratio(rate, BATCH_64, REFERENCE_BATCH_64),
     },
     Measure {
         name: "sends, 1 client: p50 / yardstick's",
         bound: at_most(1.5, 1.1),
-        of: |round| round.ratio(send_p50, SEND_1, YARDSTICK_SEND_1),
+        of: |round| round.ratio(send_p50, SEND_1, REFERENCE_SEND_1),
     },
     Measure {
         name: "send, receive, delete, 32+32: rate / yardstick's send-64",
         bound: at_least(0.25, 0.5),
-        of: |round| round.ratio(rate, MIXED_64, YARDSTICK_SEND_64),
+        of: |round| round.ratio(rate, MIXED_64, REFERENCE_SEND_64),
     },
     Measure {
         name: "receive+delete, long backlog / short",
@@ -116,7 +116,7 @@ const MEASURES: [Measure; 11] = [
     Measure {
         name: "messages per CPU-second, send-64 / yardstick's",
         bound: at_least(0.4, 0.7),
-        of: |round| round.ratio(per_cpu_second, SEND_64, YARDSTICK_SEND_64),
+        of: |round| round.ratio(per_cpu_second, SEND_64, REFERENCE_SEND_64),
     },
     Measure {
         name: "idle long polls: CPU, % of a core",
@@ -175,7 +175,7 @@ impl Round<'_> {
     fn results(&self, case: &str) -> Option<&Results> {
         let mut runs = self.runs.iter();
         let run = runs.find(|run| run.round == self.number && run.case == case)?;
-        (!run.is_marred()).then_some(&run.results)
+        (!run.is_invalid()).then_some(&run.results)
     }
 
     fn ratio(&self, value: fn(&Results) -> Option<f64>, of: &str, to: &str) -> Option<f64> {

@@ -35,22 +35,22 @@ impl Machine {
     }
 }
 
-fn value(told: &str, name: &str) -> String {
-    let mut lines = told.lines().filter_map(|line| line.split_once(':'));
+fn value(text: &str, name: &str) -> String {
+    let mut lines = text.lines().filter_map(|line| line.split_once(':'));
     let line = lines.find(|(key, _)| key.trim() == name);
     line.map(|(_, value)| value.trim().to_owned())
         .unwrap_or_default()
 }
 
-fn memory(told: &str) -> u64 {
-    let kibibytes: u64 = first_word(&value(told, "MemTotal"))
+fn memory(text: &str) -> u64 {
+    let kibibytes: u64 = first_word(&value(text, "MemTotal"))
         .parse()
         .unwrap_or_default();
     kibibytes * 1024
 }
 
-fn first_word(told: &str) -> String {
-    told.split_whitespace()
+fn first_word(text: &str) -> String {
+    text.split_whitespace()
         .next()
         .unwrap_or_default()
         .to_owned()

@@ -36,42 +36,42 @@ pub const BODY_BYTES: usize = 1024;
 /// `zonemq-checks`, which contains the reference server.
 pub async fn run(scale: &Scale, checks: &Path, folder: &Path) -> anyhow::Result<Vec<Run>> {
     // They are measured in turn, so the load generator takes the same share of the machine for both.
-    let mut stage = Stage {
-        yardstick: ReferenceCluster::start(checks, &folder.join("reference"))?,
+    let mut servers = Servers {
+        reference: ReferenceCluster::start(checks, &folder.join("reference"))?,
         cluster: TestCluster::start_in(&folder.join("cluster"), &[]),
         runs: Vec::new(),
     };
     // These come first, because memory that earlier loads have used would distort them.
     for case in cases::idle(scale) {
-        stage.measure(0, case).await?;
+        servers.measure(0, case).await?;
     }
     for round in 0..scale.rounds {
-        for case in cases::beside_the_yardstick(scale) {
-            stage.measure(round, case).await?;
+        for case in cases::compared_with_reference(scale) {
+            servers.measure(round, case).await?;
         }
     }
     // These come last, because long backlogs cause background work afterwards.
     for round in 0..scale.rounds {
         for case in cases::backlogs(scale) {
-            stage.measure(round, case).await?;
+            servers.measure(round, case).await?;
         }
     }
-    Ok(stage.runs)
+    Ok(servers.runs)
 }
 
-struct Stage {
-    yardstick: ReferenceCluster,
+struct Servers {
+    reference: ReferenceCluster,
     cluster: TestCluster,
     runs: Vec<Run>,
 }
 
-impl Stage {
+impl Servers {
     async fn measure(&mut self, round: u32, case: Case) -> anyhow::Result<()> {
         // Work that is left from the previous run must not affect this one.
         let before = self.cluster.caught_up().await;
         let leader = before.leader().context("no node leads")?.id;
         let (endpoints, server_pids) = match case.subject {
-            Subject::Yardstick => (vec![self.yardstick.endpoint()?], self.yardstick.pids()),
+            Subject::Reference => (vec![self.reference.endpoint()?], self.reference.pids()),
             Subject::Leader => (endpoints(&before, |id| id == leader)?, pids(&before)),
             Subject::Follower => {
                 let mut followers = endpoints(&before, |id| id != leader)?;
@@ -89,7 +89,7 @@ impl Stage {
         let options = options(&case, endpoints, server_pids, self.runs.len());
         let results = zonemq_bench::run(&options, pending(), |_| ()).await;
         let results = results.with_context(|| format!("{name} could not be measured"))?;
-        tell(round, name, &results);
+        print_progress(round, name, &results);
         let led_by = self.cluster.caught_up().await.leader().map(|node| node.id);
         self.runs.push(Run {
             round,
@@ -149,7 +149,7 @@ pub fn pids(status: &Status) -> Vec<u32> {
     pids.map(i32::unsigned_abs).collect()
 }
 
-fn tell(round: u32, name: &str, results: &Results) {
+fn print_progress(round: u32, name: &str, results: &Results) {
     eprintln!(
         "round {}  {name:<28} {:>9.0} messages/s  {} errors",
         round + 1,
@@ -159,9 +159,13 @@ fn tell(round: u32, name: &str, results: &Results) {
 }
 
 /// The sum of the durations of all runs.
-pub fn takes_at_least(scale: &Scale) -> Duration {
+pub fn minimum_duration(scale: &Scale) -> Duration {
     let idle: Duration = cases::idle(scale).iter().map(|case| case.duration).sum();
-    let round = [cases::beside_the_yardstick(scale), cases::backlogs(scale)].concat();
+    let round = [
+        cases::compared_with_reference(scale),
+        cases::backlogs(scale),
+    ]
+    .concat();
     let round: Duration = round.iter().map(|case| case.duration).sum();
     idle + round * scale.rounds
 }

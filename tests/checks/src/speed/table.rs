@@ -12,12 +12,12 @@ use super::record::Record;
 const NOTHING: &str = "-";
 
 /// Two tables: the runs, and the results with their targets and with those of an earlier record.
-pub fn told(record: &Record, before: Option<&Record>) -> String {
+pub fn render(record: &Record, before: Option<&Record>) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     let _ = write_runs(&mut out, &record.runs);
     let _ = write_figures(&mut out, &record.figures, before);
-    let _ = write_marred(&mut out, &record.runs);
+    let _ = write_invalid_runs(&mut out, &record.runs);
     out
 }
 
@@ -90,8 +90,8 @@ fn write_figures(
     Ok(())
 }
 
-fn write_marred(out: &mut String, runs: &[Run]) -> std::fmt::Result {
-    for run in runs.iter().filter(|run| run.is_marred()) {
+fn write_invalid_runs(out: &mut String, runs: &[Run]) -> std::fmt::Result {
+    for run in runs.iter().filter(|run| run.is_invalid()) {
         let errors = run.results.error_count();
         let why = match (&run.results.first_error, run.leader_stayed) {
             (Some(error), _) => format!("{errors} errors, the first: {error}"),
@@ -115,12 +115,12 @@ fn mib(bytes: u64) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::speed::cases::{SEND_64, Scale, YARDSTICK_SEND_64};
+    use crate::speed::cases::{REFERENCE_SEND_64, SEND_64, Scale};
     use crate::speed::figures::{figures, tests::run};
     use crate::speed::machine::Machine;
 
     fn record(rate: f64) -> Record {
-        let runs = vec![run(0, YARDSTICK_SEND_64, 100.0), run(0, SEND_64, rate)];
+        let runs = vec![run(0, REFERENCE_SEND_64, 100.0), run(0, SEND_64, rate)];
         Record {
             revision: String::new(),
             profile: "release".to_owned(),
@@ -131,21 +131,21 @@ mod tests {
         }
     }
 
-    fn line<'t>(told: &'t str, start: &str) -> Vec<&'t str> {
-        let line = told.lines().find(|line| line.starts_with(start));
-        let line = line.unwrap_or_else(|| panic!("no line {start} in\n{told}"));
+    fn line<'t>(text: &'t str, start: &str) -> Vec<&'t str> {
+        let line = text.lines().find(|line| line.starts_with(start));
+        let line = line.unwrap_or_else(|| panic!("no line {start} in\n{text}"));
         line[start.len()..].split_whitespace().collect()
     }
 
     #[test]
     fn table_shows_each_result_with_its_target_and_previous_value() {
-        let told = told(&record(50.0), Some(&record(70.0)));
-        let sends = line(&told, "sends, 64 clients: rate / yardstick");
+        let actual = render(&record(50.0), Some(&record(70.0)));
+        let sends = line(&actual, "sends, 64 clients: rate / yardstick");
         let shown = [
             ">=", "0.6", "1", "0.50", "0.50", "to", "0.50", "0.70", "MISSED",
         ];
         assert_eq!(sends, shown);
-        let rates = line(&told, "yardstick: 64 send");
+        let rates = line(&actual, "yardstick: 64 send");
         assert_eq!(rates, ["100", "-", "-", "100", "100", "0"]);
     }
 
@@ -153,8 +153,8 @@ mod tests {
     fn table_lists_excluded_runs_with_the_reason() {
         let mut record = record(70.0);
         record.runs[1].leader_stayed = false;
-        let told = told(&record, None);
+        let actual = render(&record, None);
         let reason = "64 send, round 1, does not count: another node led after it";
-        assert!(told.lines().any(|line| line == reason), "{told}");
+        assert!(actual.lines().any(|line| line == reason), "{actual}");
     }
 }

@@ -6,7 +6,7 @@ use zonemq_tests::cluster::TestCluster;
 use crate::report::{Report, mib, rate};
 use crate::store::footprint::{Footprint, of_each_node};
 use crate::store::load::{Drained, Load};
-use crate::store::memory::tell_memory;
+use crate::store::memory::report_memory;
 
 #[derive(Args, Clone, Debug)]
 pub struct BacklogArgs {
@@ -43,7 +43,7 @@ pub async fn run(args: &BacklogArgs, report: &mut Report) {
     let small = Load::create(&cluster, "small", args.body, &[]).await;
     small.fill(args.small).await;
     let measure = small.drain().await;
-    report.note("drain of a small queue", told(&measure));
+    report.note("drain of a small queue", describe(&measure));
 
     let large = Load::create(&cluster, "large", args.body, &[]).await;
     let took = large.fill(args.messages).await;
@@ -52,11 +52,11 @@ pub async fn run(args: &BacklogArgs, report: &mut Report) {
     cluster.caught_up().await;
     let limit = Some(args.limit);
     let full = of_each_node(&cluster);
-    tell_memory(report, "with the backlog", &full, limit);
-    tell_disk(args, report, "with the backlog", &full, &large);
+    report_memory(report, "with the backlog", &full, limit);
+    report_disk(args, report, "with the backlog", &full, &large);
 
     let drained = large.drain().await;
-    report.note("drain of the backlog", told(&drained));
+    report.note("drain of the backlog", describe(&drained));
     let figure = format!("at least {:.2}", args.drain_ratio);
     let ratio = drained.rate() / measure.rate();
     let holds = ratio >= args.drain_ratio;
@@ -64,17 +64,17 @@ pub async fn run(args: &BacklogArgs, report: &mut Report) {
     report.figure(check, figure, format!("{ratio:.2}"), holds);
     cluster.caught_up().await;
     let empty = of_each_node(&cluster);
-    tell_memory(report, "after the drain", &empty, limit);
-    tell_disk(args, report, "after the drain", &empty, &large);
-    tell_losses(report, &large);
+    report_memory(report, "after the drain", &empty, limit);
+    report_disk(args, report, "after the drain", &empty, &large);
+    report_losses(report, &large);
 }
 
-fn told(drained: &Drained) -> String {
+fn describe(drained: &Drained) -> String {
     let Drained { errors, .. } = drained;
     format!("{:.0} messages/s, {errors} errors", drained.rate())
 }
 
-fn tell_disk(
+fn report_disk(
     args: &BacklogArgs,
     report: &mut Report,
     when: &str,
@@ -90,7 +90,7 @@ fn tell_disk(
 }
 
 /// Reports lost, corrupted and redelivered deleted messages of a drained queue.
-pub fn tell_losses(report: &mut Report, load: &Load) {
+pub fn report_losses(report: &mut Report, load: &Load) {
     let counts = load.ledger.counts();
     report.note("acknowledged", counts.acknowledged);
     let missing = load.ledger.missing();

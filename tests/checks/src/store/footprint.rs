@@ -23,20 +23,20 @@ pub fn of_each_node(cluster: &TestCluster) -> Vec<Footprint> {
     let nodes = status.nodes.iter().filter_map(|node| {
         let pid = node.pid?;
         // The node may have been killed meanwhile.
-        let told = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        let actual = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
         Some(Footprint {
             id: node.id,
             pid,
-            resident_bytes: kibibytes(&told, "VmRSS:")?,
-            peak_bytes: kibibytes(&told, "VmHWM:")?,
+            resident_bytes: kibibytes(&actual, "VmRSS:")?,
+            peak_bytes: kibibytes(&actual, "VmHWM:")?,
             disk_bytes: disk_bytes(&cluster.node_folder(node.id)),
         })
     });
     nodes.collect()
 }
 
-fn kibibytes(told: &str, name: &str) -> Option<u64> {
-    let line = told.lines().find_map(|line| line.strip_prefix(name))?;
+fn kibibytes(text: &str, name: &str) -> Option<u64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let number: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(number * 1024)
 }
@@ -58,10 +58,10 @@ mod tests {
 
     #[test]
     fn resident_memory_is_parsed_from_proc_status() {
-        let told = "Name:\tzonemq\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\n";
-        assert_eq!(kibibytes(told, "VmRSS:"), Some(1 << 20));
-        assert_eq!(kibibytes(told, "VmHWM:"), Some(2 << 20));
-        assert_eq!(kibibytes(told, "VmSwap:"), None);
+        let actual = "Name:\tzonemq\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\n";
+        assert_eq!(kibibytes(actual, "VmRSS:"), Some(1 << 20));
+        assert_eq!(kibibytes(actual, "VmHWM:"), Some(2 << 20));
+        assert_eq!(kibibytes(actual, "VmSwap:"), None);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use zonemq_tests::cluster::{Status, TestCluster};
 
 use crate::report::{Report, mib};
-use crate::store::backlog::tell_losses;
+use crate::store::backlog::report_losses;
 use crate::store::load::{BATCH, Load, PAUSE_AFTER_ERROR};
 use crate::store::tmpfs;
 
@@ -142,8 +142,8 @@ pub async fn run(args: &FullDiskArgs, report: &mut Report) -> anyhow::Result<()>
         let free = mib(disk.free_bytes()?);
         report.note("  free of a disk", format!("{free:.1} MiB"));
     }
-    tell_refusals(args, report, refusals.as_ref());
-    tell_processes(report, "while the disks are full", &before, &cluster);
+    report_refusals(args, report, refusals.as_ref());
+    report_processes(report, "while the disks are full", &before, &cluster);
     let deleted = delete_some(&load).await;
     let check = "deletes while the disks are full";
     let figure = format!("at least {DELETES}");
@@ -165,12 +165,12 @@ pub async fn run(args: &FullDiskArgs, report: &mut Report) -> anyhow::Result<()>
         seen,
         back.is_some(),
     );
-    tell_processes(report, "at the end", &before, &cluster);
+    report_processes(report, "at the end", &before, &cluster);
     if back.is_some() {
         load.fill(1000).await;
     }
     load.drain().await;
-    tell_losses(report, &load);
+    report_losses(report, &load);
     Ok(())
 }
 
@@ -213,15 +213,15 @@ pub async fn fill_one(disk_mib: u64, body_bytes: usize) -> anyhow::Result<()> {
 
 /// Sends until all sends are rejected, and returns the errors. Returns `None` if that never happens.
 async fn send_until_refused(load: &Load) -> Option<Refusals> {
-    let (told, mut tell) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, mut results) = tokio::sync::mpsc::unbounded_channel();
     let mut senders = JoinSet::new();
     for turn in 0..SENDERS {
-        let (load, told) = (load.clone(), told.clone());
+        let (load, sender) = (load.clone(), sender.clone());
         senders.spawn(async move {
             loop {
                 let start = Instant::now();
                 let sent = load.send_batch(turn, BATCH).await;
-                if told.send((sent, start.elapsed())).is_err() {
+                if sender.send((sent, start.elapsed())).is_err() {
                     return;
                 }
             }
@@ -232,7 +232,7 @@ async fn send_until_refused(load: &Load) -> Option<Refusals> {
     let mut accepted = Instant::now();
     // A hanging send produces no result, so the time is also checked between results.
     while accepted.elapsed() < REFUSED_FOR || refusals.words.is_empty() {
-        let next = tokio::time::timeout(PAUSE_AFTER_ERROR, tell.recv()).await;
+        let next = tokio::time::timeout(PAUSE_AFTER_ERROR, results.recv()).await;
         match next {
             Ok(Some((Ok(_), _))) => accepted = Instant::now(),
             Ok(Some((Err(words), took))) => {
@@ -247,12 +247,12 @@ async fn send_until_refused(load: &Load) -> Option<Refusals> {
         }
     }
     // Requests in flight must finish, so that the ledger knows their results.
-    drop(tell);
+    drop(results);
     senders.join_all().await;
     (!refusals.words.is_empty()).then_some(refusals)
 }
 
-fn tell_refusals(args: &FullDiskArgs, report: &mut Report, refusals: Option<&Refusals>) {
+fn report_refusals(args: &FullDiskArgs, report: &mut Report, refusals: Option<&Refusals>) {
     let check = "sends are refused";
     let Some(refusals) = refusals else {
         report.figure(check, "with an SQS error", "no answer at all", false);
@@ -304,7 +304,12 @@ fn processes(cluster: &TestCluster) -> Vec<Option<i32>> {
     status.nodes.iter().map(|node| node.pid).collect()
 }
 
-fn tell_processes(report: &mut Report, when: &str, before: &[Option<i32>], cluster: &TestCluster) {
+fn report_processes(
+    report: &mut Report,
+    when: &str,
+    before: &[Option<i32>],
+    cluster: &TestCluster,
+) {
     let now = processes(cluster);
     let same = before
         .iter()

@@ -250,7 +250,7 @@ impl Load {
 
     /// The counts that the queue reports, if the node responds.
     pub async fn counts(&self, turn: usize) -> Option<Counts> {
-        self.queue(turn).counts_if_told().await
+        self.queue(turn).try_counts().await
     }
 
     /// Chooses the nodes in turn.

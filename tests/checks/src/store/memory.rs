@@ -23,26 +23,26 @@ pub struct MemoryArgs {
 /// Fills a queue on three nodes, drains a tenth of it, and refills it.
 pub async fn run(args: &MemoryArgs, report: &mut Report) {
     let cluster = TestCluster::start();
-    tell_memory(report, "when empty", &of_each_node(&cluster), None);
+    report_memory(report, "when empty", &of_each_node(&cluster), None);
     let load = Load::create(&cluster, "backlog", args.body, &[]).await;
     let took = load.fill(args.messages).await;
     let filled = format!("{:.0} messages/s", rate(args.messages, took));
     report.note("filled", filled);
     cluster.caught_up().await;
     let limit = Some(args.limit);
-    tell_memory(report, "with the backlog", &of_each_node(&cluster), limit);
+    report_memory(report, "with the backlog", &of_each_node(&cluster), limit);
     let tenth = args.messages / 10;
     load.drain_some(tenth).await;
     load.fill(tenth).await;
     cluster.caught_up().await;
     let after = of_each_node(&cluster);
-    tell_memory(report, "after a tenth was replaced", &after, limit);
+    report_memory(report, "after a tenth was replaced", &after, limit);
     let strange = load.ledger.counts().strange;
     report.figure("messages that nobody sent", "0", strange, strange == 0);
 }
 
 /// Reports the memory of each node, with an optional limit in MiB.
-pub fn tell_memory(report: &mut Report, when: &str, nodes: &[Footprint], limit: Option<f64>) {
+pub fn report_memory(report: &mut Report, when: &str, nodes: &[Footprint], limit: Option<f64>) {
     for node in nodes {
         let check = format!("memory of n{} {when}", node.id);
         let resident = mib(node.resident_bytes);

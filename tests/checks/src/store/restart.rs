@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use zonemq_tests::cluster::{Status, TestCluster};
 
 use crate::report::Report;
-use crate::store::backlog::tell_losses;
+use crate::store::backlog::report_losses;
 use crate::store::load::Load;
 
 #[derive(Args, Clone, Debug)]
@@ -27,8 +27,8 @@ pub struct RestartArgs {
 }
 
 /// A node that does not serve within this never will.
-const PATIENCE: Duration = Duration::from_mins(2);
-const ASK_EVERY: Duration = Duration::from_millis(10);
+const TIMEOUT: Duration = Duration::from_mins(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Fills a queue, then kills and starts a follower, the leader, and all nodes at once.
 pub async fn run(args: &RestartArgs, report: &mut Report) {
@@ -52,7 +52,7 @@ pub async fn run(args: &RestartArgs, report: &mut Report) {
     }
     if args.drain {
         load.drain().await;
-        tell_losses(report, &load);
+        report_losses(report, &load);
     }
 }
 
@@ -84,8 +84,8 @@ async fn start(cluster: &TestCluster, load: &Load, nodes: &[u64]) -> Vec<(u64, D
         let (load, turn) = (load.clone(), node_turn(node));
         serving.spawn(async move {
             while !serves(&load, turn).await {
-                assert!(begin.elapsed() < PATIENCE, "n{node} does not serve");
-                tokio::time::sleep(ASK_EVERY).await;
+                assert!(begin.elapsed() < TIMEOUT, "n{node} does not serve");
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             (node, begin.elapsed())
         });
@@ -108,7 +108,7 @@ async fn serves(load: &Load, turn: usize) -> bool {
     let Ok(Ok(received)) = tokio::time::timeout(Duration::from_secs(1), receive).await else {
         return false;
     };
-    !received.messages().is_empty() && queue.counts_if_told().await.is_some()
+    !received.messages().is_empty() && queue.try_counts().await.is_some()
 }
 
 /// Whether all nodes answer.

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use zonemq_tests::cluster::TestCluster;
 
 /// Metrics whose names contain one of these change during such work.
-const TELLING: [&str; 3] = ["snapshot_index", "checkpoint", "compact"];
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const METRIC_NAMES: [&str; 3] = ["snapshot_index", "checkpoint", "compact"];
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Polls until it is dropped, and records each time at which such a metric changed.
 pub async fn watch(cluster: &TestCluster, mut seen: impl FnMut(Instant)) {
@@ -22,7 +22,7 @@ pub async fn watch(cluster: &TestCluster, mut seen: impl FnMut(Instant)) {
             let Ok(text) = answer.text().await else {
                 continue;
             };
-            let now = telling(&text);
+            let now = relevant_lines(&text);
             if before
                 .insert(*node, now.clone())
                 .is_some_and(|old| old != now)
@@ -30,15 +30,15 @@ pub async fn watch(cluster: &TestCluster, mut seen: impl FnMut(Instant)) {
                 seen(Instant::now());
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// The lines of a node's metrics that show such work.
-fn telling(metrics: &str) -> Vec<String> {
+fn relevant_lines(metrics: &str) -> Vec<String> {
     let lines = metrics.lines().filter(|line| {
         let name = line.split(['{', ' ']).next().unwrap_or_default();
-        !line.starts_with('#') && TELLING.iter().any(|telling| name.contains(telling))
+        !line.starts_with('#') && METRIC_NAMES.iter().any(|part| name.contains(part))
     });
     lines.map(str::to_owned).collect()
 }
@@ -53,7 +53,7 @@ mod tests {
             zonemq_raft_snapshot_index{group=\"0\"} 7\n\
             zonemq_raft_term{group=\"0\"} 1\n\
             zonemq_compacted_bytes_total 5\n";
-        let seen = telling(metrics);
+        let seen = relevant_lines(metrics);
         assert_eq!(seen.len(), 2, "{seen:?}");
     }
 }

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use zonemq_tests::cluster::TestCluster;
 
 use crate::report::{Report, mib};
-use crate::store::backlog::tell_losses;
+use crate::store::backlog::report_losses;
 use crate::store::footprint::{Footprint, of_each_node};
 use crate::store::load::{self, BATCH, Load, PAUSE_AFTER_ERROR};
 use crate::store::restart::all_answer;
@@ -65,13 +65,13 @@ pub async fn run(args: &SoakArgs, report: &mut Report) {
     for id in 1..=3 {
         let of_node: Vec<Footprint> = samples.iter().filter(|it| it.id == id).copied().collect();
         let memory = |it: &Footprint| it.resident_bytes;
-        tell_growth(args, report, &format!("memory of n{id}"), &of_node, memory);
+        report_growth(args, report, &format!("memory of n{id}"), &of_node, memory);
         let disk = |it: &Footprint| it.disk_bytes;
-        tell_growth(args, report, &format!("disk of n{id}"), &of_node, disk);
+        report_growth(args, report, &format!("disk of n{id}"), &of_node, disk);
     }
     cluster.caught_up().await;
     load.drain().await;
-    tell_losses(report, &load);
+    report_losses(report, &load);
 }
 
 /// Starts clients that send below the target backlog and delete above it. Within 5 % of it, they choose at random.
@@ -152,7 +152,7 @@ async fn look(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> Vec<Footp
 }
 
 /// Compares the mean of the last third of the samples with that of the second third.
-fn tell_growth(
+fn report_growth(
     args: &SoakArgs,
     report: &mut Report,
     what: &str,

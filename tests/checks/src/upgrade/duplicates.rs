@@ -66,7 +66,7 @@ impl Duplicates {
         }
     }
 
-    pub fn tell(&self, report: &mut Report) {
+    pub fn report_results(&self, report: &mut Report) {
         let again = self.sent_again;
         report.figure("duplicates that were sent", "some", again, again > 0);
         let twice = self.taken_twice.len();

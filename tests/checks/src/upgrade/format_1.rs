@@ -31,7 +31,7 @@ const LETTERS: usize = 30;
 const WORK: usize = 20;
 /// Twice as long as moving all dead letters takes.
 const MOVED_WITHIN: Duration = Duration::from_mins(1);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// All queues of the cluster.
 struct Queues {
@@ -139,7 +139,7 @@ pub async fn run(args: &Format1Args, report: &mut Report) -> anyhow::Result<()> 
     queue_groups::check_after_upgrade(&cluster, report).await;
     stored.check(&queues.through(&client), report).await;
     duplicates.go_on(&client, "the end").await;
-    duplicates.tell(report);
+    duplicates.report_results(report);
     cluster.down();
     Ok(())
 }
@@ -238,7 +238,7 @@ impl Stored {
         // The move task continues where it stopped.
         let moving = async {
             while queues.letters.counts().await.visible > 0 {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
         let is_over = tokio::time::timeout(MOVED_WITHIN, moving).await.is_ok();

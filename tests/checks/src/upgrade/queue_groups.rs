@@ -7,7 +7,7 @@ use crate::report::Report;
 
 /// Gives an upgraded cluster queue groups, and checks that new queues use them.
 pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
-    cluster.found_queue_groups(6).await;
+    cluster.enable_queue_groups(6).await;
     let clients = cluster.clients_except(0);
     let mut queues = BusyQueues::start(&clients).await;
     queues.acknowledge(20).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::Value;
-use zonemq_tests::client::{connect_as_users_do, create_queue};
+use zonemq_tests::client::{connect_with_retries, create_queue};
 use zonemq_tests::cluster::{NodeStatus, Status, TestCluster};
 use zonemq_tests::drain::{assert_exactly_as_sent, drain};
 use zonemq_tests::queue::Queue;
@@ -36,7 +36,7 @@ const WITH_TOPICS: u64 = 4;
 const RAISED_WITHIN: Duration = Duration::from_mins(1);
 const COMPARED_EVERY: u64 = 8192;
 const COMPARED_WITHIN: Duration = Duration::from_mins(5);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Upgrades a cluster of three nodes under load, then starts one with the earlier release once more.
 pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> {
@@ -44,11 +44,11 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     let url = create_queue(&cluster.client(1), "work").await;
     let nodes = cluster.status().nodes;
     let balancer = Balancer::start(nodes.iter().map(|node| node.api).collect()).await?;
-    let client = connect_as_users_do(balancer.address);
+    let client = connect_with_retries(balancer.address);
     let mut duplicates = Duplicates::begin(&client).await;
     let mut senders = Senders::start(std::slice::from_ref(&client), &url, args.clients);
     senders.acknowledge(args.sends).await;
-    let before = told(&cluster, 1).await;
+    let before = admin_status(&cluster, 1).await;
     let settings = if before["rules"].as_u64() >= Some(WITH_TOPICS) {
         Some(TopicSettings::store(&cluster).await)
     } else {
@@ -67,13 +67,13 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         duplicates.go_on(&client, &upgraded).await;
         if node == NODES[1] {
             // The states of the two releases are compared too.
-            let last = told(&cluster, node).await["last_log_index"].as_u64();
+            let last = admin_status(&cluster, node).await["last_log_index"].as_u64();
             passes_comparison(&cluster, last.unwrap_or_default()).await;
             if let Some(settings) = &settings {
                 settings.check_beside_earlier_nodes(&cluster, report).await;
             }
         }
-        let rules = told(&cluster, node).await["rules"].clone();
+        let rules = admin_status(&cluster, node).await["rules"].clone();
         report.note(&format!("n{node} is upgraded; rules in force"), rules);
     }
     let mut differ = 0;
@@ -97,7 +97,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     );
     duplicates.go_on(&client, "the new rules").await;
     duplicates.go_on(&client, "the end").await;
-    duplicates.tell(report);
+    duplicates.report_results(report);
     let since = raised_at.unwrap_or_default();
     let hashes = compared_after(&cluster, since).await;
     let are_equal = hashes.windows(2).all(|pair| pair[0] == pair[1]);
@@ -162,17 +162,17 @@ async fn raised(cluster: &TestCluster, before: &Value) -> Option<u64> {
     while Instant::now() < until {
         let mut last = None;
         for node in NODES {
-            let told = told(cluster, node).await;
-            if told["rules"] == *before {
+            let response = admin_status(cluster, node).await;
+            if response["rules"] == *before {
                 last = None;
                 break;
             }
-            last = last.max(told["last_log_index"].as_u64());
+            last = last.max(response["last_log_index"].as_u64());
         }
         if last.is_some() {
             return last;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     None
 }
@@ -183,10 +183,10 @@ async fn compared_after(cluster: &TestCluster, index: u64) -> Vec<String> {
     loop {
         let mut compared = Vec::new();
         for node in NODES {
-            let told = told(cluster, node).await;
+            let response = admin_status(cluster, node).await;
             compared.push((
-                told["compared_index"].as_u64(),
-                told["compared_hash"].to_string(),
+                response["compared_index"].as_u64(),
+                response["compared_hash"].to_string(),
             ));
         }
         let (first, _) = compared[0];
@@ -197,7 +197,7 @@ async fn compared_after(cluster: &TestCluster, index: u64) -> Vec<String> {
             Instant::now() < until,
             "states are not compared: {compared:?}"
         );
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -227,12 +227,12 @@ async fn passes_comparison(cluster: &TestCluster, last: u64) {
             Instant::now() < until,
             "the log does not grow to entry {next}"
         );
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn told(cluster: &TestCluster, node: u64) -> Value {
+async fn admin_status(cluster: &TestCluster, node: u64) -> Value {
     let answer = reqwest::get(format!("http://{}/admin/status", cluster.api(node))).await;
-    let told = answer.expect("the node answers").json().await;
-    told.expect("its status is JSON")
+    let response = answer.expect("the node answers").json().await;
+    response.expect("its status is JSON")
 }

@@ -1,7 +1,7 @@
 //! The short form of the standard set: it says nothing of speed, but that all of it can be measured.
 
 use zonemq_checks::speed;
-use zonemq_checks::speed::cases::{Scale, backlogs, beside_the_yardstick, idle};
+use zonemq_checks::speed::cases::{Scale, backlogs, compared_with_reference, idle};
 use zonemq_checks::speed::figures::figures;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -12,7 +12,11 @@ async fn every_benchmark_case_runs_without_errors_and_yields_a_result() {
     let mut runs = speed::run(&scale, checks, folder.path())
         .await
         .expect("it runs");
-    let cases = [beside_the_yardstick(&scale), backlogs(&scale), idle(&scale)];
+    let cases = [
+        compared_with_reference(&scale),
+        backlogs(&scale),
+        idle(&scale),
+    ];
     for case in cases.iter().flatten() {
         let measured = runs.iter().filter(|run| run.case == case.name);
         assert!(measured.count() >= 1, "{} was not measured", case.name);
@@ -25,9 +29,9 @@ async fn every_benchmark_case_runs_without_errors_and_yields_a_result() {
     // the figures of all other runs are still checked.
     let valid = runs
         .iter()
-        .find(|run| !run.is_marred() && run.results.send.is_some());
+        .find(|run| !run.is_invalid() && run.results.send.is_some());
     let substitute = valid.expect("a valid run of sends").results.clone();
-    for run in runs.iter_mut().filter(|run| run.is_marred()) {
+    for run in runs.iter_mut().filter(|run| run.is_invalid()) {
         run.leader_stayed = true;
         run.results = substitute.clone();
     }

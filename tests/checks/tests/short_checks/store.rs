@@ -136,11 +136,11 @@ fn damage_a_body(path: &Path) -> usize {
 }
 
 /// What `zonemq check-store` says of a folder, and its exit code.
-fn checked(folder: &Path) -> (String, Option<i32>) {
+fn check_store(folder: &Path) -> (String, Option<i32>) {
     let output = binary::run(&["check-store", &folder.display().to_string()]);
-    let mut said = String::from_utf8_lossy(&output.stdout).into_owned();
-    said += &String::from_utf8_lossy(&output.stderr);
-    (said, output.status.code())
+    let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
+    text += &String::from_utf8_lossy(&output.stderr);
+    (text, output.status.code())
 }
 
 /// All files of a folder with their bytes.
@@ -177,19 +177,19 @@ async fn check_store_counts_messages_and_detects_corruption_without_writing() {
     // Not what was acknowledged: a send that timed out may have been carried out all the same.
     let held = load.counts(0).await.expect("a living queue").visible;
     let held = format!("messages  {}, ", indicatif::HumanCount(held));
-    let (said, code) = checked(&cluster.node_folder(1));
-    assert!(said.contains("is running (process"), "{said}");
+    let (text, code) = check_store(&cluster.node_folder(1));
+    assert!(text.contains("is running (process"), "{text}");
     assert_eq!(code, Some(2));
 
     cluster.down();
     let before = contents_of(&cluster.data());
-    let (said, code) = checked(&cluster.data());
-    assert_eq!(code, Some(0), "{said}");
+    let (text, code) = check_store(&cluster.data());
+    assert_eq!(code, Some(0), "{text}");
     let member = format!("members   1=a@{api}/", api = cluster.api(1));
     for words in ["node n1 of zone a", member.as_str(), held.as_str()] {
-        assert!(said.contains(words), "{words}: {said}");
+        assert!(text.contains(words), "{words}: {text}");
     }
-    assert_eq!(said.matches("intact: ").count(), 3, "{said}");
+    assert_eq!(text.matches("intact: ").count(), 3, "{text}");
     assert!(
         contents_of(&cluster.data()) == before,
         "files were changed by a check"
@@ -200,9 +200,9 @@ async fn check_store_counts_messages_and_detects_corruption_without_writing() {
 fn finds_each_kind_of_damage(folder: &Path, log: &[PathBuf]) {
     let snapshot = folder.join("store/snapshots/group-0.snapshot");
     let finds = |what: &str, words: &str| {
-        let (said, code) = checked(folder);
-        assert_eq!(code, Some(1), "{what}: {said}");
-        assert!(said.contains(words), "{what}: {said}");
+        let (text, code) = check_store(folder);
+        assert_eq!(code, Some(1), "{what}: {text}");
+        assert!(text.contains(words), "{what}: {text}");
     };
     let restored = |path: &Path, change: &dyn Fn(&Path), what: &str, words: &str| {
         let whole = std::fs::read(path).expect("readable");
@@ -233,14 +233,14 @@ fn finds_each_kind_of_damage(folder: &Path, log: &[PathBuf]) {
     let remove = |path: &Path| std::fs::remove_file(path).expect("removed");
     restored(&snapshot, &remove, "no snapshot", "it is missing");
     restored(&log[1], &remove, "no segment", "is missing");
-    let (said, code) = checked(folder);
-    assert_eq!(code, Some(0), "{said}");
+    let (text, code) = check_store(folder);
+    assert_eq!(code, Some(0), "{text}");
 }
 
 #[test]
 fn check_store_rejects_a_folder_without_node_data() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (said, code) = checked(folder.path());
-    assert!(said.contains("neither a node nor a cluster"), "{said}");
+    let (text, code) = check_store(folder.path());
+    assert!(text.contains("neither a node nor a cluster"), "{text}");
     assert_eq!(code, Some(2));
 }

@@ -63,11 +63,11 @@ const SENDS: &str = "sends, 64 clients: rate / yardstick";
 /// Three rounds, in each of which the machine is twice as fast as before.
 fn three_rounds() -> Vec<Run> {
     vec![
-        run(0, YARDSTICK_SEND_64, 100.0),
+        run(0, REFERENCE_SEND_64, 100.0),
         run(0, SEND_64, 70.0),
-        run(1, YARDSTICK_SEND_64, 200.0),
+        run(1, REFERENCE_SEND_64, 200.0),
         run(1, SEND_64, 100.0),
-        run(2, YARDSTICK_SEND_64, 400.0),
+        run(2, REFERENCE_SEND_64, 400.0),
         run(2, SEND_64, 360.0),
     ]
 }
@@ -96,7 +96,7 @@ fn target_without_a_measurement_is_missed() {
         assert_eq!((figure.median, figure.holds), (None, false), "{figure:?}");
     }
     // A ratio to zero is no result either.
-    let runs = [run(0, YARDSTICK_SEND_64, 0.0), run(0, SEND_64, 10.0)];
+    let runs = [run(0, REFERENCE_SEND_64, 0.0), run(0, SEND_64, 10.0)];
     assert_eq!(figure(&runs, SENDS).median, None);
 }
 

@@ -70,14 +70,14 @@ enum Cluster {
 }
 
 /// All running clusters, which stop when this is dropped.
-pub(crate) struct Stage {
+pub(crate) struct Brokers {
     /// The first is zonemq.
     pub(crate) subjects: Vec<Subject>,
     clusters: Vec<Cluster>,
     body: Vec<u8>,
 }
 
-impl Stage {
+impl Brokers {
     /// Starts all of them, with their files in this folder.
     pub(crate) async fn start(
         scale: &Scale,
@@ -85,14 +85,14 @@ impl Stage {
         nats_program: &Path,
         revision: &str,
         folder: &Path,
-    ) -> anyhow::Result<Stage> {
-        let mut stage = Stage {
+    ) -> anyhow::Result<Brokers> {
+        let mut brokers = Brokers {
             subjects: Vec::new(),
             clusters: Vec::new(),
             body: vec![b'x'; scale.body_bytes],
         };
         let zonemq = Zonemq::start(&folder.join("zonemq"));
-        stage.add(
+        brokers.add(
             Cluster::Zonemq(zonemq),
             format!("zonemq {revision}"),
             Durability::OnDisk,
@@ -101,7 +101,7 @@ impl Stage {
 
         let connections = scale.rabbitmq_connections;
         let rabbitmq = RabbitMq::start(tools, &folder.join("rabbitmq"), connections).await?;
-        stage.add(
+        brokers.add(
             Cluster::RabbitMq(rabbitmq),
             format!("RabbitMQ {}, quorum queue", rabbitmq::version(tools)?),
             Durability::OnDisk,
@@ -115,14 +115,14 @@ impl Stage {
             ("", "default settings", Durability::InPageCache),
         ] {
             let nats = Nats::start(nats_program, settings, &folder.join(name), connections).await?;
-            stage.add(
+            brokers.add(
                 Cluster::Nats(nats),
                 format!("NATS {version}, R3, {name}"),
                 durability,
                 format!("connections, shared by all clients: {connections}"),
             );
         }
-        Ok(stage)
+        Ok(brokers)
     }
 
     fn add(&mut self, cluster: Cluster, name: String, durability: Durability, clients: String) {

@@ -8,21 +8,21 @@ use tokio::time::timeout;
 
 use crate::cluster::TestCluster;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An open stream of `/console/events`.
-pub struct Pictures {
+pub struct ClusterViews {
     answer: Response,
     part: String,
 }
 
-impl Pictures {
+impl ClusterViews {
     /// Opens the stream of a node.
-    pub async fn of(cluster: &TestCluster, id: u64) -> Pictures {
+    pub async fn of(cluster: &TestCluster, id: u64) -> ClusterViews {
         let answer = reqwest::get(format!("http://{}/console/events", cluster.api(id))).await;
         let answer = answer.expect("the node answers");
         assert_eq!(answer.status(), 200);
-        Pictures {
+        ClusterViews {
             answer,
             part: String::new(),
         }
@@ -36,7 +36,7 @@ impl Pictures {
                 let data = event.strip_prefix("data: ").expect("one line of data");
                 return serde_json::from_str(data).expect("it is JSON");
             }
-            let chunk = timeout(PATIENCE, self.answer.chunk()).await;
+            let chunk = timeout(TIMEOUT, self.answer.chunk()).await;
             let chunk = chunk.expect("in time").expect("no error").expect("no end");
             let text = std::str::from_utf8(&chunk).expect("names and numbers are ASCII here");
             self.part.push_str(text);
@@ -44,16 +44,16 @@ impl Pictures {
     }
 
     /// Waits for the first view that meets the condition.
-    pub async fn until(&mut self, what: &str, is_so: impl Fn(&Value) -> bool) -> Value {
-        let deadline = Instant::now() + PATIENCE;
+    pub async fn until(&mut self, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
-            let picture = self.next().await;
-            if is_so(&picture) {
-                return picture;
+            let view = self.next().await;
+            if condition(&view) {
+                return view;
             }
             assert!(
                 Instant::now() < deadline,
-                "not within the time: {what}: {picture:#}"
+                "not within the time: {what}: {view:#}"
             );
         }
     }

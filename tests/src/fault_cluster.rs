@@ -6,17 +6,17 @@ use aws_sdk_sqs::Client;
 use aws_sdk_sqs::error::DisplayErrorContext;
 use serde_json::Value;
 
-use crate::client::{connect_for, create_queue};
+use crate::client::{connect_with_timeout, create_queue};
 use crate::cluster::{Status, TestCluster};
 
 /// Longer than an undisturbed send, and than the server's request timeout.
-pub const PROMPT: Duration = Duration::from_secs(4);
+pub const SHORT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A little longer than it takes to give up a connection that loses data.
-pub const SOON: Duration = Duration::from_secs(10);
-const ASK_EVERY: Duration = Duration::from_millis(20);
+pub const LONG_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A cluster with one queue, whose requests wait 2 s for a majority.
-pub struct FaultSite {
+pub struct FaultCluster {
     pub cluster: TestCluster,
     /// The URL of the queue.
     pub url: String,
@@ -26,14 +26,14 @@ pub struct FaultSite {
     pub followers: [u64; 2],
 }
 
-impl FaultSite {
+impl FaultCluster {
     /// Starts the cluster, and waits until all nodes have caught up.
-    pub async fn new() -> FaultSite {
+    pub async fn new() -> FaultCluster {
         let cluster = TestCluster::start_with(&["--request-timeout", "2s"]);
         let url = create_queue(&cluster.client(1), "work").await;
         let status = cluster.caught_up().await;
         let leader = status.leader().expect("a leader").id;
-        FaultSite {
+        FaultCluster {
             cluster,
             url,
             leader,
@@ -42,13 +42,13 @@ impl FaultSite {
     }
 
     /// A client of a node, with a timeout for each request.
-    pub fn client(&self, id: u64, patience: Duration) -> Client {
-        connect_for(self.cluster.api(id), patience)
+    pub fn client(&self, id: u64, timeout: Duration) -> Client {
+        connect_with_timeout(self.cluster.api(id), timeout)
     }
 
     /// Sends one message through a node, and returns the latency or the error.
-    pub async fn send(&self, through: u64, patience: Duration) -> Result<Duration, String> {
-        let client = self.client(through, patience);
+    pub async fn send(&self, through: u64, timeout: Duration) -> Result<Duration, String> {
+        let client = self.client(through, timeout);
         let began = Instant::now();
         let request = client.send_message().queue_url(&self.url);
         let sent = request.message_body("m").send().await;
@@ -59,9 +59,9 @@ impl FaultSite {
     /// The sorted latencies of this many successful sends through a node.
     pub async fn sends(&self, through: u64, count: usize) -> Vec<Duration> {
         let mut took = Vec::new();
-        let until = Instant::now() + 6 * SOON;
+        let until = Instant::now() + 6 * LONG_TIMEOUT;
         while took.len() < count {
-            match self.send(through, SOON).await {
+            match self.send(through, LONG_TIMEOUT).await {
                 Ok(time) => took.push(time),
                 // An election may take longer than a request waits.
                 Err(why) => assert!(Instant::now() < until, "{why}"),
@@ -72,40 +72,41 @@ impl FaultSite {
     }
 
     /// Waits until a send through this node is acknowledged.
-    pub async fn serves_again(&self, through: u64) {
-        let until = Instant::now() + SOON;
-        while let Err(why) = self.send(through, PROMPT).await {
+    pub async fn wait_until_serving(&self, through: u64) {
+        let until = Instant::now() + LONG_TIMEOUT;
+        while let Err(why) = self.send(through, SHORT_TIMEOUT).await {
             assert!(Instant::now() < until, "n{through} does not serve: {why}");
         }
     }
 
     /// Waits until all nodes have caught up and accept sends.
-    pub async fn wait_until_whole(&self) {
+    pub async fn wait_until_recovered(&self) {
         let wait = self.cluster.wait_until("whole", Status::all_caught_up);
         wait.await;
         for id in 1..=3 {
-            self.serves_again(id).await;
+            self.wait_until_serving(id).await;
         }
     }
 
     /// Waits until no fault is active.
-    pub async fn wait_until_nothing_is_broken(&self) {
-        let until = Instant::now() + SOON;
-        while self.cluster.told("status")["faults"] != Value::Array(vec![]) {
+    pub async fn wait_until_no_faults(&self) {
+        let until = Instant::now() + LONG_TIMEOUT;
+        while self.cluster.fault_json("status")["faults"] != Value::Array(vec![]) {
             assert!(Instant::now() < until, "something stays broken");
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Removes a fault, given the JSON of its injection.
-    pub fn undo(&self, told: &Value) {
-        self.cluster.told(&format!("undo {}", told["number"]));
+    pub fn undo(&self, fault: &Value) {
+        self.cluster
+            .fault_json(&format!("undo {}", fault["number"]));
     }
 
     /// Sends through the leader, and asserts that this node does not apply the messages.
-    pub async fn leaves_behind(&self, node: u64) {
+    pub async fn assert_not_replicated_to(&self, node: u64) {
         for _ in 0..3 {
-            let sent = self.send(self.leader, SOON).await;
+            let sent = self.send(self.leader, LONG_TIMEOUT).await;
             sent.expect("it is acknowledged");
         }
         let status = self.cluster.status();
@@ -124,9 +125,9 @@ fn all_but(leader: u64) -> [u64; 2] {
 }
 
 /// Asserts that the observed effect of a fault matches its prediction.
-pub fn assert_expected(told: &Value) {
-    assert_eq!(told["observation"]["as_expected"], true, "{told:#}");
-    println!("{}: {}", told["fault"], told["observation"]);
+pub fn assert_expected(fault: &Value) {
+    assert_eq!(fault["observation"]["as_expected"], true, "{fault:#}");
+    println!("{}: {}", fault["fault"], fault["observation"]);
 }
 
 /// Asserts that a send failed with status 503.

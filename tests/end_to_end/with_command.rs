@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use zonemq_tests::binary;
 
 const GONE_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// `zonemq with`, using this folder for its temporary files.
 fn with(temporary: &Path, arguments: &[&str]) -> Command {
@@ -32,7 +32,7 @@ fn is_empty(folder: &Path) -> bool {
     files.next().is_none()
 }
 
-fn said(output: &Output) -> String {
+fn stdout_of(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
@@ -46,11 +46,11 @@ fn wrapped_command_gets_the_sdk_variables_and_its_exit_code_is_returned() {
     let output = command.output();
     let output = output.expect("it runs");
     assert_eq!(output.status.code(), Some(7), "{output:?}");
-    let told = said(&output);
-    assert!(told.starts_with("http://127.0.0.1:"), "{told}");
+    let stdout = stdout_of(&output);
+    assert!(stdout.starts_with("http://127.0.0.1:"), "{stdout}");
     assert!(
-        told.ends_with(" us-east-1\n"),
-        "nothing leads elsewhere: {told}"
+        stdout.ends_with(" us-east-1\n"),
+        "nothing leads elsewhere: {stdout}"
     );
     assert!(is_empty(temporary.path()));
 }
@@ -62,9 +62,12 @@ fn only_the_sqs_and_sns_endpoint_variables_are_replaced() {
     let mut command = with(temporary.path(), &["--", "printenv"]);
     command.args(&names);
     command.envs(names.iter().map(|name| (name, "http://other")));
-    let told = said(&command.output().expect("it runs"));
-    let stays: Vec<bool> = told.lines().map(|value| value == "http://other").collect();
-    assert_eq!(stays, [true, true, false, false], "{told}");
+    let stdout = stdout_of(&command.output().expect("it runs"));
+    let stays: Vec<bool> = stdout
+        .lines()
+        .map(|value| value == "http://other")
+        .collect();
+    assert_eq!(stays, [true, true, false, false], "{stdout}");
 }
 
 #[test]
@@ -90,10 +93,10 @@ fn temporary_cluster_is_removed_when_its_parent_process_is_killed() {
     // The command ends with its input, which this test holds.
     let mut running = with.stdin(Stdio::piped()).spawn().expect("it runs");
     let until = Instant::now() + GONE_WITHIN;
-    let wait = |is_so: &dyn Fn() -> bool| {
-        while !is_so() {
+    let wait = |condition: &dyn Fn() -> bool| {
+        while !condition() {
             assert!(Instant::now() < until, "not within {GONE_WITHIN:?}");
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     };
     wait(&|| !is_empty(temporary.path()));
@@ -117,8 +120,8 @@ fn queues_from_a_queue_file_exist_before_the_command_starts() {
     let output = with(temporary.path(), &arguments)
         .output()
         .expect("it runs");
-    let told: serde_json::Value = serde_json::from_str(&said(&output)).expect("JSON");
-    let queues = told["queues"].as_array().into_iter().flatten();
+    let json: serde_json::Value = serde_json::from_str(&stdout_of(&output)).expect("JSON");
+    let queues = json["queues"].as_array().into_iter().flatten();
     let names: Vec<_> = queues.map(|queue| queue["name"].clone()).collect();
     assert_eq!(names, ["failed", "orders"]);
 }

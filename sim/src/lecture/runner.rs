@@ -50,7 +50,7 @@ enum Task {
 type Order = (Task, oneshot::Sender<Result<ClientNotes, String>>);
 
 /// The cluster of a lesson, with notes on its state.
-pub(super) struct Classroom {
+pub(super) struct LessonRunner {
     pub(super) cluster: Cluster,
     orders: mpsc::UnboundedSender<Order>,
     pub(super) notes: Notes,
@@ -61,7 +61,7 @@ pub(super) struct Classroom {
     observer: Observer,
 }
 
-impl Scripted for Classroom {
+impl Scripted for LessonRunner {
     fn now(&self) -> Duration {
         self.cluster.now()
     }
@@ -80,9 +80,9 @@ impl Scripted for Classroom {
     }
 }
 
-impl Classroom {
+impl LessonRunner {
     /// Starts a cluster, and creates the queues of the lesson.
-    pub(super) fn enter(lesson: &Lesson, observer: Observer) -> anyhow::Result<Classroom> {
+    pub(super) fn enter(lesson: &Lesson, observer: Observer) -> anyhow::Result<LessonRunner> {
         run::watch_panics();
         let sim = run::simulation(SEED);
         let (size, store) = (Size::default(), Store::default());
@@ -108,7 +108,7 @@ impl Classroom {
             serve(client, network, waiting).await;
             Ok(())
         });
-        let mut room = Classroom {
+        let mut runner = LessonRunner {
             cluster,
             orders,
             notes: Notes::default(),
@@ -116,13 +116,13 @@ impl Classroom {
             removed: Vec::new(),
             observer,
         };
-        room.pass(QUIET_AFTER)?;
-        room.look(&Check::Converged)?;
-        room.notes.note_leader(&room.views());
-        let contacts = room.contacts()?;
-        room.ask(Task::Create(lesson.queues, contacts.former.1))?;
-        room.pass(PAUSE)?;
-        Ok(room)
+        runner.pass(QUIET_AFTER)?;
+        runner.look(&Check::Converged)?;
+        runner.notes.note_leader(&runner.views());
+        let contacts = runner.contacts()?;
+        runner.ask(Task::Create(lesson.queues, contacts.former.1))?;
+        runner.pass(PAUSE)?;
+        Ok(runner)
     }
 
     /// Carries out a step, and returns its recording. Fails if it has not shown what it should.

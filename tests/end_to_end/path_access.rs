@@ -41,7 +41,7 @@ pub(crate) async fn proxy_to(node: SocketAddr) -> SocketAddr {
 }
 
 /// The headers of a browser that has logged in with the link from `zonemq console`.
-pub(crate) async fn console_of(cluster: &TestCluster, node: SocketAddr) -> HeaderMap {
+pub(crate) async fn console_session(cluster: &TestCluster, node: SocketAddr) -> HeaderMap {
     let link = cluster.stdout(&["console"]).trim().to_owned();
     let browser = Client::builder().redirect(reqwest::redirect::Policy::none());
     let browser = browser.build().expect("a client");
@@ -72,7 +72,7 @@ async fn admin_paths_require_the_operator_when_auth_is_on() {
     let cluster = TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let node = cluster.api(1);
     let proxy = proxy_to(node).await;
-    let console = console_of(&cluster, node).await;
+    let console = console_session(&cluster, node).await;
     let http = Client::new();
     let ask = async |at: SocketAddr, method: Method, path: &str, headers: HeaderMap| {
         let asked = http.request(method, format!("http://{at}{}", example(path)));
@@ -198,8 +198,8 @@ async fn commands_use_the_given_endpoint_and_sign_with_the_cluster_key() {
         &["trace", "--correlation", "a"],
         &["fault", "status"],
     ] {
-        let told = binary::run(&[words, &["--endpoint", &endpoint]].concat());
-        assert!(told.status.success(), "{words:?}: {told:?}");
+        let output = binary::run(&[words, &["--endpoint", &endpoint]].concat());
+        assert!(output.status.success(), "{words:?}: {output:?}");
     }
     let refused = reqwest::get(format!("{endpoint}/admin/log")).await;
     assert_eq!(refused.expect("an answer").status(), 403);

@@ -11,7 +11,7 @@ use zonemq_raft::{DiskCheck, GroupStatus};
 use zonemq_scenario::{Size, Store};
 use zonemq_sim_determinism as determinism;
 
-use super::story::{Chapter, Story};
+use super::setup::{SetupHandle, Step};
 use crate::builds::Builds;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::invariants::Invariants;
@@ -37,9 +37,9 @@ const STORE: Store = Store {
 };
 
 /// The state of the simulation.
-pub(super) struct Scene {
+pub(super) struct Fixture {
     pub(super) cluster: Cluster,
-    pub(super) story: Story,
+    pub(super) setup: SetupHandle,
     pub(super) invariants: Invariants,
     observer: Observer,
     /// The node whose data is damaged.
@@ -55,7 +55,7 @@ pub(super) struct Scene {
     steps: u64,
 }
 
-impl Scripted for Scene {
+impl Scripted for Fixture {
     fn now(&self) -> Duration {
         self.cluster.now()
     }
@@ -87,9 +87,9 @@ impl Scripted for Scene {
     }
 }
 
-impl Scene {
+impl Fixture {
     /// Runs all steps of the setup with an election between them, and kills the node.
-    pub(super) fn play(node: &str, seed: u64, observer: Observer) -> anyhow::Result<Scene> {
+    pub(super) fn play(node: &str, seed: u64, observer: Observer) -> anyhow::Result<Fixture> {
         run::watch_panics();
         let (sim, size) = (run::simulation(seed), Size::default());
         let mut cluster =
@@ -98,10 +98,10 @@ impl Scene {
             .indexes()
             .find(|index| cluster.host(*index).name == node)
             .with_context(|| format!("there is no node {node}: say n1, n2 or n3"))?;
-        let story = Story::start(&mut cluster, seed);
-        let mut scene = Scene {
+        let setup = SetupHandle::start(&mut cluster, seed);
+        let mut fixture = Fixture {
             cluster,
-            story,
+            setup,
             invariants: Invariants::default(),
             observer,
             damaged,
@@ -111,42 +111,37 @@ impl Scene {
             refusals: Vec::new(),
             steps: 0,
         };
-        let chapters = [
-            Chapter::First,
-            Chapter::Second,
-            Chapter::Third,
-            Chapter::Fourth,
-        ];
-        for chapter in chapters {
-            scene.settle()?;
-            scene.story.begin(chapter);
-            if !scene.until(TIMEOUT, |scene| scene.story.is_done(chapter))? {
-                bail!("the client does not come to the end of {chapter:?}");
+        let steps = [Step::First, Step::Second, Step::Third, Step::Fourth];
+        for step in steps {
+            fixture.settle()?;
+            fixture.setup.begin(step);
+            if !fixture.until(TIMEOUT, |fixture| fixture.setup.is_done(step))? {
+                bail!("the client does not come to the end of {step:?}");
             }
-            scene.pass(SETTLE_TIME)?;
-            if chapter != Chapter::Fourth {
-                scene.depose_leader()?;
+            fixture.pass(SETTLE_TIME)?;
+            if step != Step::Fourth {
+                fixture.depose_leader()?;
             }
         }
-        scene.settle()?;
-        let group = scene.cluster.group(damaged).context("the node is down")?;
-        scene.before = Some(group.status());
-        scene.whole = scene
+        fixture.settle()?;
+        let group = fixture.cluster.group(damaged).context("the node is down")?;
+        fixture.before = Some(group.status());
+        fixture.whole = fixture
             .inspect(damaged)?
             .context("the disk does not answer")?;
-        scene.cluster.crash(damaged, Crash::Process);
+        fixture.cluster.crash(damaged, Crash::Process);
         // The others continue, so there is a leader when the node restarts.
-        let leads = |scene: &Scene| scene.cluster.leader().is_some();
-        if !scene.until(TIMEOUT, leads)? {
+        let leads = |fixture: &Fixture| fixture.cluster.leader().is_some();
+        if !fixture.until(TIMEOUT, leads)? {
             bail!("there is no leader without the node");
         }
-        scene.pass(SETTLE_TIME)?;
-        Ok(scene)
+        fixture.pass(SETTLE_TIME)?;
+        Ok(fixture)
     }
 
     /// Waits until all nodes follow a leader and have applied all committed entries.
     pub(super) fn settle(&mut self) -> anyhow::Result<()> {
-        let is_settled = |scene: &Scene| scene.cluster.is_settled(&BTreeSet::new());
+        let is_settled = |fixture: &Fixture| fixture.cluster.is_settled(&BTreeSet::new());
         if self.until(TIMEOUT, is_settled)? {
             return Ok(());
         }
@@ -160,7 +155,7 @@ impl Scene {
     pub(super) fn depose_leader(&mut self) -> anyhow::Result<()> {
         let leader = self.cluster.leader().context("nobody leads")?;
         self.cluster.crash(leader, Crash::Process);
-        if !self.until(TIMEOUT, |scene| scene.cluster.leader().is_some())? {
+        if !self.until(TIMEOUT, |fixture| fixture.cluster.leader().is_some())? {
             bail!("nobody is elected: {}", self.cluster.describe_positions());
         }
         self.cluster.restart(leader);

@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 /// The current task of the client, set by the simulator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Chapter {
+pub(super) enum Step {
     /// Creates the queues, sends messages, and deletes most of them, so that there are sparse segments.
     First,
     /// Sends to both queues, and deletes some messages.
@@ -35,24 +35,24 @@ pub(super) enum Chapter {
 }
 
 /// The simulator's handle to the client.
-pub(super) struct Story {
+pub(super) struct SetupHandle {
     pub(super) recorder: Recorder,
-    chapter: watch::Sender<Option<Chapter>>,
-    done: watch::Receiver<Option<Chapter>>,
+    step: watch::Sender<Option<Step>>,
+    done: watch::Receiver<Option<Step>>,
 }
 
-impl Story {
+impl SetupHandle {
     /// Starts the client on its host, where it waits for its first step.
-    pub(super) fn start(cluster: &mut Cluster, seed: u64) -> Story {
+    pub(super) fn start(cluster: &mut Cluster, seed: u64) -> SetupHandle {
         let recorder = workload::recorder();
-        let (chapter, chapters) = watch::channel(None);
-        let (tells, done) = watch::channel(None);
+        let (step, steps) = watch::channel(None);
+        let (finished, done) = watch::channel(None);
         let nodes: Vec<_> = cluster.hosts.iter().map(|host| host.api).collect();
         // This phase never ends, and all calls are permitted.
         let (_, phases) = watch::channel(Phase::Work);
         if let [host] = cluster.clients().to_vec().as_slice() {
             let network = SimNetwork::new(&cluster.fabric, host.ip);
-            let teller = Teller {
+            let client = SetupClient {
                 client: RecordedClient {
                     client: Client::new(network, nodes, 0, None),
                     name: host.name.clone(),
@@ -64,25 +64,25 @@ impl Story {
                 number: 0,
             };
             cluster.sim.client(host.name.as_str(), async move {
-                teller.tell(chapters, tells).await;
+                client.run(steps, finished).await;
                 Ok(())
             });
         }
-        Story {
+        SetupHandle {
             recorder,
-            chapter,
+            step,
             done,
         }
     }
 
     /// Starts a step.
-    pub(super) fn begin(&self, chapter: Chapter) {
-        self.chapter.send_replace(Some(chapter));
+    pub(super) fn begin(&self, step: Step) {
+        self.step.send_replace(Some(step));
     }
 
     /// Whether the client has finished this step.
-    pub(super) fn is_done(&self, chapter: Chapter) -> bool {
-        *self.done.borrow() == Some(chapter)
+    pub(super) fn is_done(&self, step: Step) -> bool {
+        *self.done.borrow() == Some(step)
     }
 
     /// The queues of the client.
@@ -100,36 +100,36 @@ const ORDERED: &str = "ordered.fifo";
 const LONG: &str = ", as long as what most people would call a message, so that it is most of what \
                     there is of it in the log, and what is said about it is little";
 
-struct Teller {
+struct SetupClient {
     client: RecordedClient<SimNetwork, SimRandom>,
     /// The number of the last message.
     number: u64,
 }
 
-impl Teller {
-    async fn tell(
+impl SetupClient {
+    async fn run(
         mut self,
-        mut chapters: watch::Receiver<Option<Chapter>>,
-        tells: watch::Sender<Option<Chapter>>,
+        mut steps: watch::Receiver<Option<Step>>,
+        finished: watch::Sender<Option<Step>>,
     ) {
-        while chapters.changed().await.is_ok() {
-            let chapter = *chapters.borrow_and_update();
-            match chapter {
+        while steps.changed().await.is_ok() {
+            let step = *steps.borrow_and_update();
+            match step {
                 None => {}
-                Some(Chapter::First) => self.first().await,
-                Some(Chapter::Second) => self.second().await,
-                Some(Chapter::Third) => self.third().await,
-                Some(Chapter::Fourth) => self.fourth().await,
-                Some(Chapter::Drain) => self.drain().await,
+                Some(Step::First) => self.first().await,
+                Some(Step::Second) => self.second().await,
+                Some(Step::Third) => self.third().await,
+                Some(Step::Fourth) => self.fourth().await,
+                Some(Step::Drain) => self.drain().await,
             }
-            tells.send_replace(chapter);
+            finished.send_replace(step);
         }
         // Otherwise, the simulation would end with the client.
         std::future::pending::<()>().await;
     }
 
     async fn first(&mut self) {
-        for (queue, settings) in Story::queues() {
+        for (queue, settings) in SetupHandle::queues() {
             while self.client.create_queue(queue, &settings).await != CallResult::Done {
                 sleep(RETRY_PAUSE).await;
             }
@@ -175,7 +175,7 @@ impl Teller {
     async fn drain(&mut self) {
         let mut quiet_since = Instant::now();
         while quiet_since.elapsed() < QUIET {
-            for (queue, _) in Story::queues() {
+            for (queue, _) in SetupHandle::queues() {
                 let (result, received) = self.client.receive(queue, 10).await;
                 if result != CallResult::Done || !received.is_empty() {
                     quiet_since = Instant::now();
