@@ -28,7 +28,6 @@ node_modules() { # a folder under .tools/, and where its package.json is
         npm ci --prefix "$modules" --ignore-scripts --no-audit --no-fund --loglevel error
         cp "$package/package-lock.json" "$modules/installed.json"
     fi
-    export NODE_PATH="$PWD/$modules/node_modules"
 }
 
 debian_packages() { # a folder, and what is unpacked there

@@ -11,24 +11,43 @@ concurrency:
   group: test-${{ github.event.pull_request.number || github.sha }}
   cancel-in-progress: true
 env:
-  # Nothing is built twice here, and nobody opens a debugger.
+  # Nothing is built twice here.
   CARGO_INCREMENTAL: 0
-  CARGO_PROFILE_DEV_DEBUG: "false"
   # The oldest that is supported. A newer one may have new lints, which would fail unrelated changes.
   RUSTUP_TOOLCHAIN: "1.95"
 
 jobs:
   test:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, these are the tier `full`. Suites that need the same build share a job.
+        include:
+          - { name: lint, suites: format clippy linters dependencies rustdoc standalone }
+          - { name: unit, suites: unit }
+          - { name: clusters, suites: end-to-end short-checks }
+          - { name: simulator, suites: simulator instructions }
+          - { name: clients, suites: boto3 node clients packages network }
+          - { name: manual, suites: manual }
+          - { name: browser, suites: browser }
+          - { name: other systems, suites: workflows macos arm, needs_micromamba: true }
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: Swatinem/rust-cache@v2
+        with: { key: "${{ matrix.name }}" }
+      - uses: taiki-e/install-action@v2
+        with: { tool: cargo-nextest }
       - uses: actions/setup-python@v6
         with: { python-version: "3.11" }
       - uses: actions/setup-node@v6
         with: { node-version: 20 }
-      - run: scripts/test
+      - if: matrix.needs_micromamba
+        uses: mamba-org/setup-micromamba@v2
+      - run: scripts/test ${{ matrix.suites }}
 
   # The tests that need no other tools, and the first minute with real processes.
   macos:
@@ -37,5 +56,5 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: cargo test --workspace --exclude zonemq-sim --locked --no-fail-fast --lib --bins
-      - run: cargo test --workspace --exclude zonemq-sim --locked --test end_to_end first_minute
+      - run: cargo t --locked --no-fail-fast --lib --bins
+      - run: cargo t --locked --test end_to_end first_minute

@@ -40,16 +40,12 @@ async function stop() {
   rmSync(folder, { recursive: true, force: true });
 }
 
-// The page of a sample, as the crate's example writes it; each is made once. `ZONEMQ_SAMPLE` names the
-// example, or else cargo builds it.
+// The page of a sample, as the example in `ZONEMQ_SAMPLE` writes it; each is made once.
 const made = new Map();
-const [writer, ...writing] = process.env.ZONEMQ_SAMPLE
-  ? [process.env.ZONEMQ_SAMPLE]
-  : ["cargo", "run", "--quiet", "--locked", "-p", "zonemq-report", "--example", "sample", "--"];
 
 function addressOf(sample) {
   if (!made.has(sample)) {
-    const html = execFileSync(writer, [...writing, ...(sample === "story" ? [] : [sample])], {
+    const html = execFileSync(process.env.ZONEMQ_SAMPLE, sample === "story" ? [] : [sample], {
       cwd: REPOSITORY,
       maxBuffer: 1 << 28,
     });

@@ -1,34 +1,16 @@
 """A cluster for the tests: started by `zonemq up --detach`, stopped by `zonemq down`."""
 
-import json
 import os
-import pathlib
 import re
 import subprocess
 
 import pytest
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-
-
-def program():
-    """The built program: what ZONEMQ_BIN names, or else what cargo builds now."""
-    if named := os.environ.get("ZONEMQ_BIN"):
-        return named
-    built = subprocess.run(
-        ["cargo", "build", "--package", "zonemq", "--message-format", "json"],
-        cwd=ROOT,
-        check=True,
-        stdout=subprocess.PIPE,
-    )
-    messages = map(json.loads, built.stdout.splitlines())
-    return next(filter(None, (message.get("executable") for message in messages)))
-
 
 @pytest.fixture(scope="session")
 def environment(tmp_path_factory):
     """The environment variables that `zonemq up` tells people to export."""
-    zonemq = program()
+    zonemq = os.environ["ZONEMQ_BIN"]
     data = tmp_path_factory.mktemp("cluster") / "data"
 
     def run(*arguments):

@@ -10,7 +10,6 @@ import subprocess
 import sys
 
 import pytest
-from conftest import program
 
 AWS = pathlib.Path(sys.executable).with_name("aws")
 
@@ -86,7 +85,7 @@ def test_an_init_script_for_localstack_runs_unchanged_and_leaves_the_users_keys_
         "awslocal sqs create-queue --queue-name first\n"
         "aws --endpoint-url=http://localstack:4566 sqs create-queue --queue-name second\n"
     )
-    zonemq = program()
+    zonemq = os.environ["ZONEMQ_BIN"]
     done = subprocess.run(
         [zonemq, "with", "--init-scripts", script, "--", zonemq, "peek", "--json"],
         env={"HOME": str(tmp_path), "PATH": f"{AWS.parent}:/usr/bin:/bin"},

@@ -1,0 +1,11 @@
+// The tests of the console, except for its lessons, in one browser.
+
+const { after, before } = require("node:test");
+const browser = require("./browser");
+
+before(browser.start);
+after(browser.stop);
+
+require("./console");
+require("./queues");
+require("./topics");
