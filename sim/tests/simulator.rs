@@ -4,7 +4,8 @@
 use std::process::{Command, Output};
 use std::sync::Mutex;
 
-fn simulate(arguments: &[&str]) -> (Option<i32>, String) {
+/// Runs the simulator, asserts its exit code, and returns its output.
+fn simulate(code: i32, arguments: &[&str]) -> String {
     let Output {
         status,
         stdout,
@@ -14,15 +15,15 @@ fn simulate(arguments: &[&str]) -> (Option<i32>, String) {
         .output()
         .expect("the simulator runs");
     let text = String::from_utf8_lossy(&stdout).into_owned() + &String::from_utf8_lossy(&stderr);
-    (status.code(), text)
+    assert_eq!(status.code(), Some(code), "{arguments:?}: {text}");
+    text
 }
 
 /// A scenario of five seconds: what is run many times in one test must be short.
 const SHORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/short.toml");
 
 fn scenarios() -> Vec<String> {
-    let (code, text) = simulate(&["list"]);
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(0, &["list"]);
     let names = text
         .lines()
         .filter_map(|line| line.split_whitespace().next());
@@ -83,8 +84,7 @@ fn every_fault_scenario_passes_without_violations() {
             if let Some((_, seconds)) = FIRST_ROUNDS.iter().find(|(it, _)| *it == name) {
                 arguments.extend(["--seconds", *seconds]);
             }
-            let (code, text) = simulate(&arguments);
-            assert_eq!(code, Some(0), "{text}");
+            simulate(0, &arguments);
         }
     };
     // Two at a time: this test is the longest by far, and the other processor would wait for it.
@@ -103,8 +103,7 @@ fn elections(scenario: &str, seconds: u32) -> Vec<f64> {
 /// The same with more options, for the elections that are announced with these words.
 fn elections_with(scenario: &str, seconds: u32, options: &[&str], words: &str) -> Vec<f64> {
     let arguments = ["run", scenario, "--seconds", &seconds.to_string()];
-    let (code, text) = simulate(&[&arguments[..], options, &["--verbose"]].concat());
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(0, &[&arguments[..], options, &["--verbose"]].concat());
     let elections = text.lines().filter(|line| line.contains(words));
     elections
         .filter_map(|line| line.split_whitespace().next()?.parse().ok())
@@ -184,8 +183,7 @@ fn moving_raft_groups_between_failing_nodes_causes_no_violations() {
         "/tests/scenarios/moving-groups.toml"
     );
     let options = ["--queue-groups", "3", "--seed", "5977", "--seconds", "19"];
-    let (code, text) = simulate(&[&["run", scenario], &options[..]].concat());
-    assert_eq!(code, Some(0), "{text}");
+    simulate(0, &[&["run", scenario], &options[..]].concat());
 }
 
 #[test]
@@ -212,15 +210,13 @@ fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
 #[test]
 fn cross_group_delivery_survives_recovery_and_idle_groups_do_not_pin_the_log() {
     for check in ["recovery", "quiet-group"] {
-        let (code, text) = simulate(&["groups", check]);
-        assert_eq!(code, Some(0), "{check}: {text}");
+        simulate(0, &["groups", check]);
     }
 }
 
 #[test]
 fn every_tutorial_lesson_passes_its_checks_in_the_simulator() {
-    let (code, text) = simulate(&["lecture"]);
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(0, &["lecture"]);
     assert_eq!(text.matches(": shows what it says").count(), 10, "{text}");
 }
 
@@ -228,65 +224,65 @@ fn every_tutorial_lesson_passes_its_checks_in_the_simulator() {
 fn the_same_seed_is_the_same_run_byte_for_byte() {
     // This test is the last, so both processors are free.
     let arguments = ["explore", SHORT, "--seeds", "0..2", "--twice"];
-    let (code, text) = simulate(&[&arguments[..], &["--jobs", "2"]].concat());
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(0, &[&arguments[..], &["--jobs", "2"]].concat());
     assert!(text.contains(": 2 passed"), "{text}");
-    let (_, one) = simulate(&["run", SHORT, "--seed", "1", "--trace-hash"]);
-    let (_, other) = simulate(&["run", SHORT, "--seed", "2", "--trace-hash"]);
+    let one = simulate(0, &["run", SHORT, "--seed", "1", "--trace-hash"]);
+    let other = simulate(0, &["run", SHORT, "--seed", "2", "--trace-hash"]);
     assert_ne!(one, other);
 }
 
 #[test]
 fn injected_bugs_are_detected() {
-    let (code, text) = simulate(&[
-        "bugs",
-        // The documented limit is 200 seeds. A change of timing alone shifts the result by a few.
-        "--seeds",
-        "20",
-        "--jobs",
-        "1",
-        "leader-restored",
-        "append-acknowledged-at-once",
-        "vote-not-awaited",
-        "clock-of-the-replica",
-        "request-ids-forgotten",
-        "mended-not-kept",
-        "empty-node-votes",
-        "older-disk-unnoticed",
-        "stamp-without-bound",
-        "rule-without-gate",
-        "raised-by-majority",
-        "channel-repeats",
-        "channel-skips",
-        "refusal-forgotten",
-        "numbers-reused-after-recovery",
-        "idle-group-keeps-the-log",
-    ]);
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(
+        0,
+        &[
+            "bugs",
+            // The documented limit is 200 seeds. A change of timing alone shifts the result by a few.
+            "--seeds",
+            "20",
+            "--jobs",
+            "1",
+            "leader-restored",
+            "append-acknowledged-at-once",
+            "vote-not-awaited",
+            "clock-of-the-replica",
+            "request-ids-forgotten",
+            "mended-not-kept",
+            "empty-node-votes",
+            "older-disk-unnoticed",
+            "stamp-without-bound",
+            "rule-without-gate",
+            "raised-by-majority",
+            "channel-repeats",
+            "channel-skips",
+            "refusal-forgotten",
+            "numbers-reused-after-recovery",
+            "idle-group-keeps-the-log",
+        ],
+    );
     assert!(text.contains("16 of 16 bugs caught"), "{text}");
 }
 
 #[test]
 fn every_kind_of_fault_takes_effect() {
-    let (code, text) = simulate(&["faults"]);
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(0, &["faults"]);
     assert!(text.contains("38 of 38 kinds took effect"), "{text}");
 }
 
 #[test]
 fn failure_of_any_fsync_loses_no_acknowledged_message() {
     let short = ["syncs", "--stride", "45", "--jobs", "1"];
-    let (code, text) = simulate(&short);
-    assert_eq!(code, Some(0), "{text}");
-    let (code, text) = simulate(&[&short[..2], &["150", "--plant", "sync-error-ignored"]].concat());
-    assert_eq!(code, Some(1), "{text}");
+    simulate(0, &short);
+    let text = simulate(
+        1,
+        &[&short[..2], &["150", "--plant", "sync-error-ignored"]].concat(),
+    );
     assert!(text.contains("--failing-sync n"), "{text}");
 }
 
 #[test]
 fn flipped_bits_on_disk_are_reported_and_repaired() {
-    let (code, text) = simulate(&["flips", "--stride", "2003", "--jobs", "1"]);
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(0, &["flips", "--stride", "2003", "--jobs", "1"]);
     assert!(!text.contains("(0 at the start"), "{text}");
     assert!(!text.contains(", 0 by the scrub"), "{text}");
 }
@@ -299,20 +295,17 @@ fn failing_run_is_shrunk_to_a_file_that_replays_it() {
     let arguments = ["shrink", SHORT, "--plant", "group-lock-lost"];
     // The limit is a size, not a time, because machines differ in speed.
     let until = ["--enough", "20", "--within-seconds", "3600"];
-    let (code, text) = simulate(&[&arguments[..], &["--out", &file], &until].concat());
-    assert_eq!(code, Some(0), "{text}");
+    let text = simulate(0, &[&arguments[..], &["--out", &file], &until].concat());
     let line = text.lines().last().expect("a last line");
     let (_, sizes) = line.split_once(" calls to ").expect("the sizes");
     let mut sizes = sizes.split_whitespace();
     let faults: usize = sizes.next().and_then(|n| n.parse().ok()).expect("faults");
     let calls: usize = sizes.nth(1).and_then(|n| n.parse().ok()).expect("calls");
     assert!(faults + calls <= 20, "{line}");
-    let (code, text) = simulate(&["replay", &file]);
-    assert_eq!(code, Some(1), "{text}");
+    let text = simulate(1, &["replay", &file]);
     assert!(text.contains("group order: "), "{text}");
     assert!(text.contains(&format!("replay {file}")), "{text}");
-    let (code, text) = simulate(&["replay", &file, "--seed", "3"]);
-    assert_eq!(code, Some(3), "{text}");
+    let text = simulate(3, &["replay", &file, "--seed", "3"]);
     assert!(text.contains("leave them out"), "{text}");
 }
 
@@ -320,15 +313,17 @@ fn failing_run_is_shrunk_to_a_file_that_replays_it() {
 fn failing_run_prints_a_replay_command_and_saves_a_history_with_the_violation() {
     let folder = tempfile::tempdir().expect("a folder");
     let history = folder.path().join("history.jsonl");
-    let (code, text) = simulate(&[
-        "run",
-        "everything",
-        "--plant",
-        "dead-letter-lost",
-        "--history",
-        &history.display().to_string(),
-    ]);
-    assert_eq!(code, Some(1), "{text}");
+    let text = simulate(
+        1,
+        &[
+            "run",
+            "everything",
+            "--plant",
+            "dead-letter-lost",
+            "--history",
+            &history.display().to_string(),
+        ],
+    );
     assert!(text.contains("replay: cargo sim replay everything"));
     let lines = std::fs::read_to_string(&history).expect("a history");
     let history = zonemq_history::read(lines.lines()).expect("a history");
@@ -338,7 +333,6 @@ fn failing_run_prints_a_replay_command_and_saves_a_history_with_the_violation() 
 
 #[test]
 fn unknown_scenario_is_rejected() {
-    let (code, text) = simulate(&["run", "nonsense"]);
-    assert_eq!(code, Some(3));
+    let text = simulate(3, &["run", "nonsense"]);
     assert!(text.contains("there is no scenario nonsense"), "{text}");
 }

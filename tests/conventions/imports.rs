@@ -133,34 +133,22 @@ fn read_module(text: &str, module: &[String], children: &BTreeSet<String>) -> Mo
     read
 }
 
-fn texts(source: &Path, folder: &Path, found: &mut BTreeMap<ModulePath, String>) {
-    for entry in fs::read_dir(folder).expect("a readable folder") {
-        let path = entry.expect("a readable entry").path();
-        let inside = path
+fn modules_of(source: &Path) -> Modules {
+    let mut found = BTreeMap::new();
+    for file in crate::files(source, "rs") {
+        let inside = file
             .strip_prefix(source)
             .expect("a path below the sources")
             .with_extension("");
-        let mut module: ModulePath = inside
+        let names = inside
             .iter()
-            .map(|name| name.to_string_lossy().into_owned())
-            .collect();
-        if module.iter().any(|name| name == "tests") {
-            continue;
-        }
-        if path.is_dir() {
-            texts(source, &path, found);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            if ["lib", "main", "mod"].contains(&module.last().map_or("", String::as_str)) {
-                module.pop();
-            }
-            found.insert(module, fs::read_to_string(&path).expect("a readable file"));
+            .map(|name| name.to_string_lossy().into_owned());
+        let mut module: ModulePath = names.collect();
+        if !module.iter().any(|name| name == "tests") {
+            module.pop_if(|name| ["lib", "main", "mod"].contains(&name.as_str()));
+            found.insert(module, fs::read_to_string(&file).expect("a readable file"));
         }
     }
-}
-
-fn modules_of(source: &Path) -> Modules {
-    let mut found = BTreeMap::new();
-    texts(source, source, &mut found);
     let children = |of: &ModulePath| -> BTreeSet<String> {
         let is_child =
             |path: &&ModulePath| path.split_last().is_some_and(|(_, parent)| parent == of);

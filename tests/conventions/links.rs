@@ -2,28 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
-
-/// Folders whose files are not part of the repository.
-const SKIPPED_FOLDERS: [&str; 4] = [".git", ".tools", "node_modules", "target"];
-
-fn markdown_files(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).expect("a readable folder") {
-        let entry = entry.expect("a readable entry");
-        let path = entry.path();
-        // A symbolic link to a folder is not followed.
-        if entry.file_type().expect("a known type").is_dir() {
-            if !SKIPPED_FOLDERS.iter().any(|name| path.ends_with(name)) {
-                found.extend(markdown_files(&path));
-            }
-        } else if path.extension().is_some_and(|extension| extension == "md") {
-            found.push(path);
-        }
-    }
-    found.sort();
-    found
-}
 
 /// The text without its fenced blocks of code.
 fn prose(text: &str) -> String {
@@ -82,7 +60,7 @@ fn anchors(text: &str) -> BTreeSet<String> {
 fn links_in_markdown_files_lead_to_files_and_headings_that_exist() {
     let root = crate::root();
     let mut broken = Vec::new();
-    for file in markdown_files(root) {
+    for file in crate::files(root, "md") {
         let text = fs::read_to_string(&file).expect("a readable page");
         for link in links(&text) {
             let (path, anchor) = link.split_once('#').unwrap_or((&link, ""));

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::root;
+use crate::{files, root};
 
 /// The layers of crates/README.md: each crate, and the workspace crates that it may depend on.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
@@ -246,20 +246,6 @@ fn our_crates() -> Vec<Crate> {
         .collect()
 }
 
-fn rust_files(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).expect("a readable folder") {
-        let path = entry.expect("a readable entry").path();
-        if path.is_dir() {
-            found.extend(rust_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
-        }
-    }
-    found.sort();
-    found
-}
-
 fn relative(path: &Path) -> String {
     path.strip_prefix(root())
         .unwrap_or(path)
@@ -358,7 +344,7 @@ fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
         if MAY_USE_DIRECT_IO.contains(&known.name.as_str()) {
             continue;
         }
-        for file in rust_files(&known.folder.join("src")) {
+        for file in files(&known.folder.join("src"), "rs") {
             if is_test_file(&file) || relative(&file) == REAL_WORLD_FILE {
                 continue;
             }
@@ -389,9 +375,8 @@ fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
 
 #[test]
 fn no_rust_file_exceeds_500_lines() {
-    let wrong: Vec<String> = our_crates()
-        .iter()
-        .flat_map(|known| rust_files(&known.folder))
+    let wrong: Vec<String> = files(root(), "rs")
+        .into_iter()
         .filter_map(|file| {
             let lines = fs::read_to_string(&file).expect("readable").lines().count();
             (lines > MAX_FILE_LINES).then(|| format!("{}: {lines} lines", relative(&file)))
@@ -402,9 +387,8 @@ fn no_rust_file_exceeds_500_lines() {
 
 #[test]
 fn every_rust_file_starts_with_a_module_comment() {
-    let wrong: Vec<String> = our_crates()
-        .iter()
-        .flat_map(|known| rust_files(&known.folder))
+    let wrong: Vec<String> = files(root(), "rs")
+        .into_iter()
         .filter(|file| !is_test_file(file) || file.starts_with(root().join("tests")))
         .filter(|file| {
             !fs::read_to_string(file)
@@ -420,7 +404,7 @@ fn every_rust_file_starts_with_a_module_comment() {
 fn every_test_file_is_declared_as_a_module() {
     let folder = root().join("tests/end_to_end");
     let program = fs::read_to_string(folder.join("main.rs")).expect("readable");
-    let forgotten: Vec<String> = rust_files(&folder)
+    let forgotten: Vec<String> = files(&folder, "rs")
         .iter()
         // Files in subfolders are declared by their parent modules.
         .filter(|file| file.parent() == Some(folder.as_path()))
@@ -433,9 +417,8 @@ fn every_test_file_is_declared_as_a_module() {
 
 #[test]
 fn no_file_has_a_generic_name_such_as_utils() {
-    let wrong: Vec<String> = our_crates()
-        .iter()
-        .flat_map(|known| rust_files(&known.folder))
+    let wrong: Vec<String> = files(root(), "rs")
+        .into_iter()
         .filter(|file| {
             file.file_stem().is_some_and(|stem| {
                 stem.to_str()
@@ -449,9 +432,8 @@ fn no_file_has_a_generic_name_such_as_utils() {
 
 #[test]
 fn no_source_file_contains_a_machine_specific_path() {
-    let wrong: Vec<String> = our_crates()
-        .iter()
-        .flat_map(|known| rust_files(&known.folder))
+    let wrong: Vec<String> = files(root(), "rs")
+        .into_iter()
         .filter(|file| relative(file) != THIS_FILE)
         .flat_map(|file| {
             let name = relative(&file);

@@ -8,6 +8,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::queue::Queue;
 
 fn results(output: &Output) -> Value {
     let printed = String::from_utf8_lossy(&output.stderr);
@@ -188,23 +189,11 @@ async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
     };
     let sent = cluster.client(1).send_message().queue_url(&url);
     sent.message_body("wakes one").send().await.expect("sent");
-    loop {
-        let received = cluster.client(1).get_queue_attributes().queue_url(&url);
-        let names = aws_sdk_sqs::types::QueueAttributeName::All;
-        let response = received
-            .attribute_names(names)
-            .send()
-            .await
-            .expect("attributes");
-        let in_flight =
-            &aws_sdk_sqs::types::QueueAttributeName::ApproximateNumberOfMessagesNotVisible;
-        if response
-            .attributes()
-            .and_then(|them| them.get(in_flight))
-            .is_some_and(|count| count == "1")
-        {
-            break;
-        }
+    let queue = Queue {
+        client: cluster.client(1),
+        url,
+    };
+    while queue.counts().await.in_flight != 1 {
         tokio::task::yield_now().await;
     }
     let pid = Pid::from_raw(i32::try_from(bench.id()).expect("a process id"));

@@ -268,10 +268,10 @@ async fn status_marks_a_leader_without_a_quorum(cluster: &TestCluster) {
     let status = run(&["status"]);
     assert_eq!(status.matches(but).count(), 1, "{status}");
     assert_eq!(status.matches(&leads).count(), 1, "{status}");
-    let (health, why) = cluster.health(leader, "/health").await;
+    let (health, why) = cluster.get(leader, "/health").await;
     assert_eq!(health, 503);
     assert!(why.contains("hears no majority"), "{why}");
-    assert_eq!(cluster.health(leader, "/health/live").await.0, 200);
+    assert_eq!(cluster.get(leader, "/health/live").await.0, 200);
     cluster.zonemq(&["fault", "heal"]);
     let nobody = |status: &Status| {
         status

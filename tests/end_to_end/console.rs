@@ -17,13 +17,6 @@ fn url(cluster: &TestCluster, id: u64, path: &str) -> String {
     format!("http://{}{path}", cluster.api(id))
 }
 
-async fn json_of(cluster: &TestCluster, id: u64, path: &str) -> Value {
-    let answer = reqwest::get(url(cluster, id, path)).await;
-    let answer = answer.expect("the node answers");
-    assert_eq!(answer.status(), 200, "{path}");
-    answer.json().await.expect("it is JSON")
-}
-
 fn all_seen(view: &Value) -> bool {
     let nodes = view["nodes"].as_array().expect("a list");
     nodes.len() == 3 && nodes.iter().all(|node| node["seen"].is_object())
@@ -36,7 +29,7 @@ async fn a_lagging_follower_shows_a_queue_as_soon_as_its_creation_is_acknowledge
     let follower = leader % 3 + 1;
     cluster.fault_json(&format!("slow n{follower} --latency 100ms"));
     create_queue(&cluster.client(leader), "new").await;
-    let shown = json_of(&cluster, follower, "/admin/queues/new").await;
+    let shown = cluster.get_json(follower, "/admin/queues/new").await;
     assert_eq!(shown["name"], "new");
 }
 
@@ -52,11 +45,13 @@ async fn peeking_does_not_receive_messages_or_write_to_the_raft_log() {
         let _ = send.send().await;
     }
     let leader = cluster.leader().await;
-    let before = json_of(cluster, leader, "/admin/overview").await["last_log_index"].as_u64();
+    let before = cluster.get_json(leader, "/admin/overview").await["last_log_index"].as_u64();
     let before = before.expect("an index");
     let mut peeked = Value::Null;
     for _ in 0..5 {
-        peeked = json_of(cluster, leader, "/admin/queues/orders/messages?limit=10").await;
+        peeked = cluster
+            .get_json(leader, "/admin/queues/orders/messages?limit=10")
+            .await;
     }
     let messages = peeked["messages"].as_array().expect("a list");
     assert_eq!(messages[0]["body"], "<b>one</b>");
@@ -68,22 +63,22 @@ async fn peeking_does_not_receive_messages_or_write_to_the_raft_log() {
         "/admin/messages/{}/body",
         last["id"].as_str().expect("an id")
     );
-    let whole = reqwest::get(url(cluster, leader, &whole)).await;
-    let whole = whole.expect("an answer").text().await.expect("a body");
-    assert_eq!(whole, long);
+    assert_eq!(cluster.get(leader, &whole).await.1, long);
     for message in messages {
         assert_eq!(message["receive_count"], 0, "nobody received it");
         assert_eq!(message["state"], "visible");
     }
     // The cluster writes entries of its own at any time: after an election, and while it is set up.
-    let tail = json_of(cluster, leader, "/admin/log").await;
+    let tail = cluster.get_json(leader, "/admin/log").await;
     let entries = tail["entries"].as_array().expect("a list").iter();
     let new = entries.filter(|entry| entry["index"].as_u64() > Some(before));
     let commands = new.filter_map(|entry| entry["commands"].as_array());
     let of_queue = commands.flatten().find(|it| !it["queue"].is_null());
     assert_eq!(of_queue, None, "no entry was written for a queue");
-    let gone = reqwest::get(url(cluster, leader, "/admin/queues/other/messages")).await;
-    assert_eq!(gone.expect("an answer").status(), 404);
+    assert_eq!(
+        cluster.get(leader, "/admin/queues/other/messages").await.0,
+        404
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -105,7 +100,7 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
     };
     let deadline = Instant::now() + TIMEOUT;
     let traces = loop {
-        let traces = json_of(cluster, 1, &path).await;
+        let traces = cluster.get_json(1, &path).await;
         // A follower that was not needed for the majority applies and syncs the entry later.
         let is_durable = |node: &Value| node["trace"]["entry"]["durable"] == true;
         let mut nodes = traces["nodes"].as_array().expect("a list").iter();
@@ -134,15 +129,16 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
     let delete = client.delete_message().queue_url(&queue);
     delete.receipt_handle(handle).send().await.expect("deleted");
     let leader = cluster.leader().await;
-    let trace = json_of(cluster, leader, &format!("/admin/messages/{id}")).await;
+    let trace = cluster
+        .get_json(leader, &format!("/admin/messages/{id}"))
+        .await;
     assert_eq!(trace["message"], Value::Null, "no queue holds it");
     assert_eq!(
         trace["entry"]["index"], places[0].0,
         "its entry is still there"
     );
 
-    let wrong = reqwest::get(url(cluster, 1, "/admin/messages/17")).await;
-    assert_eq!(wrong.expect("an answer").status(), 400);
+    assert_eq!(cluster.get(1, "/admin/messages/17").await.0, 400);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -200,14 +196,8 @@ async fn expired_visibility_timeout_shows_in_the_counts_of_an_idle_queue() {
     assert!(received_at.elapsed() < Duration::from_secs(3));
     for id in 1..=3 {
         let is_visible = |line: &str| line.contains("state=\"visible\"") && line.ends_with(" 1");
-        let metrics = async || {
-            reqwest::get(url(cluster, id, "/metrics"))
-                .await?
-                .text()
-                .await
-        };
         // A follower learns of it a moment later.
-        while !metrics().await.expect("text").lines().any(is_visible) {
+        while !cluster.get(id, "/metrics").await.1.lines().any(is_visible) {
             assert!(received_at.elapsed() < Duration::from_secs(9), "n{id}");
         }
     }
@@ -300,7 +290,7 @@ async fn leader_counts_sends_receives_and_deletes_from_all_nodes() {
     let delete = client.delete_message().queue_url(&queue);
     delete.receipt_handle(handle).send().await.expect("deleted");
     let leader = cluster.leader().await;
-    let overview = json_of(cluster, leader, "/admin/overview").await;
+    let overview = cluster.get_json(leader, "/admin/overview").await;
     let actual = &overview["queues"][0];
     assert_eq!(actual["sent"], 3, "{actual}");
     assert_eq!(actual["received"], received.messages().len(), "{actual}");
@@ -341,7 +331,7 @@ async fn console_forwards_only_valid_sqs_calls_to_the_chosen_node() {
         assert_eq!(refused, status, "{why}");
         assert!(why.contains(part), "{why}");
     }
-    let lessons = json_of(cluster, 1, "/console/lessons").await;
+    let lessons = cluster.get_json(1, "/console/lessons").await;
     let lessons = lessons["lessons"].as_array().expect("a list");
     assert_eq!(lessons.len(), 10);
     let steps = lessons.iter().filter_map(|it| it["steps"].as_array());

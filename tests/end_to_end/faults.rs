@@ -64,7 +64,7 @@ async fn isolated_zone_is_unavailable_until_the_fault_expires() {
     assert_eq!(fault["prediction"]["connected"], 2);
     test.assert_not_replicated_to(away).await;
     assert_unavailable(&test.send(away, SHORT_TIMEOUT).await);
-    let (health, why) = test.cluster.health(away, "/health").await;
+    let (health, why) = test.cluster.get(away, "/health").await;
     assert_eq!(health, 503);
     assert!(why.contains("nothing of its leader"), "{why}");
     // The command has exited, so the nodes themselves must end the fault.
@@ -272,7 +272,7 @@ async fn full_disks_on_a_majority_reject_sends_but_allow_receives_and_deletes() 
     let delete = client.delete_message().queue_url(&test.url);
     let deleted = delete.receipt_handle(handle).send().await;
     deleted.expect("a delete succeeds");
-    let (health, says) = test.cluster.health(test.leader, "/health").await;
+    let (health, says) = test.cluster.get(test.leader, "/health").await;
     assert!(health == 200 && says.contains(&named), "{says}");
     let shown = test.cluster.zonemq(&["status"]);
     let shown = String::from_utf8_lossy(&shown.stdout).into_owned();

@@ -13,9 +13,7 @@ use zonemq_tests::queue::Queue;
 use zonemq_tests::queue_groups::BusyQueues;
 
 async fn admin(cluster: &TestCluster, node: u64, path: &str) -> Value {
-    let answer = reqwest::get(format!("http://{}/admin/{path}", cluster.api(node))).await;
-    let answer = answer.expect("the node answers").error_for_status();
-    answer.expect(path).json().await.expect("JSON")
+    cluster.get_json(node, &format!("/admin/{path}")).await
 }
 
 fn groups_on(status: &Status, node: u64) -> usize {
@@ -77,12 +75,8 @@ async fn a_node_shows_the_queues_of_groups_that_it_does_not_hold(cluster: &TestC
         let peeked = admin(cluster, 4, &format!("{queue}/messages?limit=1")).await;
         let (id, body) = (&peeked["messages"][0]["id"], &peeked["messages"][0]["body"]);
         let id = id.as_str().expect("a message");
-        let whole = reqwest::get(format!(
-            "http://{}/admin/messages/{id}/body",
-            cluster.api(4)
-        ));
-        let whole = whole.await.expect("the node answers").text().await;
-        assert_eq!(whole.ok().as_deref(), body.as_str());
+        let (_, whole) = cluster.get(4, &format!("/admin/messages/{id}/body")).await;
+        assert_eq!(Some(whole.as_str()), body.as_str());
     }
 }
 

@@ -18,9 +18,7 @@ async fn raft_traffic_recording_shows_replication_but_no_message_bodies() {
     sending.send().await.expect("it is acknowledged");
     cluster.caught_up().await;
 
-    let address = format!("http://{}/console/recording", cluster.api(1));
-    let answer = reqwest::get(address).await.expect("an answer");
-    let text = answer.text().await.expect("text");
+    let (_, text) = cluster.get(1, "/console/recording").await;
     assert!(!text.contains(BODY));
     let recording: Value = serde_json::from_str(&text).expect("JSON");
     let list = |name: &str| recording[name].as_array().cloned().expect("a list");

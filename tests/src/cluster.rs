@@ -245,21 +245,26 @@ impl TestCluster {
         assert!(answer.status().is_success(), "advance: {answer:?}");
     }
 
-    /// The status and the body of a node's health endpoint.
-    pub async fn health(&self, id: u64, path: &str) -> (u16, String) {
+    /// The status and the body of a GET request to a node.
+    pub async fn get(&self, id: u64, path: &str) -> (u16, String) {
         let answer = reqwest::get(format!("http://{}{path}", self.api(id))).await;
         let answer = answer.expect("the node answers");
         let status = answer.status().as_u16();
-        (status, answer.text().await.expect("words"))
+        (status, answer.text().await.expect("text"))
+    }
+
+    /// The JSON of a GET request to a node, which must succeed.
+    pub async fn get_json(&self, id: u64, path: &str) -> Value {
+        let (status, body) = self.get(id, path).await;
+        assert_eq!(status, 200, "{path}: {body}");
+        serde_json::from_str(&body).expect("JSON")
     }
 
     /// The sum of a metric over all nodes and labels.
     pub async fn metric(&self, name: &str) -> f64 {
         let mut sum = 0.0;
         for node in self.status().nodes {
-            let answer = reqwest::get(format!("http://{}/metrics", node.api)).await;
-            let text = answer.expect("the node answers").text().await;
-            let text = text.expect("metrics are text");
+            let (_, text) = self.get(node.id, "/metrics").await;
             let is_it = |line: &&str| line.split(['{', ' ']).next() == Some(name);
             let values = text.lines().filter(is_it);
             sum += values

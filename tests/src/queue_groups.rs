@@ -37,16 +37,8 @@ impl TestCluster {
             .await;
         // The directory follows a moment later.
         let is_in_force = async || {
-            let url = format!(
-                "http://{}/admin/log?last=200",
-                self.api(self.leader().await)
-            );
-            let log = reqwest::get(url)
-                .await
-                .expect("the node answers")
-                .text()
-                .await;
-            log.expect("JSON").contains("BeginDirectory")
+            let (_, log) = self.get(self.leader().await, "/admin/log?last=200").await;
+            log.contains("BeginDirectory")
         };
         while !is_in_force().await {
             self.caught_up().await;

@@ -112,21 +112,15 @@ impl Content {
 
 /// The history of a queue is empty until the nodes sample it, which they do every few seconds.
 async fn wait_for_history(cluster: &TestCluster) {
-    let api = Api::of(cluster, cluster.leader().await);
+    let leader = cluster.leader().await;
     let mut polls = tokio::time::interval(Duration::from_millis(100));
     for _ in 0..600 {
         polls.tick().await;
-        let history = api
-            .request(http::Method::GET, "/admin/queues/our-orders/history")
-            .send()
+        let history = cluster
+            .get_json(leader, "/admin/queues/our-orders/history")
             .await;
-        let history: Value = history.expect("an answer").json().await.expect("JSON");
-        if history["visible"]
-            .as_array()
-            .expect("a curve")
-            .iter()
-            .any(Value::is_number)
-        {
+        let samples = history["visible"].as_array().expect("a list");
+        if samples.iter().any(Value::is_number) {
             return;
         }
     }

@@ -12,8 +12,7 @@ const MONITORING: [&str; 2] = [
 
 /// One line for each series, and one for each of its labels.
 pub(super) async fn series(cluster: &TestCluster) -> BTreeSet<String> {
-    let answer = reqwest::get(format!("http://{}/metrics", cluster.api(1))).await;
-    let text = answer.expect("an answer").text().await.expect("text");
+    let (_, text) = cluster.get(1, "/metrics").await;
     let mut lines = BTreeSet::new();
     for series in text.lines().filter(|line| !line.starts_with('#')) {
         let (name, rest) = series.split_once(['{', ' ']).expect("a value");

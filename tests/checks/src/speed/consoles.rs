@@ -12,6 +12,7 @@ use zonemq_tests::raw_http::Api;
 
 use super::at_the_leader;
 use super::cases::{Case, SEND_64, Scale, compared_with_reference};
+use super::stalls::create_many;
 use crate::report::Report;
 
 #[derive(Args, Clone, Debug)]
@@ -43,7 +44,7 @@ pub struct ConsolesArgs {
 /// the machine affects both alike. The consoles only make requests, because a browser usually renders on another core.
 pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()> {
     let cluster = TestCluster::start();
-    create_queues(&cluster, args.queues).await;
+    create_many(&Arc::new(Api::of(&cluster, 1)), args.queues).await;
     let nodes = cluster.status().nodes.len() as u64;
     let scale = Scale {
         run: Duration::from_secs(args.seconds),
@@ -147,21 +148,4 @@ async fn watch(api: Api, detail: String, seen: Arc<Seen>) -> anyhow::Result<()> 
         ended = views => ended,
         ended = lists, if detail == "nodes" => ended,
     }
-}
-
-async fn create_queues(cluster: &TestCluster, count: u64) {
-    let api = Arc::new(Api::of(cluster, 1));
-    let mut creating = JoinSet::new();
-    for number in 0..count {
-        let api = Arc::clone(&api);
-        creating.spawn(async move {
-            let body = format!(r#"{{"QueueName":"some-{number}"}}"#);
-            api.json("CreateQueue", body).await
-        });
-        // Limits the concurrent requests.
-        if creating.len() == 64 {
-            creating.join_next().await;
-        }
-    }
-    while creating.join_next().await.is_some() {}
 }

@@ -119,7 +119,7 @@ async fn share_out<Act: Future<Output = ()> + Send>(
     clients.join_all().await;
 }
 
-async fn create_many(api: &Arc<Api>, queues: u64) {
+pub(super) async fn create_many(api: &Arc<Api>, queues: u64) {
     let api = api.clone();
     share_out(queues, 1, move |number| {
         let api = api.clone();

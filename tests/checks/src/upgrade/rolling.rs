@@ -232,7 +232,5 @@ async fn passes_comparison(cluster: &TestCluster, last: u64) {
 }
 
 async fn admin_status(cluster: &TestCluster, node: u64) -> Value {
-    let answer = reqwest::get(format!("http://{}/admin/status", cluster.api(node))).await;
-    let response = answer.expect("the node answers").json().await;
-    response.expect("its status is JSON")
+    cluster.get_json(node, "/admin/status").await
 }
