@@ -177,6 +177,32 @@ async fn certificate_expiry_is_reported_in_the_log_and_in_metrics() {
     .await;
 }
 
+#[tokio::test]
+async fn commands_accept_https_endpoints_only_with_a_trusted_certificate() {
+    let (trusted, other) = (authority(), authority());
+    let node = start_node(&issue(&trusted, &localhost()));
+    let endpoint = format!("https://localhost:{}", node.api.port());
+    let run = |command: &str, ca: &CertifiedIssuer<'_, KeyPair>| {
+        let file = node.file("ca.pem");
+        fs::write(&file, ca.pem()).expect("written");
+        let file = file.to_str().expect("UTF-8");
+        zonemq_tests::binary::run(&[command, "--endpoint", &endpoint, "--ca", file])
+    };
+    until("the node is healthy", async || {
+        run("health", &trusted).status.success()
+    })
+    .await;
+    for command in ["health", "status", "peek", "top", "events"] {
+        let output = run(command, &trusted);
+        assert!(output.status.success(), "{command}: {output:?}");
+        let error = String::from_utf8(run(command, &other).stderr).expect("UTF-8");
+        assert!(
+            error.contains("certificate is not trusted") && error.contains("--ca"),
+            "{command}: {error}"
+        );
+    }
+}
+
 #[expect(deprecated, reason = "as in the node")]
 fn cryptography() -> rustls::crypto::CryptoProvider {
     rustls::crypto::ring::default_provider()

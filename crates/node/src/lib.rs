@@ -45,6 +45,7 @@ mod fault_injection;
 mod metrics;
 pub mod prediction;
 
+pub use admin::responses;
 pub use config::{
     Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, PlainHttp,
     TopicSignatures,

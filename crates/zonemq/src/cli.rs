@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
-use crate::client::operator_request::OperatorArgs;
 use crate::lab::bench::BenchArgs;
 use crate::lab::check::CheckArgs;
 use crate::lab::compare::CompareArgs;
@@ -29,7 +28,7 @@ use crate::operate::top::TopArgs;
 use crate::operate::trace::TraceArgs;
 use crate::operate::up::UpArgs;
 use crate::operate::with::WithArgs;
-use crate::options::{DataArgs, EndpointArgs};
+use crate::options::{ClusterArgs, DataArgs, EndpointArgs};
 use crate::server::args::NodeArgs;
 
 /// Version, commit and build profile, for people.
@@ -76,7 +75,7 @@ pub(crate) enum Command {
     /// Create a cluster key, with which nodes authenticate each other: `zonemq cluster-key > cluster.key`
     ClusterKey,
     /// Print a link that opens the web console
-    Console(OperatorArgs),
+    Console(ClusterArgs),
     /// Explain access policies
     Policy(PolicyArgs),
     /// Manage the access keys of clients

@@ -22,6 +22,7 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
+use super::responses::KeyInfo;
 use crate::access::operator_request::OperatorRequest;
 use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::console::group_queries::GroupQuery;
@@ -85,18 +86,6 @@ impl PolicyQuestion {
             name: self.queue.clone(),
         }
     }
-}
-
-/// An access key without its secret. Field names are part of the API.
-#[derive(Debug, Serialize)]
-struct KeyInfo {
-    id: String,
-    user: String,
-    account: String,
-    status: &'static str,
-    created_at_millis: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    policy: Option<String>,
 }
 
 pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
@@ -173,8 +162,8 @@ fn list<W: World>(node: &NodeState<W>) -> Vec<KeyInfo> {
             user: key.user.clone(),
             account: key.account.clone(),
             status: match key.status {
-                KeyStatus::Active => "Active",
-                KeyStatus::Inactive => "Inactive",
+                KeyStatus::Active => "Active".to_owned(),
+                KeyStatus::Inactive => "Inactive".to_owned(),
             },
             created_at_millis: key.created_at.0,
             policy: state.access_keys().policy(id).map(str::to_owned),

@@ -21,7 +21,7 @@ use super::queue_list::{page_of, part_in};
 use super::queue_report::QueueReport;
 use super::recording::recorded_here;
 use super::url_query::text_in;
-use crate::admin::status::Status;
+use crate::admin::responses::Status;
 use crate::config::Member;
 use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::http::client::send_request;

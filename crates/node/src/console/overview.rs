@@ -14,7 +14,7 @@ use zonemq_world::World;
 use super::group_queries::GroupQuery;
 use super::raft_log::{Log, log_of};
 use super::url_query::{number_in, text_in};
-use crate::admin::status::Status;
+use crate::admin::responses::Status;
 use crate::fault_injection::active_faults::FaultBoard;
 use crate::fault_injection::fault::Fault;
 use crate::leader::message_counts::Counts;

@@ -7,8 +7,9 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use zonemq_world::World;
 
+use crate::admin::responses::QueueGroupStatus;
 use crate::node_state::NodeState;
-use crate::placement::status::{QueueGroupStatus, queue_groups};
+use crate::placement::status::queue_groups;
 use crate::prediction::cluster_picture::Picture;
 use crate::prediction::predict::{Prediction, predict};
 use crate::prediction::queue_groups::describe_groups;

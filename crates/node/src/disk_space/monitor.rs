@@ -33,12 +33,13 @@ const SNAPSHOT_PAUSE: Duration = Duration::from_secs(10);
 
 /// Free space on the disk of the data folder, as reported to other nodes and tools.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DiskSpace {
-    pub(crate) free_bytes: u64,
+pub struct DiskSpace {
+    /// Includes the reserve.
+    pub free_bytes: u64,
     /// Space that sends may not use.
-    pub(crate) reserve_bytes: u64,
+    pub reserve_bytes: u64,
     /// Whether less than the reserve is free, or the log ran out of space: quotas are visible in no other way.
-    pub(crate) is_full: bool,
+    pub is_full: bool,
 }
 
 impl DiskSpace {

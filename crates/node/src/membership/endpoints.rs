@@ -18,6 +18,7 @@ use zonemq_world::{Address, World};
 
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::OperatorRequest;
+use crate::admin::responses::{AcceptedChange, Joined, PeerInfo};
 use crate::config::Member;
 use crate::console::fan_out::query_node;
 use crate::console::inspection::Inspection;
@@ -50,32 +51,6 @@ struct NewNode {
     peer: String,
     /// Its previous id, if it is a member that lost its disk.
     id: Option<u64>,
-}
-
-/// Information for a new node. Field names are part of the API.
-#[derive(Debug, Serialize)]
-struct Joined {
-    id: u64,
-    cluster: String,
-    members: Vec<PeerInfo>,
-}
-
-#[derive(Debug, Serialize)]
-struct PeerInfo {
-    id: u64,
-    zone: String,
-    api: String,
-    peer: String,
-}
-
-/// The result of an accepted change. Field names are part of the API.
-#[derive(Debug, Serialize)]
-struct Accepted {
-    voters: BTreeSet<u64>,
-    /// Nodes that did not vote before.
-    new_voters: Vec<u64>,
-    /// Whether the node's replicas of queue groups move to other nodes.
-    moves_queue_groups: bool,
 }
 
 /// A member. Field names are part of the API.
@@ -391,7 +366,7 @@ fn join_response<W: World>(node: &NodeState<W>, id: u64) -> Response {
 async fn apply_change<W: World>(
     node: &Arc<NodeState<W>>,
     change: Change,
-) -> Result<Accepted, Response> {
+) -> Result<AcceptedChange, Response> {
     let revision = node.cluster().read(|state| state.members().revision());
     let seen = query_members(node).await.into_iter();
     let seen: Vec<MemberStatus> = seen
@@ -417,7 +392,7 @@ async fn apply_change<W: World>(
     if !wanted.is_empty() {
         execute(node, MemberCommand::Change { revision, wanted }).await?;
     }
-    Ok(Accepted {
+    Ok(AcceptedChange {
         voters,
         new_voters,
         moves_queue_groups: node.groups.are_several(),

@@ -1,43 +1,20 @@
 //! The queue groups as this node sees them, for `/admin/status` and `/health`.
 
-use std::collections::BTreeSet;
-
-use serde::Serialize;
 use zonemq_raft::CopyState;
 use zonemq_world::World;
 
 use super::reports::wanted_voters;
+use crate::admin::responses::{QueueGroup, QueueGroupStatus};
 use crate::node_state::NodeState;
 use crate::prediction::queue_groups::GroupPicture;
 use crate::routing::route::Route;
 
-/// A queue group. Stable: tools read it.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct QueueGroupStatus {
-    group: u32,
-    /// `None` unless it has just reported that it has a majority. Other fields are then those of the last report.
-    leader: Option<u64>,
-    term: u64,
-    committed_index: u64,
-    voters: BTreeSet<u64>,
-    /// Nodes that are getting a copy, or have just lost their vote.
-    learners: BTreeSet<u64>,
-    /// The voters according to the placement. The first one should lead.
-    wanted: Vec<u64>,
-    /// Members that do not answer the leader, or lag by more than a second.
-    behind: BTreeSet<u64>,
-    messages: u64,
-    refuses_sends: bool,
-    /// The last entry that this node has applied; `None` if it has no replica.
-    applied_index: Option<u64>,
-}
-
 impl QueueGroupStatus {
     pub(crate) fn picture(&self) -> GroupPicture {
         GroupPicture {
-            group: self.group,
-            leader: self.leader,
-            voters: self.voters.iter().copied().collect(),
+            group: self.report.group,
+            leader: self.report.leader,
+            voters: self.report.voters.iter().copied().collect(),
         }
     }
 }
@@ -48,7 +25,7 @@ pub(crate) fn queue_groups<W: World>(node: &NodeState<W>) -> Vec<QueueGroupStatu
     let status = |route: &Route| {
         let report = route.last_report();
         let report = report.as_deref();
-        QueueGroupStatus {
+        let report = QueueGroup {
             group: route.id.0,
             leader: route.current_report().map(|it| it.leader),
             term: report.map_or(0, |it| it.term),
@@ -61,6 +38,9 @@ pub(crate) fn queue_groups<W: World>(node: &NodeState<W>) -> Vec<QueueGroupStatu
             behind: report.map(|it| it.behind.clone()).unwrap_or_default(),
             messages: report.map_or(0, |it| it.messages),
             refuses_sends: report.is_some_and(|it| it.refuses_sends),
+        };
+        QueueGroupStatus {
+            report,
             applied_index: route.replica().map(|it| it.group.applied_index()),
         }
     };

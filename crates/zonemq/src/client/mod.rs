@@ -2,7 +2,5 @@
 
 pub(crate) mod operator;
 pub(crate) mod operator_request;
-pub(crate) mod query;
 pub(crate) mod status;
-pub(crate) mod tls;
 pub(crate) mod view;

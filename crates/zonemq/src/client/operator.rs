@@ -1,53 +1,26 @@
-//! Signs requests with the root access key. Nodes require this for data and changes that only operators have access
-//! to.
+//! Finds the root access key, with which requests of the operator are signed. Without it, requests are sent unsigned,
+//! which nodes accept if they require no signatures.
 
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use ::http::header::{HOST, HeaderValue};
-use bytes::Bytes;
-use reqwest::{Body, Client, Request, RequestBuilder, Response};
 use zonemq_keys::AccessKey;
-use zonemq_signature::{Signature, UnixSeconds};
-use zonemq_world::real::RealWorld;
-use zonemq_world::{Clock, World};
 
 use crate::files::key_file;
+use crate::http::Client;
 use crate::local::cluster::DataFolder;
 
-/// The root access key, if the cluster key can be read. Without it, requests are sent unsigned, which nodes accept if
-/// they require no signatures.
-#[derive(Clone, Debug)]
-pub(crate) struct Operator(Option<AccessKey>);
+/// A client for a local cluster, whose key is in its data folder.
+pub(crate) fn local_client(folder: &DataFolder) -> Client {
+    Client::default().signing(root_key(&folder.key_file()))
+}
 
-impl Operator {
-    /// For a local cluster, whose key is in its data folder.
-    pub(crate) fn of_folder(folder: &DataFolder) -> Operator {
-        Operator(root_key(&folder.key_file()))
-    }
-
-    /// For a node at `--endpoint`: the given key file, or else the one with which the node was started, if it runs on
-    /// this machine and this user can read the file. So commands need no option there.
-    pub(crate) fn of_node(process: Option<u32>, key_file: Option<&Path>) -> Operator {
-        let named = key_file.map(Path::to_owned);
-        let named = named.or_else(|| key_of(process?));
-        Operator(named.and_then(|file| root_key(&file)))
-    }
-
-    /// Signs and sends a request for one of the node's own paths.
-    pub(crate) async fn send(
-        &self,
-        client: &Client,
-        request: RequestBuilder,
-    ) -> reqwest::Result<Response> {
-        let mut request = request.build()?;
-        if let Some(key) = &self.0 {
-            sign(key, &mut request);
-        }
-        client.execute(request).await
-    }
+/// The key for a node at `--endpoint`: from the given file, or else from the one with which the node was started, if it
+/// runs on this machine and this user can read the file.
+pub(crate) fn key_for_node(process: u32, key_file: Option<&Path>) -> Option<AccessKey> {
+    root_key(&key_file.map(Path::to_owned).or_else(|| key_of(process))?)
 }
 
 /// The key file of a running node, according to its command line and environment.
@@ -82,35 +55,4 @@ fn cluster_key_option<'w>(mut words: impl Iterator<Item = &'w [u8]>) -> Option<&
 fn root_key(file: &Path) -> Option<AccessKey> {
     let key = key_file::read_first(file).ok().flatten();
     key.map(|key| key.root_key())
-}
-
-fn sign(key: &AccessKey, request: &mut Request) {
-    let url = request.url();
-    let host = url.host_str().unwrap_or_default();
-    let host = match url.port() {
-        Some(port) => format!("{host}:{port}"),
-        None => host.to_owned(),
-    };
-    let path = match url.query() {
-        Some(query) => format!("{}?{query}", url.path()),
-        None => url.path().to_owned(),
-    };
-    let body = request.body().and_then(Body::as_bytes).unwrap_or_default();
-    let to_sign = ::http::Request::builder()
-        .method(request.method())
-        .uri(path)
-        .body(Bytes::copy_from_slice(body));
-    let (Ok(mut to_sign), Ok(host)) = (to_sign, HeaderValue::from_str(&host)) else {
-        return;
-    };
-    to_sign.headers_mut().clone_from(request.headers());
-    to_sign.headers_mut().insert(HOST, host);
-    let signature = Signature {
-        key,
-        region: "cluster",
-        service: "zonemq",
-    };
-    let now = UnixSeconds(RealWorld::new().clock().now_millis() / 1_000);
-    signature.add_to(&mut to_sign, now);
-    request.headers_mut().clone_from(to_sign.headers());
 }

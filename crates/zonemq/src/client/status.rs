@@ -3,20 +3,18 @@
 mod disks;
 pub(crate) mod queue_groups;
 
-use reqwest::Client;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use zonemq_node::advice_if_lost;
+use zonemq_node::responses::{DiskSpace, QueueGroup, Status, StatusMember};
 
 use crate::client::view::{Process, View, ViewedNode};
+use crate::failure::Failure;
 use crate::http;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::terminal::style::WITHOUT_MAJORITY;
 
-pub(crate) use disks::DiskSpace;
-use queue_groups::QueueGroup;
-
 /// The output of `zonemq status --json`, which is a stable format.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(crate) struct ClusterStatus {
     pub(crate) cluster: String,
     pub(crate) nodes: Vec<NodeStatus>,
@@ -25,7 +23,7 @@ pub(crate) struct ClusterStatus {
 }
 
 /// One node, with the status that it reports if it responds.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(crate) struct NodeStatus {
     pub(crate) id: u64,
     pub(crate) zone: String,
@@ -58,71 +56,36 @@ pub(crate) struct NodeStatus {
     pub(crate) refuses_sends: Option<bool>,
 }
 
-/// The fields of `/admin/status` that are shown.
-#[derive(Debug, Default, Deserialize)]
-struct Answer {
-    pid: Option<i32>,
-    role: Option<String>,
-    term: Option<u64>,
-    hears_majority: Option<bool>,
-    copy: Option<String>,
-    filled_at_index: Option<u64>,
-    last_log_index: Option<u64>,
-    committed_index: Option<u64>,
-    applied_index: Option<u64>,
-    release: Option<String>,
-    knows_rules: Option<u16>,
-    rules: Option<u16>,
-    disk: Option<DiskSpace>,
-    refuses_sends: Option<bool>,
-    #[serde(default)]
-    members: Vec<Member>,
-    #[serde(default)]
-    queue_groups: Vec<QueueGroup>,
-}
-
-/// A member, as a node reports it.
-#[derive(Debug, Deserialize)]
-struct Member {
-    id: u64,
-    standing: Option<String>,
-}
-
 /// Asks all nodes of a local cluster.
 pub(crate) async fn collect(
-    client: &Client,
     folder: &DataFolder,
     cluster: &Cluster,
 ) -> anyhow::Result<ClusterStatus> {
-    ask_all(client, &View::local(folder, cluster)?).await
+    ask_all(&View::local(folder, cluster)?).await
 }
 
 /// Asks all nodes.
-pub(crate) async fn ask_all(client: &Client, view: &View) -> anyhow::Result<ClusterStatus> {
-    let mut asked = Vec::new();
-    for node in &view.nodes {
-        let (client, url) = (client.clone(), http::url(&node.api, "/admin/status"));
-        let process = node.process;
-        let answer = tokio::spawn(async move {
-            match process {
-                Process::Lives(_) | Process::Unknown => {
-                    ask(&client, &url).await.unwrap_or_default()
-                }
-                Process::Ended => Answer::default(),
+pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
+    let mut requests = Vec::new();
+    for node in view.nodes.iter().cloned() {
+        requests.push(tokio::spawn(async move {
+            match node.process {
+                Process::Lives(_) | Process::Unknown => http::status(&node.api).await.ok(),
+                Process::Ended => None,
             }
-        });
-        asked.push((node, answer));
+        }));
     }
-    let mut nodes = Vec::new();
-    let (mut told, mut groups) = (Vec::new(), Vec::new());
-    for (node, answer) in asked {
-        let mut answer = answer.await?;
-        told.push((answer.term, std::mem::take(&mut answer.members)));
-        groups.push(std::mem::take(&mut answer.queue_groups));
-        nodes.push(NodeStatus::new(node, answer));
+    let (mut nodes, mut member_lists, mut groups) = (Vec::new(), Vec::new(), Vec::new());
+    for (node, request) in view.nodes.iter().zip(requests) {
+        let mut status = request.await?;
+        if let Some(status) = &mut status {
+            member_lists.push((status.term, std::mem::take(&mut status.members)));
+            groups.extend(status.queue_groups.drain(..).map(|it| it.report));
+        }
+        nodes.push(NodeStatus::new(node, status));
     }
     // The node in the latest term has the latest member list.
-    let latest = told.into_iter().max_by_key(|(term, _)| *term);
+    let latest = member_lists.into_iter().max_by_key(|(term, _)| *term);
     set_standings(
         &mut nodes,
         latest.map_or_else(Vec::new, |(_, members)| members),
@@ -130,12 +93,28 @@ pub(crate) async fn ask_all(client: &Client, view: &View) -> anyhow::Result<Clus
     Ok(ClusterStatus {
         cluster: view.cluster.clone(),
         nodes,
-        queue_groups: queue_groups::merged(groups.into_iter()),
+        queue_groups: queue_groups::merged(groups),
+    })
+}
+
+/// The node at `--endpoint`. Otherwise the leader, which has the latest state, or any node that responds.
+pub(crate) async fn best_node(view: &View) -> Result<&ViewedNode, Failure> {
+    if let Some(named) = view.named() {
+        return Ok(named);
+    }
+    let status = ask_all(view).await?;
+    let answering = status.nodes.iter().find(|node| node.role.is_some());
+    let best = status.leader().or(answering.map(|node| node.id));
+    let node = view.nodes.iter().find(|node| best == Some(node.id));
+    node.ok_or_else(|| {
+        Failure::Runtime(anyhow::anyhow!(
+            "no node of the cluster responds; `zonemq status` shows which nodes are running"
+        ))
     })
 }
 
 /// A node that has just joined has no standing until the leader adds it to Raft. It does not vote either.
-fn set_standings(nodes: &mut [NodeStatus], members: Vec<Member>) {
+fn set_standings(nodes: &mut [NodeStatus], members: Vec<StatusMember>) {
     let are_known = members.iter().any(|member| member.standing.is_some());
     for member in members {
         if let Some(node) = nodes.iter_mut().find(|node| node.id == member.id) {
@@ -144,16 +123,6 @@ fn set_standings(nodes: &mut [NodeStatus], members: Vec<Member>) {
                 .or_else(|| are_known.then(|| "learner".to_owned()));
         }
     }
-}
-
-async fn ask(client: &Client, url: &str) -> reqwest::Result<Answer> {
-    client
-        .get(url)
-        .send()
-        .await?
-        .error_for_status()?
-        .json()
-        .await
 }
 
 impl ClusterStatus {
@@ -251,33 +220,38 @@ impl ClusterStatus {
 }
 
 impl NodeStatus {
-    fn new(node: &ViewedNode, answer: Answer) -> Self {
+    fn new(node: &ViewedNode, status: Option<Status>) -> Self {
         let pid = match node.process {
             Process::Lives(pid) => Some(pid.as_raw()),
             Process::Ended => None,
-            Process::Unknown => answer.pid,
+            Process::Unknown => status.as_ref().map(|it| it.pid.cast_signed()),
         };
-        let is_leader = answer.role.as_deref() == Some("leader");
-        NodeStatus {
+        let process = NodeStatus {
             id: node.id,
             zone: node.zone.clone(),
             pid,
             api: node.api.clone(),
             alive: pid.is_some(),
-            role: answer.role,
-            term: answer.term,
-            hears_majority: answer.hears_majority,
-            copy: answer.copy,
-            filled_at_index: answer.filled_at_index,
-            last_log_index: answer.last_log_index,
-            committed_index: answer.committed_index,
-            applied_index: answer.applied_index,
-            release: answer.release,
-            knows_rules: answer.knows_rules,
-            rules: answer.rules,
-            standing: None,
-            disk: answer.disk,
-            refuses_sends: answer.refuses_sends.filter(|_| is_leader),
+            ..NodeStatus::default()
+        };
+        let Some(status) = status else {
+            return process;
+        };
+        NodeStatus {
+            refuses_sends: status.refuses_sends.filter(|_| status.role == "leader"),
+            role: Some(status.role),
+            term: Some(status.term),
+            hears_majority: status.hears_majority,
+            copy: status.copy,
+            filled_at_index: status.filled_at_index,
+            last_log_index: Some(status.last_log_index),
+            committed_index: Some(status.committed_index),
+            applied_index: Some(status.applied_index),
+            release: status.release,
+            knows_rules: status.knows_rules,
+            rules: status.rules,
+            disk: status.disk,
+            ..process
         }
     }
 
@@ -334,11 +308,9 @@ pub(crate) mod tests {
             id,
             zone: "a".to_owned(),
             pid: Some(1),
-            api: String::new(),
             alive: true,
             role: Some("follower".to_owned()),
             term: Some(1),
-            hears_majority: None,
             copy: Some(copy.to_owned()),
             filled_at_index: (copy == "filling").then_some(90),
             last_log_index: Some(applied_index),
@@ -348,17 +320,15 @@ pub(crate) mod tests {
             knows_rules: Some(1),
             rules: Some(1),
             standing: Some("voter".to_owned()),
-            disk: None,
-            refuses_sends: None,
+            ..NodeStatus::default()
         }
     }
 
     #[test]
     fn a_voter_that_is_away_is_told_of_with_the_command_that_replaces_it() {
         let mut status = ClusterStatus {
-            cluster: String::new(),
-            queue_groups: Vec::new(),
             nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
+            ..ClusterStatus::default()
         };
         status.nodes[0].role = Some("leader".to_owned());
         assert!(status.advice().is_empty());
@@ -397,7 +367,13 @@ pub(crate) mod tests {
             let members = [(1, first.map(str::to_owned)), (2, None)];
             set_standings(
                 &mut nodes,
-                members.map(|(id, standing)| Member { id, standing }).into(),
+                members
+                    .map(|(id, standing)| StatusMember {
+                        id,
+                        standing,
+                        ..StatusMember::default()
+                    })
+                    .into(),
             );
             nodes[1].votes()
         };
@@ -413,9 +389,8 @@ pub(crate) mod tests {
                 ..node(id, "whole", 1)
             });
             let status = ClusterStatus {
-                cluster: String::new(),
-                queue_groups: Vec::new(),
                 nodes: nodes.collect(),
+                ..ClusterStatus::default()
             };
             status.rules_advice().expect("they answer")
         };
@@ -427,9 +402,8 @@ pub(crate) mod tests {
     #[test]
     fn where_nobody_founds_a_cluster_the_flag_for_it_is_named() {
         let status = ClusterStatus {
-            cluster: String::new(),
-            queue_groups: Vec::new(),
             nodes: vec![node(1, "empty", 0), node(2, "empty", 0)],
+            ..ClusterStatus::default()
         };
         let [told] = &status.temporary_problems()[..] else {
             panic!("one sentence for all");
@@ -440,13 +414,12 @@ pub(crate) mod tests {
     #[test]
     fn a_node_that_is_behind_or_is_filled_has_not_failed() {
         let status = ClusterStatus {
-            cluster: String::new(),
-            queue_groups: Vec::new(),
             nodes: vec![
                 node(1, "whole", 90),
                 node(2, "whole", 70),
                 node(3, "filling", 5),
             ],
+            ..ClusterStatus::default()
         };
         let told = status.temporary_problems();
         assert_eq!(told.len(), 2);

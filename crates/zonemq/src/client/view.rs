@@ -1,14 +1,13 @@
 //! The nodes of a cluster and how to reach them: from the data folder of a local cluster, or from a node at
 //! `--endpoint`.
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use nix::unistd::Pid;
-use reqwest::Client;
-use serde::Deserialize;
+use zonemq_node::responses::Status;
 
-use crate::client::operator::Operator;
+use crate::client::operator::{key_for_node, local_client};
 use crate::failure::Failure;
-use crate::http;
+use crate::http::{self, Client, no_response};
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::options::ClusterArgs;
 
@@ -20,8 +19,8 @@ pub(crate) struct View {
     pub(crate) nodes: Vec<ViewedNode>,
     /// The node at `--endpoint`.
     named: Option<u64>,
-    /// Signs requests.
-    pub(crate) operator: Operator,
+    /// Signs requests, and trusts the CA of the cluster.
+    pub(crate) client: Client,
 }
 
 /// A node of the cluster.
@@ -31,8 +30,8 @@ pub(crate) struct ViewedNode {
     pub(crate) zone: String,
     /// Address for clients, according to the cluster.
     pub(crate) api: String,
-    /// Address at which this command reaches the node.
-    at: String,
+    /// URL at which this command reaches the node.
+    base_url: String,
     pub(crate) process: Process,
 }
 
@@ -47,23 +46,6 @@ pub(crate) enum Process {
     Unknown,
 }
 
-/// The fields of `/admin/status` that describe the cluster.
-#[derive(Deserialize)]
-struct StatusAnswer {
-    cluster: String,
-    id: u64,
-    pid: Option<u32>,
-    #[serde(default)]
-    members: Vec<Member>,
-}
-
-#[derive(Deserialize)]
-struct Member {
-    id: u64,
-    zone: String,
-    api: String,
-}
-
 impl View {
     /// The cluster in the data folder, or at the endpoint.
     pub(crate) async fn of(args: &ClusterArgs) -> Result<View, Failure> {
@@ -71,20 +53,26 @@ impl View {
             let (folder, cluster) = DataFolder::existing(&args.at.data.data)?;
             return Ok(View::local(&folder, &cluster)?);
         };
-        let endpoint = http::plain(endpoint)?;
-        let told = ask(&http::client()?, endpoint).await?;
-        if told.members.is_empty() {
+        let endpoint = endpoint.trim_end_matches('/');
+        let client = Client::trusting(endpoint, args.at.tls.ca.as_deref())?;
+        let status: Status = client
+            .get(&format!("{endpoint}/admin/status"))
+            .await
+            .map_err(|error| no_response(endpoint, error))?
+            .json()
+            .map_err(|_| anyhow!("{endpoint} is not a zonemq node"))?;
+        if status.members.is_empty() {
             return Err(Failure::Usage(format!(
                 "{endpoint} runs an older release, which does not list the other nodes"
             )));
         }
         // On its own machine, a node may give 127.0.0.1 access that it denies to its other address.
-        let at = endpoint.trim_start_matches("http://");
-        let nodes = told.members.into_iter().map(|member| ViewedNode {
-            at: if member.id == told.id {
-                at.to_owned()
+        let (scheme, _) = endpoint.split_once("://").unwrap_or_default();
+        let nodes = status.members.into_iter().map(|member| ViewedNode {
+            base_url: if member.id == status.id {
+                endpoint.to_owned()
             } else {
-                member.api.clone()
+                format!("{scheme}://{}", member.api)
             },
             id: member.id,
             zone: member.zone,
@@ -92,10 +80,10 @@ impl View {
             process: Process::Unknown,
         });
         Ok(View {
-            cluster: told.cluster,
+            cluster: status.cluster,
             nodes: nodes.collect(),
-            named: Some(told.id),
-            operator: Operator::of_node(told.pid, args.key.cluster_key.as_deref()),
+            named: Some(status.id),
+            client: client.signing(key_for_node(status.pid, args.key.cluster_key.as_deref())),
         })
     }
 
@@ -106,7 +94,7 @@ impl View {
                 id: node.id,
                 zone: node.zone.clone(),
                 api: node.api.to_string(),
-                at: node.api.to_string(),
+                base_url: http::url(node.api, ""),
                 process: match folder.node_pid(node)? {
                     Some(pid) => Process::Lives(pid),
                     None => Process::Ended,
@@ -117,7 +105,7 @@ impl View {
             cluster: cluster.name.clone(),
             nodes: nodes.collect::<anyhow::Result<_>>()?,
             named: None,
-            operator: Operator::of_folder(folder),
+            client: local_client(folder),
         })
     }
 
@@ -125,18 +113,21 @@ impl View {
     pub(crate) fn named(&self) -> Option<&ViewedNode> {
         self.nodes.iter().find(|node| self.named == Some(node.id))
     }
+
+    /// The body of a node's response. An error response becomes a [`Failure`] with its text.
+    pub(crate) async fn get_text(&self, node: &ViewedNode, path: &str) -> Result<String, Failure> {
+        let response = self.client.get(&node.url(path)).await;
+        let response = response.map_err(|error| no_response(&node.base_url, error))?;
+        if !response.status.is_success() {
+            return Err(Failure::Usage(response.message()));
+        }
+        Ok(response.text)
+    }
 }
 
 impl ViewedNode {
     /// The URL of one of the node's own paths.
     pub(crate) fn url(&self, path: &str) -> String {
-        http::url(&self.at, path)
+        format!("{}{path}", self.base_url)
     }
-}
-
-async fn ask(client: &Client, endpoint: &str) -> anyhow::Result<StatusAnswer> {
-    let asked = client.get(format!("{endpoint}/admin/status")).send().await;
-    let answer = asked.with_context(|| format!("{endpoint} does not respond"))?;
-    let told = answer.json().await;
-    told.map_err(|_| anyhow!("{endpoint} is not a zonemq node"))
 }

@@ -4,9 +4,8 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
 
-use reqwest::Client;
-use serde::Deserialize;
 use tokio::time::sleep;
+use zonemq_node::responses::Status;
 
 use crate::failure::Failure;
 use crate::http;
@@ -16,23 +15,15 @@ use crate::local::cluster::Cluster;
 const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Another node that uses the port.
-#[derive(Deserialize)]
-struct Stranger {
-    id: u64,
-    pid: u32,
-}
-
 /// Waits until all ports of a cluster are free. It waits only for zonemq nodes, which stop by themselves after their
 /// folder was removed.
 pub(crate) async fn are_free(cluster: &Cluster) -> Result<(), Failure> {
-    let client = http::client()?;
     let deadline = Instant::now() + NODE_STOP_TIMEOUT;
-    let mut stranger = None;
+    let mut foreign_node = None;
     while let Some((address, purpose, error)) = taken(cluster) {
-        stranger = ask(&client, address).await.or(stranger);
-        if stranger.is_none() || Instant::now() > deadline {
-            return Err(refusal(address, purpose, &error, stranger.as_ref()));
+        foreign_node = http::status(address).await.ok().or(foreign_node);
+        if foreign_node.is_none() || Instant::now() > deadline {
+            return Err(refusal(address, purpose, &error, foreign_node.as_ref()));
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -57,20 +48,15 @@ fn taken(cluster: &Cluster) -> Option<(SocketAddr, &'static str, io::Error)> {
     })
 }
 
-async fn ask(client: &Client, address: SocketAddr) -> Option<Stranger> {
-    let asked = client.get(http::url(address, "/admin/status")).send().await;
-    asked.ok()?.json().await.ok()
-}
-
 fn refusal(
     address: SocketAddr,
     purpose: &str,
     error: &io::Error,
-    stranger: Option<&Stranger>,
+    foreign_node: Option<&Status>,
 ) -> Failure {
-    let who = stranger.map_or_else(
+    let who = foreign_node.map_or_else(
         || error.to_string(),
-        |Stranger { id, pid }| {
+        |Status { id, pid, .. }| {
             format!(
                 "n{id} of another zonemq cluster uses it, process {pid}: stop it with `zonemq down --data` and \
                  the folder of that cluster"

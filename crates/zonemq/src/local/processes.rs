@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use nix::sys::signal::Signal;
-use reqwest::Client;
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use zonemq_node::Fault;
@@ -27,7 +26,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(15);
 /// The node processes of a local cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Processes {
-    pub(crate) client: Client,
     pub(crate) folder: DataFolder,
     pub(crate) cluster: Cluster,
 }
@@ -39,7 +37,6 @@ pub(crate) async fn start_nodes(
     nodes: &[LocalNode],
 ) -> Result<(), Failure> {
     let processes = Processes {
-        client: http::client()?,
         folder: folder.clone(),
         cluster: cluster.clone(),
     };
@@ -108,20 +105,16 @@ impl Processes {
     /// Waits until resumed nodes respond. Returns whether all did in time.
     pub(crate) async fn wait_for_answers(&self, ids: &[u64]) -> bool {
         let nodes = self.nodes(ids);
-        let asking: JoinSet<()> = nodes.iter().map(|node| self.answers(node)).collect();
+        let asking: JoinSet<()> = nodes.iter().map(Self::answers).collect();
         let all = tokio::time::timeout(RESUME_TIMEOUT, asking.join_all());
         all.await.is_ok()
     }
 
     /// Resolves when the node responds.
-    fn answers(&self, node: &LocalNode) -> impl Future<Output = ()> + use<> {
-        let (client, status) = (self.client.clone(), http::url(node.api, "/admin/status"));
+    fn answers(node: &LocalNode) -> impl Future<Output = ()> + use<> {
+        let api = node.api;
         async move {
-            loop {
-                let asked = client.get(&status).send().await;
-                if asked.is_ok_and(|answer| answer.status().is_success()) {
-                    return;
-                }
+            while http::status(api).await.is_err() {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
@@ -146,7 +139,7 @@ impl Processes {
     async fn wait_for_answer(&self, node: &LocalNode, child: &mut Child) -> Result<(), Failure> {
         let log = launch::log_file(&self.folder, node);
         tokio::select! {
-            () = self.answers(node) => Ok(()),
+            () = Self::answers(node) => Ok(()),
             ended = child.wait() => {
                 let how = ended.context("cannot wait for the process")?;
                 Err(anyhow!(

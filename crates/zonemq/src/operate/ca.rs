@@ -9,7 +9,7 @@ use zonemq_world::real::RealWorld;
 
 use crate::failure::Failure;
 use crate::files::durable_file;
-use crate::http::{client, plain, url};
+use crate::http::{Client, url};
 use crate::local::cluster::{CA_VARIABLES, Cluster, DataFolder};
 use crate::options::EndpointArgs;
 use crate::terminal::output::{print_error, text};
@@ -20,10 +20,14 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) async fn run(args: EndpointArgs) -> Result<(), Failure> {
     let nodes = match args.endpoint {
-        Some(endpoint) => vec![format!("{}{PATH}", plain(&endpoint)?)],
+        Some(endpoint) => vec![format!("{}{PATH}", endpoint.trim_end_matches('/'))],
         None => pages(&DataFolder::existing(&args.data.data)?.1),
     };
-    text(&ask(&nodes).await?);
+    let client = Client::trusting(
+        nodes.first().map_or("", String::as_str),
+        args.tls.ca.as_deref(),
+    )?;
+    text(&ask(&client, &nodes).await?);
     print_error!(
         "save this certificate with `zonemq ca > ca.pem`, and set these variables for clients:"
     );
@@ -35,7 +39,7 @@ pub(crate) async fn run(args: EndpointArgs) -> Result<(), Failure> {
 
 /// Saves the certificate in the file to which the environment variables of a local cluster refer.
 pub(crate) async fn save(folder: &DataFolder, cluster: &Cluster) -> Result<(), Failure> {
-    let certificate = ask(&pages(cluster)).await?;
+    let certificate = ask(&Client::default(), &pages(cluster)).await?;
     let (disk, file) = (RealWorld::new(), folder.ca_file());
     durable_file::replace(disk.disk(), &file, &certificate)
         .with_context(|| format!("{} cannot be written", file.display()))?;
@@ -48,28 +52,20 @@ fn pages(cluster: &Cluster) -> Vec<String> {
 }
 
 /// Sends the request to the first node that responds.
-async fn ask(pages: &[String]) -> Result<String, Failure> {
-    let client = client()?;
+async fn ask(client: &Client, pages: &[String]) -> Result<String, Failure> {
     let mut silent = String::new();
     for page in pages {
-        let answer = match client.get(page).timeout(TIMEOUT).send().await {
+        let answer = match client.with_timeout(TIMEOUT).get(page).await {
             Ok(answer) => answer,
             Err(error) => {
-                let _ = write!(silent, "; {page}: {error}");
+                let _ = write!(silent, "; {page}: {error:#}");
                 continue;
             }
         };
-        let status = answer.status();
-        let body = answer
-            .text()
-            .await
-            .context("a node closed the connection")?;
-        return if status.is_success() {
-            Ok(body)
-        } else if status.is_client_error() {
-            Err(Failure::Usage(body.trim_end().to_owned()))
-        } else {
-            Err(anyhow!("{}", body.trim_end()).into())
+        return match answer.status {
+            status if status.is_success() => Ok(answer.text),
+            status if status.is_client_error() => Err(Failure::Usage(answer.message())),
+            _ => Err(anyhow!(answer.message()).into()),
         };
     }
     Err(anyhow!("no node responds{silent}").into())

@@ -14,12 +14,11 @@ use serde::{Deserialize, Serialize};
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
-use crate::client::operator::Operator;
 use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::identity::identity_file;
 use crate::files::node_folder::{joined_file, store_folder, test_server_file};
-use crate::http;
+use crate::http::Client;
 use crate::local::launch::PRIVATE_NETWORKS;
 use crate::operate::image;
 use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
@@ -31,9 +30,10 @@ use crate::terminal::output::{print_error, print_line};
 
 /// The settings of a node that say nothing about data, keys, authentication, TLS or membership. Any other one makes a
 /// node, because a server for tests admits private networks as operators.
-const SETTINGS_FOR_TESTS: [&str; 17] = [
+const SETTINGS_FOR_TESTS: [&str; 18] = [
     "ZONEMQ_ACCOUNT",
     "ZONEMQ_AWS_COOLDOWNS",
+    "ZONEMQ_CA",
     "ZONEMQ_ENABLE_FAULTS",
     "ZONEMQ_HOST_NAMES",
     "ZONEMQ_LISTEN",
@@ -118,12 +118,10 @@ async fn serve_tests(mounted: &SetupArgs) -> Result<(), Failure> {
     if address.ip().is_unspecified() {
         address = SocketAddr::from((Ipv4Addr::LOCALHOST, address.port()));
     }
-    let client = http::client()?;
     let setting_up = async {
-        until_available(client.clone(), address).await;
+        until_available(address).await;
         let nodes = WaitingNodes {
-            client: &client,
-            operator: Operator::of_node(None, None),
+            client: Client::default(),
             addresses: vec![address],
         };
         plan.apply_file(&nodes).await?;

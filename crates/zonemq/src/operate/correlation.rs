@@ -4,10 +4,9 @@ use std::fmt::Write as _;
 
 use serde::Deserialize;
 
-use crate::client::query::{best_node, get_text};
+use crate::client::status::best_node;
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::http;
 use crate::terminal::output::{self, print_line};
 use crate::terminal::style::one_line;
 use crate::terminal::table;
@@ -32,14 +31,13 @@ struct Event {
 }
 
 pub(crate) async fn follow(view: &View, id: &str, as_json: bool) -> Result<(), Failure> {
-    let client = http::client()?;
-    let node = best_node(&client, view).await?;
+    let node = best_node(view).await?;
     let mut path = "/admin/correlations/".to_owned();
     for byte in id.bytes() {
         // Writing to a string cannot fail.
         let _ = write!(path, "%{byte:02X}");
     }
-    let answer = get_text(&client, view, node, &path).await?;
+    let answer = view.get_text(node, &path).await?;
     if as_json {
         print_line!("{answer}");
         return Ok(());

@@ -3,10 +3,9 @@
 use clap::Args;
 use serde_json::Value;
 
-use crate::client::query::{best_node, get_text};
+use crate::client::status::best_node;
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::http;
 use crate::options::ClusterArgs;
 use crate::terminal::output::print_line;
 
@@ -18,9 +17,8 @@ pub(crate) struct EventsArgs {
 
 pub(crate) async fn run(args: EventsArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster).await?;
-    let client = http::client()?;
-    let node = best_node(&client, &view).await?;
-    let answer = get_text(&client, &view, node, "/admin/events").await?;
+    let node = best_node(&view).await?;
+    let answer = view.get_text(node, "/admin/events").await?;
     let document: Value = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
     let text = serde_json::to_string_pretty(&document).map_err(anyhow::Error::from)?;
     print_line!("{text}");

@@ -1,11 +1,11 @@
 //! `zonemq health`: checks whether a node accepts requests. Containers use its exit code, because they have no other
 //! HTTP client.
 
-use anyhow::Context;
 use clap::Args;
 
 use crate::failure::Failure;
-use crate::http;
+use crate::http::{Client, no_response};
+use crate::options::CaArgs;
 use crate::terminal::output::print_line;
 
 /// Options of `zonemq health`.
@@ -20,16 +20,19 @@ pub(crate) struct HealthArgs {
         env = "ZONEMQ_ENDPOINT"
     )]
     pub(crate) endpoint: String,
+    #[command(flatten)]
+    tls: CaArgs,
 }
 
 pub(crate) async fn run(args: HealthArgs) -> Result<(), Failure> {
-    let url = format!("{}/health", http::plain(&args.endpoint)?);
-    let asked = http::client()?.get(&url).send().await;
-    let answer = asked.with_context(|| format!("{url} does not respond"))?;
-    let is_well = answer.status().is_success();
-    let body = answer.text().await.unwrap_or_default();
-    let body = body.trim_end();
-    if is_well {
+    let url = format!("{}/health", args.endpoint.trim_end_matches('/'));
+    let client = Client::trusting(&args.endpoint, args.tls.ca.as_deref())?;
+    let response = client
+        .get(&url)
+        .await
+        .map_err(|error| no_response(&url, error))?;
+    let body = response.message();
+    if response.status.is_success() {
         print_line!("{body}");
         Ok(())
     } else {

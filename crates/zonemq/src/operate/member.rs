@@ -9,16 +9,17 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use zonemq_node::advice_if_lost;
 use zonemq_node::prediction::names;
+use zonemq_node::responses::{AcceptedChange, Joined};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
-use crate::client::operator_request::{OperatorArgs, ask_at};
+use crate::client::operator_request::ask_at;
 use crate::failure::Failure;
 use crate::local::cluster::{DataFolder, LocalNode, free_port};
 use crate::local::launch;
 use crate::local::processes::start_nodes;
 use crate::local::stopped_nodes::no_longer_stopped;
-use crate::options::{DataArgs, node_name, zone};
+use crate::options::{ClusterArgs, DataArgs, node_name, zone};
 use crate::terminal::output::print_line;
 use crate::terminal::table;
 
@@ -40,7 +41,7 @@ enum MemberCommand {
     /// Show the members, which of them vote, and the progress of new copies
     Status {
         #[command(flatten)]
-        operator: OperatorArgs,
+        operator: ClusterArgs,
         /// Print JSON in a stable format
         #[arg(long)]
         json: bool,
@@ -70,7 +71,7 @@ struct NamedArgs {
     #[arg(value_name = "NODE", value_parser = node_name)]
     node: u64,
     #[command(flatten)]
-    operator: OperatorArgs,
+    operator: ClusterArgs,
 }
 
 /// A change of a member, as sent to nodes.
@@ -101,21 +102,6 @@ struct Listed {
     queue_groups: Vec<u32>,
     #[serde(default)]
     is_needed_by_queue_groups: bool,
-}
-
-/// The response to a new node.
-#[derive(Debug, Deserialize)]
-struct Joined {
-    id: u64,
-}
-
-/// The planned members in the response of a node.
-#[derive(Debug, Deserialize)]
-struct Accepted {
-    voters: Vec<u64>,
-    new_voters: Vec<u64>,
-    #[serde(default)]
-    moves_queue_groups: bool,
 }
 
 pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
@@ -166,8 +152,8 @@ async fn carry_out(change: Change, NamedArgs { node, operator }: NamedArgs) -> R
 async fn request_change(
     change: Change,
     node: u64,
-    operator: &OperatorArgs,
-) -> Result<Accepted, Failure> {
+    operator: &ClusterArgs,
+) -> Result<AcceptedChange, Failure> {
     let asked = json!({ "action": change, "node": node });
     let answer = ask_at(PATH, operator, Some(asked)).await?;
     let accepted = serde_json::from_str(&answer).context("a node sent an unexpected response")?;
@@ -176,7 +162,7 @@ async fn request_change(
 
 /// Replaces a node of a local cluster, and waits until it is removed.
 pub(crate) async fn replace_here(node: u64, data: &DataArgs) -> Result<(), Failure> {
-    let operator = OperatorArgs::of_local(data);
+    let operator = ClusterArgs::local(data);
     request_change(Change::Replace, node, &operator).await?;
     if watch(&operator, Change::Replace, node).await != Watched::Over {
         let late = anyhow!(
@@ -189,7 +175,7 @@ pub(crate) async fn replace_here(node: u64, data: &DataArgs) -> Result<(), Failu
     delete_node(&folder, node).await
 }
 
-fn prediction(change: Change, node: u64, accepted: &Accepted) -> String {
+fn prediction(change: Change, node: u64, accepted: &AcceptedChange) -> String {
     let copies = match &accepted.new_voters[..] {
         [] => String::new(),
         new => format!(
@@ -227,7 +213,7 @@ enum Watched {
 }
 
 /// Waits until the change of a node is complete.
-async fn watch(operator: &OperatorArgs, change: Change, node: u64) -> Watched {
+async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> Watched {
     let until = Instant::now() + WATCHED_FOR;
     while Instant::now() < until {
         let Ok(answer) = ask_at(PATH, operator, None).await else {
@@ -273,7 +259,7 @@ async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Failure> {
 
 async fn add(zone: String, data: DataArgs) -> Result<(), Failure> {
     let node = start_another(zone, &data).await?;
-    let listed = parsed(&ask_at(PATH, &OperatorArgs::of_local(&data), None).await?)?;
+    let listed = parsed(&ask_at(PATH, &ClusterArgs::local(&data), None).await?)?;
     let has_groups = listed.iter().any(|it| it.is_needed_by_queue_groups);
     print_line!(
         "{} is running in zone {} at http://{}, and is receiving a copy of {}. `zonemq member status{}` \
@@ -308,7 +294,7 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
         "api": api.to_string(),
         "peer": peer.to_string(),
     });
-    let answer = ask_at(PATH, &OperatorArgs::of_local(data), Some(asked)).await?;
+    let answer = ask_at(PATH, &ClusterArgs::local(data), Some(asked)).await?;
     let joined: Joined =
         serde_json::from_str(&answer).context("a node sent an unexpected response")?;
     let node = LocalNode {

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use crate::client::query::{best_node, get_text};
+use crate::client::status::best_node;
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::http;
 use crate::options::{ClusterArgs, account, queue_name};
 use crate::terminal::output;
 use crate::terminal::style::one_line;
@@ -102,11 +101,10 @@ struct Attribute {
 
 pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster).await?;
-    let client = http::client()?;
-    let node = best_node(&client, &view).await?;
+    let node = best_node(&view).await?;
     let text = match &args.queue {
         None => {
-            let answer = get_text(&client, &view, node, "/admin/overview").await?;
+            let answer = view.get_text(node, "/admin/overview").await?;
             let overview: Overview = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
             if args.json {
                 serde_json::to_string(&overview).map_err(anyhow::Error::from)? + "\n"
@@ -123,7 +121,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
             let places: Vec<String> = places.collect();
             let (limit, places) = (args.limit, places.concat());
             let path = format!("/admin/queues/{queue}/messages?limit={limit}{places}");
-            let answer = get_text(&client, &view, node, &path).await?;
+            let answer = view.get_text(node, &path).await?;
             if args.json {
                 answer + "\n"
             } else {

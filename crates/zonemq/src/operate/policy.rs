@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::client::operator_request::{OperatorArgs, ask_at};
+use crate::client::operator_request::ask_at;
 use crate::failure::Failure;
-use crate::options::account;
+use crate::options::{ClusterArgs, account};
 use crate::terminal::output::print_line;
 
 const PATH: &str = "/admin/policy";
@@ -50,7 +50,7 @@ struct ExplainArgs {
     #[arg(long, default_value = "us-east-1")]
     region: String,
     #[command(flatten)]
-    operator: OperatorArgs,
+    operator: ClusterArgs,
 }
 
 pub(crate) async fn run(args: PolicyArgs) -> Result<(), Failure> {

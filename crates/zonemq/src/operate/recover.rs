@@ -5,22 +5,22 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use ::http::{Method, StatusCode};
+use anyhow::anyhow;
 use clap::Args;
-use reqwest::{Client, StatusCode};
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
-use crate::client::operator::Operator;
+use crate::client::operator::local_client;
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::files::folder_owner;
 use crate::files::identity::Identity;
 use crate::files::node_folder::{joined_file, lock_stopped, store_folder};
-use crate::http;
+use crate::http::{self, Client, no_response};
 use crate::local::cluster::DataFolder;
 use crate::operate::check_store;
-use crate::options::{ClusterArgs, DataArgs, EndpointArgs, KeyArgs, node_name};
+use crate::options::{CaArgs, ClusterArgs, DataArgs, EndpointArgs, KeyArgs, node_name};
 use crate::terminal::output::print_line;
 
 /// A node asks all others before it accepts.
@@ -39,6 +39,8 @@ pub(crate) struct RecoverArgs {
     endpoint: Option<String>,
     #[command(flatten)]
     key: KeyArgs,
+    #[command(flatten)]
+    tls: CaArgs,
     /// Data folder of a stopped node, or a copy of it, on which to start NODE. Use this for a lost voter whose data
     /// only a node without a vote has
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["endpoint", "data"])]
@@ -66,18 +68,18 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
     if let Some(copy) = &args.copy {
         return promote(copy, args.from).await;
     }
-    let client = http::client()?;
     if let Some(endpoint) = &args.endpoint {
         let cluster = ClusterArgs {
             at: EndpointArgs {
                 data: args.data,
                 endpoint: args.endpoint.clone(),
+                tls: args.tls,
             },
             key: args.key,
         };
-        let operator = View::of(&cluster).await?.operator;
-        let url = format!("{}/admin/recover", http::plain(endpoint)?);
-        return match request_recovery(&client, &operator, &url, args.from).await? {
+        let client = View::of(&cluster).await?.client;
+        let url = format!("{}/admin/recover", endpoint.trim_end_matches('/'));
+        return match request_recovery(&client, &url, args.from).await? {
             RecoverAnswer::Accepts => {
                 print_line!("{endpoint} continues with the data of n{}.", args.from);
                 Ok(())
@@ -91,11 +93,11 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
             ))),
         };
     }
-    recover_local(&client, &args.data, args.from).await
+    recover_local(&args.data, args.from).await
 }
 
 /// Asks all nodes of a local cluster to recover. Each knows whether it has lost data.
-async fn recover_local(client: &Client, data: &DataArgs, from: u64) -> Result<(), Failure> {
+async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Failure> {
     let (folder, cluster) = DataFolder::existing(&data.data)?;
     let mut living = folder.living(&cluster.nodes)?;
     if !living.iter().any(|(node, _)| node.id == from) {
@@ -105,11 +107,11 @@ async fn recover_local(client: &Client, data: &DataArgs, from: u64) -> Result<()
     }
     // The other nodes ask this one for its data.
     living.sort_by_key(|(node, _)| node.id != from);
-    let operator = Operator::of_folder(&folder);
+    let client = local_client(&folder);
     let (mut recovered, mut complete, mut being_filled) = (0, 0, 0);
     for (node, _) in living {
         let (name, url) = (node.name(), http::url(node.api, "/admin/recover"));
-        match request_recovery(client, &operator, &url, from).await? {
+        match request_recovery(&client, &url, from).await? {
             RecoverAnswer::Accepts => {
                 recovered += 1;
                 print_line!("{name} continues with the data of n{from}.");
@@ -182,26 +184,20 @@ async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn request_recovery(
-    client: &Client,
-    operator: &Operator,
-    url: &str,
-    from: u64,
-) -> Result<RecoverAnswer, Failure> {
-    let asked = client
-        .post(url)
-        .timeout(RESPONSE_TIMEOUT)
-        .json(&serde_json::json!({ "from": from }));
-    let answer = operator.send(client, asked).await;
-    let answer = answer.with_context(|| format!("{url} does not respond"))?;
-    let status = answer.status();
-    let nothing_lost = answer.headers().get("zonemq-nothing-lost");
+async fn request_recovery(client: &Client, url: &str, from: u64) -> Result<RecoverAnswer, Failure> {
+    let json = serde_json::json!({ "from": from }).to_string();
+    let answer = client
+        .with_timeout(RESPONSE_TIMEOUT)
+        .send(Method::POST, url, json)
+        .await
+        .map_err(|error| no_response(url, error))?;
+    let status = answer.status;
+    let nothing_lost = answer.headers.get("zonemq-nothing-lost");
     let nothing_lost = nothing_lost.map(|state| match state.as_bytes() {
         b"being-filled" => NothingLost::BeingFilled,
         _ => NothingLost::Complete,
     });
-    let text = answer.text().await.unwrap_or_default();
-    let reason = text.trim().to_owned();
+    let reason = answer.message();
     match status {
         StatusCode::NO_CONTENT => Ok(RecoverAnswer::Accepts),
         StatusCode::CONFLICT => Ok(match nothing_lost {

@@ -5,14 +5,13 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use ::http::Method;
+use anyhow::{Context, ensure};
 use clap::Args;
-use reqwest::{Client, Method};
 use zonemq_node::{FILE_IS_PENDING, SETUP_PATH, ScriptState, Setup, SetupProgress, SetupStage};
 
-use crate::client::operator::Operator;
 use crate::failure::Failure;
-use crate::http;
+use crate::http::{self, Client, Response};
 use crate::operate::init_scripts::{self, ScriptRunner};
 use crate::operate::queue_file::QueueFile;
 use crate::options::service::{GivenNames, ServiceArgs};
@@ -41,9 +40,8 @@ pub(crate) struct SetupPlan {
 }
 
 /// The nodes that wait for a setup.
-pub(crate) struct WaitingNodes<'n> {
-    pub(crate) client: &'n Client,
-    pub(crate) operator: Operator,
+pub(crate) struct WaitingNodes {
+    pub(crate) client: Client,
     pub(crate) addresses: Vec<SocketAddr>,
 }
 
@@ -127,7 +125,7 @@ impl SetupPlan {
     }
 
     /// Has the first node apply the file. All nodes become healthy afterwards.
-    pub(crate) async fn apply_file(&self, nodes: &WaitingNodes<'_>) -> Result<(), Failure> {
+    pub(crate) async fn apply_file(&self, nodes: &WaitingNodes) -> Result<(), Failure> {
         let Some(file) = &self.file else {
             return Ok(());
         };
@@ -139,7 +137,7 @@ impl SetupPlan {
     /// Runs the scripts in their order, and returns their results. As in LocalStack, one that fails stops nothing.
     pub(crate) async fn run_scripts(
         &self,
-        nodes: &WaitingNodes<'_>,
+        nodes: &WaitingNodes,
         runner: impl FnOnce() -> Result<ScriptRunner, Failure>,
     ) -> Result<SetupProgress, Failure> {
         let mut progress = self.progress_after_file();
@@ -164,7 +162,7 @@ impl SetupPlan {
     }
 }
 
-impl WaitingNodes<'_> {
+impl WaitingNodes {
     async fn report(&self, progress: &SetupProgress) -> Result<(), Failure> {
         for node in &self.addresses {
             let reported = self.call(*node, Method::PUT, Some(progress)).await;
@@ -179,29 +177,25 @@ impl WaitingNodes<'_> {
         method: Method,
         progress: Option<&SetupProgress>,
     ) -> anyhow::Result<()> {
-        let mut request = self.client.request(method, http::url(node, SETUP_PATH));
-        if let Some(progress) = progress {
-            request = request.json(progress);
-        }
-        let request = request.timeout(APPLY_TIMEOUT);
-        let response = self.operator.send(self.client, request).await?;
-        if response.status().is_success() {
-            return Ok(());
-        }
-        Err(anyhow!("{}", response.text().await?.trim_end()))
+        let json = progress
+            .map(serde_json::to_string)
+            .transpose()?
+            .unwrap_or_default();
+        let client = self.client.with_timeout(APPLY_TIMEOUT);
+        let response = client
+            .send(method, &http::url(node, SETUP_PATH), json)
+            .await?;
+        ensure!(response.status.is_success(), response.message());
+        Ok(())
     }
 }
 
 /// Waits until a node is healthy, or would be if its file had been applied.
-pub(crate) async fn until_available(client: Client, node: SocketAddr) {
+pub(crate) async fn until_available(node: SocketAddr) {
     let url = http::url(node, "/health");
-    loop {
-        if let Ok(answer) = client.get(&url).send().await {
-            let is_pending = |text: String| text.starts_with(FILE_IS_PENDING);
-            if answer.status().is_success() || answer.text().await.is_ok_and(is_pending) {
-                return;
-            }
-        }
+    let is_available =
+        |it: Response| it.status.is_success() || it.text.starts_with(FILE_IS_PENDING);
+    while !Client::default().get(&url).await.is_ok_and(is_available) {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

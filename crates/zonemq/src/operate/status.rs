@@ -3,12 +3,12 @@
 use clap::Args;
 use comfy_table::Table;
 use zonemq_node::prediction::names;
+use zonemq_node::responses::QueueGroup;
 
-use crate::client::status::queue_groups::{QueueGroup, nodes_for_a_backup};
+use crate::client::status::queue_groups::{members, nodes_for_a_backup, state};
 use crate::client::status::{ClusterStatus, ask_all};
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::http;
 use crate::options::EndpointArgs;
 use crate::terminal::output::{print_line, styled_text};
 use crate::terminal::table;
@@ -23,7 +23,7 @@ pub(crate) struct StatusArgs {
 }
 
 pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
-    let status = ask_all(&http::client()?, &View::of(&args.cluster.into()).await?).await?;
+    let status = ask_all(&View::of(&args.cluster.into()).await?).await?;
     if args.json {
         let text = serde_json::to_string_pretty(&status).map_err(anyhow::Error::from)?;
         print_line!("{text}");
@@ -105,7 +105,7 @@ fn table_of_groups(groups: &[QueueGroup]) -> Table {
         "state",
     ]);
     for group in groups {
-        let voters: Vec<String> = group.members().iter().map(|id| format!("n{id}")).collect();
+        let voters: Vec<String> = members(group).iter().map(|id| format!("n{id}")).collect();
         table.add_row([
             group.group.to_string(),
             group
@@ -115,7 +115,7 @@ fn table_of_groups(groups: &[QueueGroup]) -> Table {
             group.term.to_string(),
             group.committed_index.to_string(),
             group.messages.to_string(),
-            group.state(),
+            state(group),
         ]);
     }
     table

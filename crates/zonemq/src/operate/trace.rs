@@ -2,17 +2,15 @@
 
 use std::time::Duration;
 
+use ::http::StatusCode;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use crate::client::operator::Operator;
-use crate::client::query::get_text;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
-use crate::http;
+use crate::http::Client;
 use crate::operate::correlation;
 use crate::options::ClusterArgs;
 use crate::terminal::output::{self, print_line};
@@ -106,10 +104,9 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
         }
         (None, None) => return Err(Failure::Usage("a message id is required".to_owned())),
     };
-    let client = http::client()?;
     let nodes = match view.named() {
-        Some(named) => ask_one_node(&client, &view, named, id).await?,
-        None => ask_each_node(&client, &view, id).await?,
+        Some(named) => ask_one_node(&view, named, id).await?,
+        None => ask_each_node(&view, id).await?,
     };
     if args.json {
         let text = serde_json::to_string_pretty(&nodes).map_err(anyhow::Error::from)?;
@@ -135,24 +132,20 @@ fn message_id(id: &str) -> Result<String, String> {
 }
 
 /// Asks one node, which asks all others.
-async fn ask_one_node(
-    client: &Client,
-    view: &View,
-    node: &ViewedNode,
-    id: &str,
-) -> Result<Vec<NodeTrace>, Failure> {
-    let answer = get_text(client, view, node, &format!("/console/messages/{id}")).await?;
+async fn ask_one_node(view: &View, node: &ViewedNode, id: &str) -> Result<Vec<NodeTrace>, Failure> {
+    let answer = view
+        .get_text(node, &format!("/console/messages/{id}"))
+        .await?;
     let traces: Traces = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
     Ok(traces.nodes)
 }
 
 /// Asks each node.
-async fn ask_each_node(client: &Client, view: &View, id: &str) -> Result<Vec<NodeTrace>, Failure> {
+async fn ask_each_node(view: &View, id: &str) -> Result<Vec<NodeTrace>, Failure> {
     let mut asking = JoinSet::new();
     for node in view.nodes.iter().cloned() {
-        let (client, operator) = (client.clone(), view.operator.clone());
-        let request = client.get(node.url(&format!("/admin/messages/{id}")));
-        asking.spawn(async move { ask(&client, &operator, request, node).await });
+        let url = node.url(&format!("/admin/messages/{id}"));
+        asking.spawn(ask(view.client.clone(), url, node));
     }
     let mut nodes = Vec::new();
     while let Some(asked) = asking.join_next().await {
@@ -162,22 +155,16 @@ async fn ask_each_node(client: &Client, view: &View, id: &str) -> Result<Vec<Nod
     Ok(nodes)
 }
 
-async fn ask(
-    client: &Client,
-    operator: &Operator,
-    request: RequestBuilder,
-    node: ViewedNode,
-) -> Result<NodeTrace, Failure> {
-    let trace = match operator.send(client, request).await {
-        Ok(answer) if answer.status().is_success() => answer.json().await.ok(),
+async fn ask(client: Client, url: String, node: ViewedNode) -> Result<NodeTrace, Failure> {
+    let trace = match client.get(&url).await {
         // An invalid id or a missing permission: all nodes would say the same.
-        Ok(answer)
-            if [StatusCode::BAD_REQUEST, StatusCode::FORBIDDEN].contains(&answer.status()) =>
+        Ok(response)
+            if [StatusCode::BAD_REQUEST, StatusCode::FORBIDDEN].contains(&response.status) =>
         {
-            let sentence = answer.text().await.unwrap_or_default();
-            return Err(Failure::Usage(sentence.trim_end().to_owned()));
+            return Err(Failure::Usage(response.message()));
         }
-        Ok(_) | Err(_) => None,
+        Ok(response) => response.json().ok(),
+        Err(_) => None,
     };
     Ok(NodeTrace {
         id: node.id,

@@ -8,13 +8,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use reqwest::Client;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use zonemq_node::Setup;
 
-use crate::client::operator::Operator;
+use crate::client::operator::local_client;
 use crate::client::status::{self, ClusterStatus};
 use crate::failure::Failure;
 use crate::http;
@@ -131,15 +130,14 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
     };
     let mut children = Children::start(&folder, &cluster, lifetime)?;
 
-    let client = http::client()?;
     let starting = async {
-        wait_until_ready(&client, &folder, &cluster, &mut children).await?;
+        wait_until_ready(&folder, &cluster, &mut children).await?;
         cluster.formed = true;
         folder.save(&cluster)?;
         if cluster.service.tls.is_some() {
             ca::save(&folder, &cluster).await?;
         }
-        set_up(&client, &folder, &cluster, &plan, setup).await
+        set_up(&folder, &cluster, &plan, setup).await
     };
     let ready = tokio::select! {
         ready = starting => ready,
@@ -156,7 +154,7 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
         return Err(failure);
     }
     let took = started.elapsed();
-    let status = status::collect(&client, &folder, &cluster).await?;
+    let status = status::collect(&folder, &cluster).await?;
     if args.json {
         print_json(&folder, &cluster)?;
     } else {
@@ -191,15 +189,13 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
 
 /// Applies the file and runs the scripts.
 async fn set_up(
-    client: &Client,
     folder: &DataFolder,
     cluster: &Cluster,
     plan: &SetupPlan,
     setup: Setup,
 ) -> Result<(), Failure> {
     let nodes = WaitingNodes {
-        client,
-        operator: Operator::of_folder(folder),
+        client: local_client(folder),
         addresses: cluster.nodes.iter().map(|node| node.api).collect(),
     };
     plan.apply_file(&nodes).await?;
@@ -286,14 +282,13 @@ fn already_running(folder: &DataFolder) -> Failure {
 /// Waits until all nodes are available, and fails as soon as one of them ends. There is no time limit for nodes that
 /// catch up, receive missing data, or wait for nodes that have it.
 async fn wait_until_ready(
-    client: &Client,
     folder: &DataFolder,
     cluster: &Cluster,
     children: &mut Children,
 ) -> Result<(), Failure> {
     let mut asking = JoinSet::new();
     for node in &cluster.nodes {
-        asking.spawn(until_available(client.clone(), node.api));
+        asking.spawn(until_available(node.api));
     }
     let mut all_healthy = pin!(asking.join_all());
     loop {
@@ -306,7 +301,7 @@ async fn wait_until_ready(
             }
             () = tokio::time::sleep(READY_TIMEOUT) => {}
         }
-        let status = status::collect(client, folder, cluster).await?;
+        let status = status::collect(folder, cluster).await?;
         let unfinished = status.temporary_problems();
         if unfinished.is_empty() {
             return Err(anyhow!(

@@ -52,6 +52,17 @@ pub(crate) struct EndpointArgs {
     /// URL of any node of a cluster on several machines, for example `http://10.0.0.1:9324`
     #[arg(long, value_name = "URL", value_parser = endpoint, env = "ZONEMQ_ENDPOINT")]
     pub(crate) endpoint: Option<String>,
+    #[command(flatten)]
+    pub(crate) tls: CaArgs,
+}
+
+/// The CA that a command trusts.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct CaArgs {
+    /// File with the CA certificate for endpoints that begin with `https://` [default: the CA certificates of this
+    /// machine]
+    #[arg(long, value_name = "FILE", env = "ZONEMQ_CA")]
+    pub(crate) ca: Option<PathBuf>,
 }
 
 /// An address without a scheme is one for HTTP.
@@ -89,6 +100,7 @@ impl ClusterArgs {
         EndpointArgs {
             data,
             endpoint: None,
+            tls: CaArgs::default(),
         }
         .into()
     }

@@ -68,6 +68,9 @@ pub(crate) struct NodeArgs {
     /// rejoins
     #[arg(help_heading = CLUSTER, long, value_name = "ADDRESS", env = "ZONEMQ_JOIN")]
     pub(crate) join: Option<String>,
+    /// File with the CA certificate, if --join begins with `https://` [default: the CA certificates of this machine]
+    #[arg(help_heading = CLUSTER, long, value_name = "FILE", env = "ZONEMQ_CA")]
+    pub(crate) ca: Option<PathBuf>,
     /// Availability zone of a node that joins
     #[arg(help_heading = CLUSTER, long, value_parser = zone, env = "ZONEMQ_ZONE")]
     pub(crate) zone: Option<String>,

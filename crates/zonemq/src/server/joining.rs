@@ -10,6 +10,7 @@ use serde_json::json;
 use tracing::warn;
 use zonemq_bench::Endpoint;
 use zonemq_node::LinkKey;
+use zonemq_node::responses::{Joined, PeerInfo, Status};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, Random, World};
 
@@ -29,28 +30,6 @@ struct Joining {
     /// Identifies the disk: after a crash, the same disk gets the same id.
     disk: String,
     joined: Option<Joined>,
-}
-
-/// The response of the cluster.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Joined {
-    id: u64,
-    cluster: String,
-    members: Vec<Known>,
-}
-
-/// The fields of `/admin/status` that are needed here.
-#[derive(Debug, Deserialize)]
-struct Named {
-    cluster: String,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Known {
-    id: u64,
-    zone: String,
-    api: String,
-    peer: String,
 }
 
 /// Completes the options of a node that joins: its id, the name of the cluster, and the other members.
@@ -78,14 +57,14 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     };
     let before = joining.joined.take();
     let mut joined = if let Some(joined) = before.clone() {
-        joined.warn_of_contradictions(&args);
+        warn_of_contradictions(&joined, &args);
         joined
     } else {
         keep(&joining)?;
         ask(&args, &join, &joining.disk).await?
     };
     for own in joined.members.iter_mut().filter(|it| it.id == joined.id) {
-        own.follow(&args)?;
+        update_addresses(own, &args)?;
     }
     joining.joined = Some(joined.clone());
     // Write only changes, because the disk may be full.
@@ -103,54 +82,50 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     Ok(args)
 }
 
-impl Joined {
-    /// Warns about options that contradict the data folder.
-    fn warn_of_contradictions(&self, args: &NodeArgs) {
-        let own = self.members.iter().find(|it| it.id == self.id);
-        let zone = own.map_or("", |own| &own.zone);
-        let is_other = [
-            args.id != 0 && args.id != self.id,
-            !args.cluster.is_empty() && args.cluster != self.cluster,
-            args.zone.as_ref().is_some_and(|said| said != zone),
-        ];
-        if is_other.contains(&true) {
-            warn!(
-                "{} belongs to n{} of zone {zone} in cluster {}: ignoring the different value of --id, --zone \
+/// Warns about options that contradict the data folder.
+fn warn_of_contradictions(joined: &Joined, args: &NodeArgs) {
+    let own = joined.members.iter().find(|it| it.id == joined.id);
+    let zone = own.map_or("", |own| &own.zone);
+    let is_other = [
+        args.id != 0 && args.id != joined.id,
+        !args.cluster.is_empty() && args.cluster != joined.cluster,
+        args.zone.as_ref().is_some_and(|said| said != zone),
+    ];
+    if is_other.contains(&true) {
+        warn!(
+            "{} belongs to n{} of zone {zone} in cluster {}: ignoring the different value of --id, --zone \
                  or --cluster",
-                args.data.display(),
-                self.id,
-                self.cluster
-            );
-        }
+            args.data.display(),
+            joined.id,
+            joined.cluster
+        );
     }
 }
 
-impl Known {
-    /// Updates the address of this node according to its options.
-    fn follow(&mut self, args: &NodeArgs) -> Result<(), Failure> {
-        let own = args.members.iter().find(|member| member.id == self.id);
-        let said = own
-            .map(|it| (&it.api, &it.peer))
-            .or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
-        if let Some((api, peer)) = said {
-            (self.api, self.peer) = (api.to_string(), peer.to_string());
-            return Ok(());
-        }
-        for (address, listen) in [
-            (&mut self.api, args.listen),
-            (&mut self.peer, args.listen_peers),
-        ] {
-            let Some(listen) = listen else { continue };
-            *address = if listen.ip().is_unspecified() {
-                let mut known = parsed(self.id, address)?;
-                known.port = listen.port();
-                known.to_string()
-            } else {
-                listen.to_string()
-            };
-        }
-        Ok(())
+/// Updates the address of this node according to its options.
+fn update_addresses(own: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> {
+    let listed = args.members.iter().find(|member| member.id == own.id);
+    let said = listed
+        .map(|it| (&it.api, &it.peer))
+        .or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
+    if let Some((api, peer)) = said {
+        (own.api, own.peer) = (api.to_string(), peer.to_string());
+        return Ok(());
     }
+    for (address, listen) in [
+        (&mut own.api, args.listen),
+        (&mut own.peer, args.listen_peers),
+    ] {
+        let Some(listen) = listen else { continue };
+        *address = if listen.ip().is_unspecified() {
+            let mut known = parsed(own.id, address)?;
+            known.port = listen.port();
+            known.to_string()
+        } else {
+            listen.to_string()
+        };
+    }
+    Ok(())
 }
 
 fn new(args: &NodeArgs) -> Result<Joining, Failure> {
@@ -196,8 +171,8 @@ async fn ask(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure>
     let root = key.root_key();
     let nodes = [endpoint];
     if !args.cluster.is_empty() {
-        let status = ask_nodes("/admin/status", &nodes, &root, None, None).await?;
-        let Named { cluster } =
+        let status = ask_nodes("/admin/status", &nodes, &root, args.ca.as_deref(), None).await?;
+        let Status { cluster, .. } =
             serde_json::from_str(&status).context("the cluster sent an unexpected response")?;
         if cluster != args.cluster {
             return Err(Failure::Usage(format!(
@@ -206,10 +181,17 @@ async fn ask(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure>
             )));
         }
     }
-    let answer = ask_nodes("/admin/members", &nodes, &root, None, Some(asked)).await?;
+    let answer = ask_nodes(
+        "/admin/members",
+        &nodes,
+        &root,
+        args.ca.as_deref(),
+        Some(asked),
+    )
+    .await?;
     let mut joined: Joined =
         serde_json::from_str(&answer).context("the cluster sent an unexpected response")?;
-    joined.members.push(Known {
+    joined.members.push(PeerInfo {
         id: joined.id,
         zone: zone.to_owned(),
         api,
@@ -248,10 +230,10 @@ async fn local_address(url: &str) -> Result<IpAddr, Failure> {
     Ok(here.ip())
 }
 
-impl TryFrom<Known> for MemberArg {
+impl TryFrom<PeerInfo> for MemberArg {
     type Error = Failure;
 
-    fn try_from(known: Known) -> Result<MemberArg, Failure> {
+    fn try_from(known: PeerInfo) -> Result<MemberArg, Failure> {
         Ok(MemberArg {
             id: known.id,
             api: parsed(known.id, &known.api)?,

@@ -1,17 +1,6 @@
 //! The part of `zonemq status` about full disks.
 
-use serde::{Deserialize, Serialize};
-
 use super::ClusterStatus;
-
-/// The space on a node's disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DiskSpace {
-    pub(crate) free_bytes: u64,
-    /// Space that sends cannot use.
-    pub(crate) reserve_bytes: u64,
-    pub(crate) is_full: bool,
-}
 
 impl ClusterStatus {
     /// Lists full disks, and the consequences.
@@ -41,15 +30,16 @@ impl ClusterStatus {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_node::responses::DiskSpace;
+
     use super::super::tests::node;
     use super::*;
 
     #[test]
     fn a_full_disk_is_named_with_what_follows_from_it() {
         let mut status = ClusterStatus {
-            cluster: String::new(),
-            queue_groups: Vec::new(),
             nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
+            ..ClusterStatus::default()
         };
         status.nodes[0].role = Some("leader".to_owned());
         assert!(status.disk_advice().is_empty());

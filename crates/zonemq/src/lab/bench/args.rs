@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use zonemq_bench::{Credentials, Endpoint, Options, QueueKind, Trust, Workload};
 use zonemq_keys::Secret;
 
-use crate::options::{DataArgs, DurationArg};
+use crate::options::{CaArgs, DataArgs, DurationArg};
 
 #[derive(Args, Debug)]
 pub(crate) struct BenchArgs {
@@ -19,10 +19,8 @@ pub(crate) struct BenchArgs {
     /// [default: the nodes of the local cluster]
     #[arg(long = "endpoint", value_name = "URL")]
     pub(super) endpoints: Vec<Endpoint>,
-    /// File with the CA certificate for endpoints that begin with `https://` [default: the CA certificates of this
-    /// machine]
-    #[arg(long, value_name = "FILE", env = "ZONEMQ_CA")]
-    pub(super) ca: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) tls: CaArgs,
     /// Number of concurrent clients
     #[arg(long, default_value_t = 64, value_name = "COUNT")]
     clients: usize,

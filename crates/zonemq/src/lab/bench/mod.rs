@@ -13,8 +13,8 @@ use zonemq_world::{Random, World, real::RealWorld};
 
 pub(crate) use args::BenchArgs;
 
-use crate::client::tls;
 use crate::failure::Failure;
+use crate::http;
 use crate::local::cluster::DataFolder;
 use crate::terminal::output::{self, print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
@@ -29,7 +29,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), Failure> {
     // A unique name, so that parallel runs do not share queues.
     let run = format!("{:08x}", RealWorld::new().random().next_u64() >> 32);
     let mut options = args.options(local, run);
-    options.trust = tls::trust(&options.endpoints, args.ca.as_deref())?;
+    options.trust = http::trust(&options.endpoints, args.tls.ca.as_deref())?;
     if let Some(Credentials { key, region, .. }) = credentials {
         options.credentials = zonemq_bench::Credentials {
             access_key: key.id,

@@ -234,8 +234,8 @@ fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::status::queue_groups::QueueGroup;
     use crate::client::status::tests::node;
+    use zonemq_node::responses::QueueGroup;
 
     #[test]
     fn a_cluster_has_recovered_only_when_all_its_queue_groups_have() {

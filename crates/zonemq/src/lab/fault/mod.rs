@@ -22,7 +22,7 @@ pub(crate) use self::heal::{heal_quietly, undo_quietly};
 use self::observe::{Observation, Watch};
 use self::plan::{Action, Plan, plan};
 use self::target_cluster::{ClusterState, TargetCluster};
-use crate::client::status::queue_groups::QueueGroup;
+use crate::client::status::queue_groups;
 use crate::failure::Failure;
 use crate::local::stopped_nodes::{self, StopKind, Stopped};
 use crate::options::{DataArgs, DurationArg};
@@ -155,7 +155,7 @@ async fn change(command: &FaultCommand, about: &About, flags: &ChangeFlags) -> R
     let groups: Vec<_> = before
         .queue_groups
         .iter()
-        .map(QueueGroup::picture)
+        .map(queue_groups::picture)
         .collect();
     prediction
         .says

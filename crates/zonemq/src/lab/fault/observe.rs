@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tokio::task::JoinSet;
 use zonemq_node::prediction::{Leadership, Picture};
+use zonemq_node::responses::Status;
 
 use super::target_cluster::{ClusterState, TargetCluster};
-use crate::client::status::queue_groups::QueueGroup;
 use crate::http;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -42,26 +42,18 @@ pub(super) struct Leader {
     term: Option<u64>,
 }
 
-#[derive(Clone, Debug, Deserialize)]
-struct Answer {
-    role: String,
-    term: u64,
-    /// Only for a leader. Without a majority it cannot accept requests.
-    hears_majority: Option<bool>,
-    #[serde(default)]
-    queue_groups: Vec<QueueGroup>,
-}
-
-impl Answer {
-    /// The term in which the node that has answered leads a group with a majority.
-    fn led_term(&self, node: u64, group: u32) -> Option<u64> {
-        if group == 0 {
-            let leads = self.role == "leader" && self.hears_majority != Some(false);
-            return leads.then_some(self.term);
-        }
-        let group = self.queue_groups.iter().find(|it| it.group == group)?;
-        (group.leader == Some(node)).then_some(group.term)
+/// The term in which a node leads a group with a majority, according to its own status.
+fn led_term(status: &Status, node: u64, group: u32) -> Option<u64> {
+    if group == 0 {
+        let leads = status.role == "leader" && status.hears_majority != Some(false);
+        return leads.then_some(status.term);
     }
+    let group = &status
+        .queue_groups
+        .iter()
+        .find(|it| it.report.group == group)?
+        .report;
+    (group.leader == Some(node)).then_some(group.term)
 }
 
 /// For each node: when it was asked, and the term in which it leads.
@@ -80,17 +72,13 @@ impl Watch {
         let answers = Answers::default();
         let mut asking = JoinSet::new();
         for node in target.view()?.nodes {
-            let (id, client) = (node.id, target.client.clone());
-            let url = http::url(&node.api, "/admin/status");
             let answers = answers.clone();
             asking.spawn(async move {
                 loop {
                     let asked = Instant::now();
-                    if let Ok(answer) = client.get(&url).send().await
-                        && let Ok(answer) = answer.json::<Answer>().await
-                    {
+                    if let Ok(status) = http::status(&node.api).await {
                         let mut answers = answers.lock().unwrap_or_else(PoisonError::into_inner);
-                        answers.insert(id, (asked, answer.led_term(id, group)));
+                        answers.insert(node.id, (asked, led_term(&status, node.id, group)));
                     }
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }

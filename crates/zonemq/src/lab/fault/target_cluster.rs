@@ -3,38 +3,31 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ::http::{Method, StatusCode};
 use anyhow::anyhow;
-use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use serde::Deserialize;
 use tokio::task::JoinSet;
 use zonemq_node::prediction::{Picture, PictureNode, ProcessState, names};
+use zonemq_node::responses::QueueGroup;
 use zonemq_node::{Effect, Fault};
 
-use crate::client::operator::Operator;
-use crate::client::query::{best_node, get_text};
-use crate::client::status::queue_groups::QueueGroup;
-use crate::client::status::{self, ClusterStatus};
+use crate::client::status::{self, ClusterStatus, best_node};
 use crate::client::view::{Process, View, ViewedNode};
 use crate::failure::Failure;
 use crate::files::lock::Held;
-use crate::http;
+use crate::http::{Client, Response, UntrustedCertificate};
 use crate::local::cluster::DataFolder;
 use crate::local::processes::Processes;
 use crate::local::stopped_nodes::{self, Stopped};
 use crate::options::{ClusterArgs, DataArgs};
 
+const FAULTS: &str = "/admin/faults";
 /// The default timeout of nodes, which do not report theirs.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The cluster in which faults are injected.
 #[derive(Clone, Debug)]
-pub(super) struct TargetCluster {
-    pub(super) client: Client,
-    access: Access,
-}
-
-#[derive(Clone, Debug)]
-enum Access {
+pub(super) enum TargetCluster {
     /// A local cluster, whose processes can be stopped, too.
     Local(Box<Processes>),
     /// Any other cluster, which is reached only through requests.
@@ -81,31 +74,20 @@ impl TargetCluster {
         if args.at.endpoint.is_none() {
             return TargetCluster::local(&args.at.data);
         }
-        Ok(TargetCluster {
-            client: http::client()?,
-            access: Access::Remote(View::of(args).await?),
-        })
+        Ok(Self::Remote(View::of(args).await?))
     }
 
     /// The local cluster in this folder.
     pub(super) fn local(data: &DataArgs) -> Result<TargetCluster, Failure> {
         let (folder, cluster) = DataFolder::existing(&data.data)?;
-        let client = http::client()?;
-        Ok(TargetCluster {
-            client: client.clone(),
-            access: Access::Local(Box::new(Processes {
-                client,
-                folder,
-                cluster,
-            })),
-        })
+        Ok(Self::Local(Box::new(Processes { folder, cluster })))
     }
 
     /// Its processes, if it is a local cluster.
     pub(super) fn processes(&self) -> Result<&Processes, Failure> {
-        match &self.access {
-            Access::Local(processes) => Ok(processes),
-            Access::Remote(_) => Err(Failure::Usage(
+        match self {
+            Self::Local(processes) => Ok(processes),
+            Self::Remote(_) => Err(Failure::Usage(
                 "processes cannot be stopped or started with --endpoint: do this on the machine of the node"
                     .to_owned(),
             )),
@@ -114,58 +96,60 @@ impl TargetCluster {
 
     /// The nodes with the current state of their processes.
     pub(super) fn view(&self) -> anyhow::Result<View> {
-        match &self.access {
-            Access::Local(processes) => View::local(&processes.folder, &processes.cluster),
-            Access::Remote(view) => Ok(view.clone()),
+        match self {
+            Self::Local(processes) => View::local(&processes.folder, &processes.cluster),
+            Self::Remote(view) => Ok(view.clone()),
         }
     }
 
     pub(super) async fn status(&self) -> anyhow::Result<ClusterStatus> {
-        status::ask_all(&self.client, &self.view()?).await
+        status::ask_all(&self.view()?).await
     }
 
     /// The number of the Raft group that holds a queue.
     pub(super) async fn group_of(&self, queue: &str) -> Result<u32, Failure> {
-        let (client, view) = (&self.client, self.view()?);
-        let node = best_node(client, &view).await?;
-        let text = get_text(client, &view, node, &format!("/admin/queues/{queue}")).await?;
+        let view = self.view()?;
+        let node = best_node(&view).await?;
+        let text = view
+            .get_text(node, &format!("/admin/queues/{queue}"))
+            .await?;
         let queue: Queue = serde_json::from_str(&text).map_err(anyhow::Error::from)?;
         Ok(queue.group)
     }
 
     /// While this value exists, no other command on this machine injects or undoes faults in this cluster.
     pub(super) async fn lock_for_change(&self) -> anyhow::Result<Option<Held>> {
-        match &self.access {
-            Access::Local(processes) => stopped_nodes::lock_for_change(&processes.folder)
+        match self {
+            Self::Local(processes) => stopped_nodes::lock_for_change(&processes.folder)
                 .await
                 .map(Some),
-            Access::Remote(_) => Ok(None),
+            Self::Remote(_) => Ok(None),
         }
     }
 
     /// Processes that were stopped by a fault.
     pub(super) fn stopped(&self) -> Vec<Stopped> {
-        match &self.access {
-            Access::Local(processes) => stopped_nodes::read(&processes.folder).stopped,
-            Access::Remote(_) => Vec::new(),
+        match self {
+            Self::Local(processes) => stopped_nodes::read(&processes.folder).stopped,
+            Self::Remote(_) => Vec::new(),
         }
     }
 
     /// An unused number for a new fault.
     pub(super) async fn next_number(&self, state: &ClusterState) -> anyhow::Result<u64> {
-        match &self.access {
-            Access::Local(processes) => {
+        match self {
+            Self::Local(processes) => {
                 let least = state.last_number();
                 stopped_nodes::change(&processes.folder, |record| record.next_number(least)).await
             }
-            Access::Remote(_) => Ok(state.last_number() + 1),
+            Self::Remote(_) => Ok(state.last_number() + 1),
         }
     }
 
     pub(super) fn request_timeout(&self) -> Duration {
-        match &self.access {
-            Access::Local(processes) => processes.cluster.service.request_timeout.0,
-            Access::Remote(_) => REQUEST_TIMEOUT,
+        match self {
+            Self::Local(processes) => processes.cluster.service.request_timeout.0,
+            Self::Remote(_) => REQUEST_TIMEOUT,
         }
     }
 
@@ -217,21 +201,16 @@ impl TargetCluster {
     }
 
     async fn lists(&self) -> anyhow::Result<Vec<(u64, Result<Vec<Fault>, NotApplied>)>> {
-        let mut asking = JoinSet::new();
-        let operator = self.view()?.operator;
-        for node in self.reachable()? {
-            let (request, id) = (self.client.get(path(&node, None)), node.id);
-            let (client, operator) = (self.client.clone(), operator.clone());
-            asking.spawn(async move {
-                let listed = async {
-                    let answer = accepted(&client, &operator, request).await?;
-                    let listed: Listed = answer.json().await.map_err(|_| NotApplied::NoAnswer)?;
-                    Ok(listed.faults)
-                };
-                (id, listed.await)
-            });
-        }
-        let mut lists = asking.join_all().await;
+        let ids: Vec<u64> = self.reachable()?.iter().map(|node| node.id).collect();
+        let faults = |response: Response| {
+            let listed: Listed = response.json().map_err(|_| NotApplied::NoAnswer)?;
+            Ok(listed.faults)
+        };
+        let responses = self.on_each_node(&ids, Method::GET, FAULTS, "").await?;
+        let mut lists: Vec<_> = responses
+            .into_iter()
+            .map(|(id, response)| (id, response.and_then(faults)))
+            .collect();
         lists.sort_by_key(|(id, _)| *id);
         Ok(lists)
     }
@@ -246,8 +225,8 @@ impl TargetCluster {
     /// Sends a fault to nodes in parallel. Returns those that did not respond. If one rejects the fault, it is undone
     /// everywhere.
     pub(super) async fn tell(&self, fault: &Fault, ids: &[u64]) -> Result<Vec<u64>, Failure> {
-        let post = |node: &ViewedNode| self.client.post(path(node, None)).json(fault);
-        let done = self.on_each_node(ids, post).await?;
+        let json = serde_json::to_string(fault).map_err(anyhow::Error::from)?;
+        let done = self.on_each_node(ids, Method::POST, FAULTS, &json).await?;
         if let Some((id, sentence)) = done.iter().find_map(|(id, done)| match done {
             Err(NotApplied::Refused(sentence)) => Some((*id, sentence.clone())),
             Err(NotApplied::Unsupported) => {
@@ -263,31 +242,37 @@ impl TargetCluster {
 
     /// Undoes a fault on these nodes. Returns those that did not respond.
     pub(super) async fn undo(&self, number: u64, ids: &[u64]) -> anyhow::Result<Vec<u64>> {
-        let delete = |node: &ViewedNode| self.client.delete(path(node, Some(number)));
-        Ok(without_response(&self.on_each_node(ids, delete).await?))
+        let path = format!("{FAULTS}/{number}");
+        Ok(without_response(
+            &self.on_each_node(ids, Method::DELETE, &path, "").await?,
+        ))
     }
 
     /// Undoes all faults on these nodes. Returns those that did not respond.
     pub(super) async fn undo_all(&self, ids: &[u64]) -> anyhow::Result<Vec<u64>> {
-        let delete = |node: &ViewedNode| self.client.delete(path(node, None));
-        Ok(without_response(&self.on_each_node(ids, delete).await?))
+        Ok(without_response(
+            &self.on_each_node(ids, Method::DELETE, FAULTS, "").await?,
+        ))
     }
 
     async fn on_each_node(
         &self,
         ids: &[u64],
-        request: impl Fn(&ViewedNode) -> reqwest::RequestBuilder,
-    ) -> anyhow::Result<Vec<(u64, Result<(), NotApplied>)>> {
+        method: Method,
+        path: &str,
+        json: &str,
+    ) -> anyhow::Result<Vec<(u64, Result<Response, NotApplied>)>> {
         let mut asking = JoinSet::new();
         let view = self.view()?;
         for node in view.nodes {
             if ids.contains(&node.id) {
-                let request = request(&node);
-                let (client, operator) = (self.client.clone(), view.operator.clone());
-                asking.spawn(async move {
-                    let done = accepted(&client, &operator, request).await;
-                    (node.id, done.map(drop))
-                });
+                let request = accepted(
+                    view.client.clone(),
+                    method.clone(),
+                    node.url(path),
+                    json.to_owned(),
+                );
+                asking.spawn(async move { (node.id, request.await) });
             }
         }
         Ok(asking.join_all().await)
@@ -331,7 +316,7 @@ impl ClusterState {
     /// The same for a queue group. Group 0 is the cluster's own, and changes nothing.
     pub(super) fn about(mut self, group: u32) -> ClusterState {
         if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
-            self.picture = found.picture().seen_in(&self.picture);
+            self.picture = status::queue_groups::picture(found).seen_in(&self.picture);
             (self.group, self.term) = (group, found.leader.map(|_| found.term));
         }
         self
@@ -389,7 +374,7 @@ enum NotApplied {
     Refused(String),
 }
 
-fn without_response(done: &[(u64, Result<(), NotApplied>)]) -> Vec<u64> {
+fn without_response(done: &[(u64, Result<Response, NotApplied>)]) -> Vec<u64> {
     let silent = done
         .iter()
         .filter(|(_, done)| matches!(done, Err(NotApplied::NoAnswer)));
@@ -397,26 +382,18 @@ fn without_response(done: &[(u64, Result<(), NotApplied>)]) -> Vec<u64> {
 }
 
 async fn accepted(
-    client: &Client,
-    operator: &Operator,
-    request: RequestBuilder,
+    client: Client,
+    method: Method,
+    url: String,
+    json: String,
 ) -> Result<Response, NotApplied> {
-    let answer = operator.send(client, request).await;
-    let answer = answer.map_err(|_| NotApplied::NoAnswer)?;
-    let status = answer.status();
-    if status.is_success() {
-        return Ok(answer);
-    }
-    if status == StatusCode::NOT_FOUND {
-        return Err(NotApplied::Unsupported);
-    }
-    let sentence = answer.text().await.unwrap_or_default();
-    Err(NotApplied::Refused(sentence.trim().to_owned()))
-}
-
-fn path(node: &ViewedNode, number: Option<u64>) -> String {
-    match number {
-        None => node.url("/admin/faults"),
-        Some(number) => node.url(&format!("/admin/faults/{number}")),
+    match client.send(method, &url, json).await {
+        Ok(response) if response.status.is_success() => Ok(response),
+        Ok(response) if response.status == StatusCode::NOT_FOUND => Err(NotApplied::Unsupported),
+        Ok(response) => Err(NotApplied::Refused(response.message())),
+        Err(error) if error.is::<UntrustedCertificate>() => {
+            Err(NotApplied::Refused(error.to_string()))
+        }
+        Err(_) => Err(NotApplied::NoAnswer),
     }
 }

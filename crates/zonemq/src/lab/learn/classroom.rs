@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-use reqwest::Client as Asker;
 use zonemq_lessons::{COURSE, Check, EntryNode, Lesson, NodeView, Notes, Outcome};
 use zonemq_workload::{Contacts, LessonClient, Names, Stopwatch};
 use zonemq_world::real::{RealWorld, Tcp};
@@ -12,7 +11,6 @@ use zonemq_world::{Random, World};
 
 use crate::client::status::{self, ClusterStatus};
 use crate::failure::Failure;
-use crate::http;
 use crate::lab::fault;
 use crate::local::cluster::{Cluster, DataFolder, LocalNode};
 use crate::options::DataArgs;
@@ -24,7 +22,6 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// The cluster of a lesson, with notes on its state.
 pub(super) struct Classroom {
     pub(super) data: DataArgs,
-    asker: Asker,
     folder: DataFolder,
     cluster: Cluster,
     pub(super) client: LessonClient<Tcp>,
@@ -47,7 +44,6 @@ impl Classroom {
         let credentials = cluster.credentials(&folder)?;
         let mut room = Classroom {
             data: data.clone(),
-            asker: http::client()?,
             client: LessonClient::new(world.network().clone(), credentials, names, stopwatch),
             folder,
             cluster,
@@ -104,7 +100,7 @@ impl Classroom {
             nodes: self.nodes(),
             ..self.cluster.clone()
         };
-        status::collect(&self.asker, &self.folder, &cluster).await
+        status::collect(&self.folder, &cluster).await
     }
 
     /// All nodes as they describe themselves.

@@ -3,27 +3,24 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use reqwest::Client;
 use zonemq_recording::{Recording, Rpc, micros};
 use zonemq_workload::Recorder;
 
-use crate::http;
+use crate::http::{self, Client};
 use crate::local::cluster::LocalNode;
 
 /// A minute under load has tens of thousands of events, which come from all nodes.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Asks the nodes for all messages of the last minute. Times are those of the run, and nodes are indexes of `nodes`.
-pub(super) async fn recorded(
-    client: &Client,
-    nodes: &[LocalNode],
-    recorder: &Recorder,
-) -> anyhow::Result<Vec<Rpc>> {
+pub(super) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow::Result<Vec<Rpc>> {
     let asked = nodes.first().context("there is no node")?;
     let now = micros(recorder.elapsed());
-    let answer = client.get(http::url(asked.api, "/console/recording"));
-    let answer = answer.timeout(TIMEOUT).send().await?.error_for_status()?;
-    let recording: Recording = answer.json().await?;
+    let (client, url) = (
+        Client::default().with_timeout(TIMEOUT),
+        http::url(asked.api, "/console/recording"),
+    );
+    let recording: Recording = client.get(&url).await?.json()?;
     let places: Vec<Option<usize>> = recording
         .nodes
         .iter()

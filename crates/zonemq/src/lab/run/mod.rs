@@ -38,7 +38,6 @@ pub(crate) use self::supported::check_possible;
 use self::test_cluster::TestCluster;
 use crate::failure::Failure;
 use crate::files::{report_file, text_file};
-use crate::http;
 use crate::lab::fault;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::labelled;
@@ -188,7 +187,7 @@ async fn play(
         }
     };
     let nodes = &test_cluster.cluster.nodes;
-    let observer = Observer::begin(&http::client()?, &test_cluster.folder, nodes, &recorder);
+    let observer = Observer::begin(&test_cluster.folder, nodes, &recorder);
     let load = &scenario.workload;
     let mut clients = Clients::start(load, test_cluster, seed, names, recorder.clone())?;
     let (many, of) = (clients.zones.len(), nodes.len());
@@ -216,7 +215,7 @@ async fn play(
         }
         Err(failure) => violations.push(liveness(failure.to_string())),
     }
-    let rpcs = messages::recorded(&http::client()?, nodes, &recorder).await;
+    let rpcs = messages::recorded(nodes, &recorder).await;
     if let Some(file) = &args.history {
         let lines = zonemq_history::write(&recorder.events())
             .context("an event cannot be written as JSON")?;

@@ -3,10 +3,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use reqwest::Client;
-use serde::Deserialize;
 use tokio::task::JoinSet;
 use zonemq_history::event::EventKind;
+use zonemq_node::responses::Status;
 use zonemq_report::{Progress, Role, RoleChange};
 use zonemq_workload::Recorder;
 
@@ -31,19 +30,6 @@ pub(super) struct Seen {
     has_queue_groups: bool,
 }
 
-/// The fields of `/admin/status` that a report shows.
-#[derive(Debug, Deserialize)]
-struct Answer {
-    role: String,
-    term: u64,
-    last_log_index: Option<u64>,
-    committed_index: Option<u64>,
-    applied_index: Option<u64>,
-    rules: u16,
-    #[serde(default)]
-    queue_groups: Vec<serde::de::IgnoredAny>,
-}
-
 /// Polls all nodes until it is dropped.
 #[derive(Debug)]
 pub(super) struct Observer {
@@ -52,20 +38,13 @@ pub(super) struct Observer {
 }
 
 impl Observer {
-    pub(super) fn begin(
-        client: &Client,
-        folder: &DataFolder,
-        nodes: &[LocalNode],
-        recorder: &Recorder,
-    ) -> Observer {
+    pub(super) fn begin(folder: &DataFolder, nodes: &[LocalNode], recorder: &Recorder) -> Observer {
         let seen: Arc<Mutex<Seen>> = Arc::default();
         let mut asking = JoinSet::new();
         for (place, node) in nodes.iter().enumerate() {
             let look = Look {
                 place,
-                url: http::url(node.api, "/admin/status"),
                 node: node.clone(),
-                client: client.clone(),
                 folder: folder.clone(),
                 recorder: recorder.clone(),
                 seen: seen.clone(),
@@ -96,9 +75,7 @@ fn locked(seen: &Mutex<Seen>) -> MutexGuard<'_, Seen> {
 /// Polls one node.
 struct Look {
     place: usize,
-    url: String,
     node: LocalNode,
-    client: Client,
     folder: DataFolder,
     recorder: Recorder,
     seen: Arc<Mutex<Seen>>,
@@ -110,8 +87,8 @@ impl Look {
     async fn poll(mut self) {
         loop {
             let at = u64::try_from(self.recorder.elapsed().as_micros()).unwrap_or(u64::MAX);
-            match self.ask().await {
-                Ok(answer) => self.note(at, &answer),
+            match http::status(self.node.api).await {
+                Ok(status) => self.note(at, &status),
                 Err(_) if self.is_gone() => {
                     let term = self.last.map_or(0, |(_, term)| term);
                     self.is_now(at, Role::Down, term);
@@ -123,30 +100,24 @@ impl Look {
         }
     }
 
-    async fn ask(&self) -> reqwest::Result<Answer> {
-        let answer = self.client.get(&self.url).send().await?;
-        answer.error_for_status()?.json().await
-    }
-
     fn is_gone(&self) -> bool {
         matches!(self.folder.node_pid(&self.node), Ok(None))
     }
 
-    fn note(&mut self, at: u64, answer: &Answer) {
-        let role = match answer.role.as_str() {
+    fn note(&mut self, at: u64, status: &Status) {
+        let role = match status.role.as_str() {
             "leader" => Role::Leader,
             "candidate" => Role::Candidate,
             "learner" => Role::Learner,
             _ => Role::Follower,
         };
-        self.is_now(at, role, answer.term);
+        self.is_now(at, role, status.term);
         let mut seen = locked(&self.seen);
-        if answer.rules > seen.rules {
-            seen.rules = answer.rules;
-            let number = answer.rules;
+        if let Some(number) = status.rules.filter(|rules| *rules > seen.rules) {
+            seen.rules = number;
             self.recorder.note(EventKind::Rules { number });
         }
-        if !answer.queue_groups.is_empty() && !seen.has_queue_groups {
+        if !status.queue_groups.is_empty() && !seen.has_queue_groups {
             seen.has_queue_groups = true;
             self.recorder.note(EventKind::QueueGroups);
         }
@@ -154,10 +125,10 @@ impl Look {
             seen.progress.push(Progress {
                 at,
                 node: self.place,
-                last: answer.last_log_index.unwrap_or(0),
+                last: status.last_log_index,
                 durable: None,
-                committed: answer.committed_index.unwrap_or(0),
-                applied: answer.applied_index.unwrap_or(0),
+                committed: status.committed_index,
+                applied: status.applied_index,
             });
         } else {
             seen.left_out += 1;

@@ -2,15 +2,16 @@
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use serde::Deserialize;
 use serde_json::{Value, json};
 use zonemq_keys::{AccessKey, PassFor, Passes, Sealer, Secret};
+use zonemq_node::responses::{KeyInfo, Status};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
-use crate::client::operator_request::{OperatorArgs, ask_at, now};
+use crate::client::operator_request::ask_at;
 use crate::failure::Failure;
-use crate::options::account;
+use crate::http::now;
+use crate::options::{ClusterArgs, account};
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::table;
 
@@ -34,14 +35,14 @@ pub(crate) struct KeysArgs {
 #[derive(Debug, Subcommand)]
 enum KeysCommand {
     /// Print the root access key as environment variables. It is derived from the cluster key, and cannot be deleted
-    Root(OperatorArgs),
+    Root(ClusterArgs),
     /// Create an access key, and print it as environment variables. The secret is shown only once
     Create(CreateArgs),
     /// Import an existing AWS access key, so that its clients keep working without a change. It is read from
     /// `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, or from a profile
     Import(ImportArgs),
     /// List all access keys with their users and permissions
-    List(OperatorArgs),
+    List(ClusterArgs),
     /// Reject requests that are signed with an access key, until it is enabled again
     Disable(NamedArgs),
     /// Accept requests that are signed with a disabled access key again
@@ -60,7 +61,7 @@ struct CreateArgs {
     #[command(flatten)]
     grants: GrantArgs,
     #[command(flatten)]
-    operator: OperatorArgs,
+    operator: ClusterArgs,
 }
 
 #[derive(Args, Debug)]
@@ -77,17 +78,7 @@ struct NamedArgs {
     /// Access key id, as `zonemq keys list` shows it
     id: String,
     #[command(flatten)]
-    operator: OperatorArgs,
-}
-
-/// An access key in the response of a node.
-#[derive(Debug, Deserialize)]
-struct Listed {
-    id: String,
-    user: String,
-    account: String,
-    status: String,
-    policy: Option<String>,
+    operator: ClusterArgs,
 }
 
 pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
@@ -136,19 +127,12 @@ fn new_key() -> AccessKey {
     }
 }
 
-/// The fields of `/admin/status` that are needed here.
-#[derive(Debug, Deserialize)]
-struct Asking {
-    /// Missing in older releases.
-    must_sign: Option<bool>,
-}
-
 /// Warns if the cluster requires no signatures, because access keys and their permissions have no effect there.
 /// Errors are ignored, because the key has already been created.
-async fn warn_if_keys_are_unused(operator: &OperatorArgs) {
+async fn warn_if_keys_are_unused(operator: &ClusterArgs) {
     let status = ask_at("/admin/status", operator, None).await.ok();
-    let asking = status.and_then(|status| serde_json::from_str::<Asking>(&status).ok());
-    if asking.is_some_and(|asking| asking.must_sign == Some(false)) {
+    let status = status.and_then(|status| serde_json::from_str::<Status>(&status).ok());
+    if status.is_some_and(|status| status.must_sign == Some(false)) {
         print_error!(
             "this cluster accepts requests without a signature, so access keys have no effect: start the nodes \
              with --auth on"
@@ -177,9 +161,9 @@ async fn add(args: &CreateArgs, key: &AccessKey) -> Result<(), Failure> {
     ask(&args.operator, Some(asked)).await.map(drop)
 }
 
-async fn list(operator: &OperatorArgs) -> Result<(), Failure> {
+async fn list(operator: &ClusterArgs) -> Result<(), Failure> {
     let answer = ask(operator, None).await?;
-    let keys: Vec<Listed> =
+    let keys: Vec<KeyInfo> =
         serde_json::from_str(&answer).context("a node sent an unexpected response")?;
     let mut table = table::with_header(["access key", "user", "account", "status", "may"]);
     for key in keys {
@@ -191,7 +175,7 @@ async fn list(operator: &OperatorArgs) -> Result<(), Failure> {
 }
 
 /// Prints a login link that expires after a minute.
-pub(crate) fn link_to_console(operator: &OperatorArgs) -> Result<(), Failure> {
+pub(crate) fn link_to_console(operator: &ClusterArgs) -> Result<(), Failure> {
     let links = Passes::new(&operator.key()?, PassFor::ConsoleLink);
     let pass = links.issue(now().0 + LINK_SECONDS);
     let nodes = operator.nodes()?;
@@ -205,6 +189,6 @@ fn print(id: &str, secret: &str) {
     print_line!("export AWS_SECRET_ACCESS_KEY={secret}");
 }
 
-async fn ask(operator: &OperatorArgs, change: Option<Value>) -> Result<String, Failure> {
+async fn ask(operator: &ClusterArgs, change: Option<Value>) -> Result<String, Failure> {
     ask_at(PATH, operator, change).await
 }

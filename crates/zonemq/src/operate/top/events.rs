@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use anyhow::Context;
-use reqwest::{Client, Response, StatusCode};
+use ::http::{Method, StatusCode};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use serde::Deserialize;
 use tokio::time::timeout;
 
@@ -12,7 +13,6 @@ use crate::failure::Failure;
 
 /// A node sends something at least every second.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(3);
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Far more than any state needs.
 const MAX_BYTES: usize = 32 << 20;
 
@@ -75,7 +75,7 @@ impl Picture {
 pub(super) struct Events {
     /// The node that sends them.
     pub(super) node: ViewedNode,
-    answer: Response,
+    body: Incoming,
     /// The incomplete next event.
     part: Vec<u8>,
 }
@@ -83,27 +83,23 @@ pub(super) struct Events {
 impl Events {
     /// Connects to the node at `--endpoint`, or to the first node that responds.
     pub(super) async fn of_any(view: &View) -> Result<Option<Events>, Failure> {
-        let client = Client::builder()
-            .no_proxy()
-            .connect_timeout(CONNECT_TIMEOUT)
-            .build()
-            .context("cannot create the HTTP client")?;
         let mut refusal = None;
         for node in view.named().into_iter().chain(&view.nodes) {
-            let asked = client.get(node.url("/console/events?detail=nodes"));
-            let asked = view.operator.send(&client, asked);
+            let url = node.url("/console/events?detail=nodes");
+            let asked = view.client.open(Method::GET, &url, String::new());
             let Ok(Ok(answer)) = timeout(SILENCE_TIMEOUT, asked).await else {
                 continue;
             };
             if answer.status().is_success() {
                 return Ok(Some(Events {
                     node: node.clone(),
-                    answer,
+                    body: answer.into_body(),
                     part: Vec::new(),
                 }));
             }
             if answer.status() == StatusCode::FORBIDDEN && refusal.is_none() {
-                refusal = answer.text().await.ok();
+                let body = answer.into_body().collect().await.ok();
+                refusal = body.map(|it| String::from_utf8_lossy(&it.to_bytes()).into_owned());
             }
         }
         match refusal {
@@ -120,11 +116,11 @@ impl Events {
                 let data = event.strip_prefix(b"data: ")?;
                 return serde_json::from_slice(data).ok();
             }
-            let chunk = timeout(SILENCE_TIMEOUT, self.answer.chunk())
+            let chunk = timeout(SILENCE_TIMEOUT, self.body.frame())
                 .await
-                .ok()?
-                .ok()??;
-            self.part.extend_from_slice(&chunk);
+                .ok()??
+                .ok()?;
+            self.part.extend_from_slice(chunk.data_ref()?);
             if self.part.len() > MAX_BYTES {
                 return None;
             }

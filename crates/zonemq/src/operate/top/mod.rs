@@ -14,7 +14,6 @@ use tokio::time::sleep;
 
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::http;
 use crate::options::ClusterArgs;
 use crate::terminal::output;
 use crate::terminal::stop_signal::StopSignal;
@@ -60,7 +59,7 @@ async fn once(view: &View) -> Result<(), Failure> {
     };
     let picture = picture.ok_or_else(none)?;
     let queues = match &events {
-        Some(events) => queues_at(&http::client()?, view, &events.node).await?,
+        Some(events) => queues_at(view, &events.node).await?,
         None => QueuePage::default(),
     };
     let drawn = drawing::drawn(&picture, &queues);
@@ -70,7 +69,6 @@ async fn once(view: &View) -> Result<(), Failure> {
 
 async fn watch(view: &View) -> Result<(), Failure> {
     let mut stop = StopSignal::catch().map_err(anyhow::Error::from)?;
-    let client = http::client()?;
     let screen = Screen::take()?;
     let watching = async {
         loop {
@@ -82,9 +80,7 @@ async fn watch(view: &View) -> Result<(), Failure> {
                     if asked.is_none_or(|asked| asked.elapsed() >= QUEUES_PAUSE) {
                         asked = Some(Instant::now());
                         // While no node leads, the last list stays.
-                        queues = queues_at(&client, view, &events.node)
-                            .await
-                            .unwrap_or(queues);
+                        queues = queues_at(view, &events.node).await.unwrap_or(queues);
                     }
                     let text = styled(&drawing::drawn(&picture, &queues));
                     screen.draw(&format!("{text}q quits\n"))?;

@@ -1,10 +1,8 @@
 //! The queues that matter most, as a node lists them: those that need attention, then the busiest.
 
 use anyhow::Context;
-use reqwest::Client;
 use serde::Deserialize;
 
-use crate::client::query::get_text;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
 
@@ -36,12 +34,8 @@ pub(super) struct Queue {
 }
 
 /// Asks a node, which asks the leader.
-pub(super) async fn queues_at(
-    client: &Client,
-    view: &View,
-    node: &ViewedNode,
-) -> Result<QueuePage, Failure> {
-    let answer = get_text(client, view, node, PATH).await?;
+pub(super) async fn queues_at(view: &View, node: &ViewedNode) -> Result<QueuePage, Failure> {
+    let answer = view.get_text(node, PATH).await?;
     let queues = serde_json::from_str(&answer).context("the list of queues is invalid")?;
     Ok(queues)
 }

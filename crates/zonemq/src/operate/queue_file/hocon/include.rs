@@ -1,9 +1,11 @@
 //! `include`: its forms, and the files that they mean. Nothing is ever fetched from the network.
 
+use std::ffi::OsString;
 use std::io::{self, ErrorKind};
+use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
-use reqwest::Url;
+use percent_encoding::percent_decode_str;
 
 use super::scanner::Scanner;
 use super::tree::{Note, Place};
@@ -128,8 +130,7 @@ impl Include {
     fn candidates(&self) -> Option<Vec<PathBuf>> {
         let name = &self.name;
         if self.source == Source::Url || name.contains("://") || name.starts_with("file:") {
-            let url = Url::parse(name).ok().filter(|url| url.scheme() == "file")?;
-            return Some(vec![url.to_file_path().ok()?]);
+            return Some(vec![file_url_path(name)?]);
         }
         let folder = self.place.file.parent().unwrap_or(Path::new(""));
         Some(match self.source {
@@ -139,6 +140,17 @@ impl Include {
             Source::Any | Source::Url => vec![folder.join(name), name.into()],
         })
     }
+}
+
+/// The path in a `file:` URL, unless the URL names another host.
+fn file_url_path(url: &str) -> Option<PathBuf> {
+    let (scheme, rest) = url.split(['?', '#']).next()?.split_once(':')?;
+    let (host, path) = rest
+        .strip_prefix("//")
+        .map_or(Some(("", rest)), |it| it.split_once('/'))?;
+    let is_local = scheme.eq_ignore_ascii_case("file")
+        && (host.is_empty() || host.eq_ignore_ascii_case("localhost"));
+    is_local.then(|| Path::new("/").join(OsString::from_vec(percent_decode_str(path).collect())))
 }
 
 /// Takes `word(`, if that comes next.
@@ -175,4 +187,18 @@ fn is_absent(error: &io::Error) -> bool {
         error.kind(),
         ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_url_names_a_path_only_on_this_machine() {
+        for url in ["file:///a%20b/c", "file:/a b/c#d", "FILE://localhost/a b/c"] {
+            assert_eq!(file_url_path(url), Some("/a b/c".into()), "{url}");
+        }
+        assert_eq!(file_url_path("file://other/c"), None);
+        assert_eq!(file_url_path("http://localhost/c"), None);
+    }
 }

@@ -1,0 +1,138 @@
+//! JSON responses under `/admin` that the command line reads.
+//!
+//! Field names are part of the API. The command line also reads nodes of earlier releases, so a field that was added
+//! later is an `Option` or has a default.
+
+#![allow(missing_docs)]
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+pub use crate::disk_space::monitor::DiskSpace;
+
+/// The response of `/admin/status`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Status {
+    pub cluster: String,
+    pub id: u64,
+    pub zone: String,
+    pub pid: u32,
+    pub api: String,
+    #[serde(default)]
+    pub members: Vec<StatusMember>,
+    pub role: String,
+    pub term: u64,
+    pub leader: Option<u64>,
+    /// Set on the leader only. Without a majority it acknowledges nothing.
+    pub hears_majority: Option<bool>,
+    /// State of this node's replica: `whole`, `empty` or `filling`.
+    pub copy: Option<String>,
+    /// While the leader fills an empty replica: the entry from which on this node votes again.
+    pub filled_at_index: Option<u64>,
+    pub last_log_index: u64,
+    pub committed_index: u64,
+    pub applied_index: u64,
+    pub release: Option<String>,
+    /// The newest rules version that this node supports.
+    pub knows_rules: Option<u16>,
+    /// The active rules version.
+    pub rules: Option<u16>,
+    /// The last entry after which the nodes compared their states, and the hash of this node's state.
+    pub compared_index: Option<u64>,
+    pub compared_hash: Option<String>,
+    /// Nodes that are not known to support the next rules version.
+    #[serde(default)]
+    pub rules_wait_for: Vec<u64>,
+    /// Whether this node rejects unsigned requests.
+    pub must_sign: Option<bool>,
+    pub disk: Option<DiskSpace>,
+    /// Nodes with full disks, as reported by the leader.
+    #[serde(default)]
+    pub full_disks: Vec<u64>,
+    /// Whether the leader rejects sends because of full disks.
+    pub refuses_sends: Option<bool>,
+    /// Empty unless the cluster has queue groups. All other fields are about its own group.
+    #[serde(default)]
+    pub queue_groups: Vec<QueueGroupStatus>,
+}
+
+/// A member in `/admin/status`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct StatusMember {
+    pub id: u64,
+    pub zone: String,
+    pub api: String,
+    /// `voter`, `incoming`, `outgoing` or `learner`; absent until the node gets a replica.
+    pub standing: Option<String>,
+    /// Whether the node answers its leader. Known to the leader only.
+    pub answers: Option<bool>,
+}
+
+/// A queue group, and this node's replica of it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct QueueGroupStatus {
+    #[serde(flatten)]
+    pub report: QueueGroup,
+    /// `None` if this node has no replica.
+    pub applied_index: Option<u64>,
+}
+
+/// A queue group, as its leader last reported it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueGroup {
+    pub group: u32,
+    /// `None` unless it has just reported that it has a majority.
+    pub leader: Option<u64>,
+    pub term: u64,
+    pub committed_index: u64,
+    pub voters: BTreeSet<u64>,
+    /// Nodes that are getting a copy, or have just lost their vote.
+    pub learners: BTreeSet<u64>,
+    /// The voters according to the placement. The first one should lead.
+    pub wanted: Vec<u64>,
+    /// Members that do not answer the leader, or lag by more than a second.
+    pub behind: BTreeSet<u64>,
+    pub messages: u64,
+    pub refuses_sends: bool,
+}
+
+/// The response of `/admin/members` to a node that joins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Joined {
+    pub id: u64,
+    pub cluster: String,
+    pub members: Vec<PeerInfo>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PeerInfo {
+    pub id: u64,
+    pub zone: String,
+    pub api: String,
+    pub peer: String,
+}
+
+/// The response of `/admin/members` to any other change.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct AcceptedChange {
+    pub voters: BTreeSet<u64>,
+    /// Nodes that did not vote before.
+    pub new_voters: Vec<u64>,
+    /// Whether the node's replicas of queue groups move to other nodes.
+    #[serde(default)]
+    pub moves_queue_groups: bool,
+}
+
+/// An access key in `/admin/keys`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct KeyInfo {
+    pub id: String,
+    pub user: String,
+    pub account: String,
+    pub status: String,
+    #[serde(default)]
+    pub created_at_millis: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy: Option<String>,
+}
