@@ -17,7 +17,7 @@ impl Router {
         limit: u16,
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        let ask = |route| self.execute_part(route, command, requester);
+        let ask = |route| self.execute_group_part(route, command, requester);
         let pages = try_join_all(self.groups.routes_to_queues().map(ask)).await?;
         let merged = pages.into_iter().reduce(|all, page| {
             let mut all = all?;

@@ -50,7 +50,7 @@ impl Router {
         by: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let unknown: Reply = Err(TopicError::TokenIsUnknown.into());
-        let reply = self.execute_in(home, command, by).await?;
+        let reply = self.execute_single_group(home, command, by).await?;
         if reply != unknown {
             return Ok(reply);
         }
@@ -62,7 +62,7 @@ impl Router {
         }
         while let Some((route, checked)) = checks.next().await {
             if checked.is_ok_and(|checked| checked != unknown) {
-                let reply = self.execute_in(route, command, by).await?;
+                let reply = self.execute_single_group(route, command, by).await?;
                 // Under earlier rules, only the group of the named topic may confirm.
                 if !matches!(reply, Err(CommandError::NeedsDirectory)) {
                     return Ok(reply);
@@ -91,7 +91,10 @@ impl Router {
     async fn exists(&self, queue: &QueueKey) -> Result<bool, Unavailable> {
         let (route, queue) = (self.groups.route_to_queue(queue), queue.clone());
         let question = Command::GetQueueUrl { queue };
-        Ok(self.execute_in(route, &question, None).await?.is_ok())
+        Ok(self
+            .execute_single_group(route, &question, None)
+            .await?
+            .is_ok())
     }
 
     /// Whether the source of a move task is the dead-letter queue of any queue. Only a no needs all groups.

@@ -158,11 +158,11 @@ impl Router {
             let home = command.group(directory);
             let home = self.groups.route(home.unwrap_or(GroupId::CLUSTER));
             let reply = if directory.is_in_force() && command.spans_groups() {
-                Box::pin(self.execute_across(home, command, requester)).await?
+                Box::pin(self.execute_cross_group(home, command, requester)).await?
             } else if directory.is_in_force() && command.confirmation_token().is_some() {
                 Box::pin(self.confirm_anywhere(home, command, requester)).await?
             } else {
-                self.execute_in(home, command, requester).await?
+                self.execute_single_group(home, command, requester).await?
             };
             if directory.is_in_force() || !matches!(reply, Err(CommandError::NeedsDirectory)) {
                 return Ok(reply);
@@ -179,7 +179,7 @@ impl Router {
     }
 
     /// Executes a command in which other groups than its `home` have a say.
-    async fn execute_across(
+    async fn execute_cross_group(
         &self,
         home: &Route,
         command: &Command,
@@ -190,12 +190,12 @@ impl Router {
         }
         match self.check_references(home, command, requester).await? {
             Some(error) => Ok(Err(error)),
-            None => self.execute_part(home, command, requester).await,
+            None => self.execute_group_part(home, command, requester).await,
         }
     }
 
     /// Executes the part of such a command that concerns one group.
-    pub(super) async fn execute_part(
+    pub(super) async fn execute_group_part(
         &self,
         route: &Route,
         command: &Command,
@@ -206,7 +206,7 @@ impl Router {
     }
 
     /// Executes a command that concerns no other group than this one.
-    pub(crate) async fn execute_in(
+    pub(crate) async fn execute_single_group(
         &self,
         route: &Route,
         command: &Command,

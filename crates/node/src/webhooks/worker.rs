@@ -237,7 +237,7 @@ impl<W: World> Worker<W> {
         let reply = self
             .node
             .router
-            .execute_in(self.node.groups.route_to_topic(&self.topic), &command, None)
+            .execute_single_group(self.node.groups.route_to_topic(&self.topic), &command, None)
             .await?;
         Ok(reply.ok())
     }
