@@ -1,7 +1,7 @@
 //! Configuration of a node.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use zonemq_keys::{ClusterKey, KmsKeys};
@@ -13,7 +13,6 @@ use zonemq_recording::Recorder;
 use zonemq_wal::Progress;
 use zonemq_world::Address;
 
-use crate::data_folder::snapshots_folder;
 use crate::fault_injection::active_faults::FaultBoard;
 use crate::setup::definitions::Setup;
 use crate::tls::certificate::ShownCertificate;
@@ -234,4 +233,12 @@ pub struct NodeConfig {
     pub setup: Setup,
     /// Injected faults; `None` if fault injection is disabled.
     pub faults: Option<FaultBoard>,
+}
+
+pub(crate) fn log_folder(data: &Path) -> PathBuf {
+    data.join("log")
+}
+
+pub(crate) fn snapshots_folder(data: &Path) -> PathBuf {
+    data.join("snapshots")
 }

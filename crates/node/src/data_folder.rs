@@ -2,13 +2,13 @@
 //! another node.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use zonemq_raft::{GroupId, PromoteError, StoredGroup, is_replica};
 use zonemq_wal::{DamagedWrite, OfflineLog, OpenError, Options, Progress};
 use zonemq_world::World;
 
-use crate::config::NodeConfig;
+use crate::config::{NodeConfig, log_folder, snapshots_folder};
 
 /// Content of a data folder.
 #[derive(Debug)]
@@ -74,14 +74,4 @@ impl Stored {
         };
         zonemq_raft::promote_copy(world, log, &self.group, voter).await
     }
-}
-
-/// The folder of the log.
-pub(crate) fn log_folder(data: &Path) -> PathBuf {
-    data.join("log")
-}
-
-/// The folder of the snapshots.
-pub(crate) fn snapshots_folder(data: &Path) -> PathBuf {
-    data.join("snapshots")
 }

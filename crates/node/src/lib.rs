@@ -23,6 +23,7 @@ mod leader;
 mod encryption;
 
 // Besides requests: the cluster and its disks.
+mod cluster_query;
 mod membership;
 mod placement;
 

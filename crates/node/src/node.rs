@@ -19,11 +19,10 @@ use zonemq_world::{Clock, Random, World};
 use crate::access::authentication::Authenticator;
 use crate::access::policies::authorizer::Authorizer;
 use crate::api::endpoints::Endpoints;
-use crate::config::{ClientTls, NodeConfig};
-use crate::console::queue_query::QueueReadings;
+use crate::config::{ClientTls, NodeConfig, log_folder};
+use crate::console::queue_ranking::QueueReadings;
 use crate::console::viewers::{ClusterViews, Detail};
-use crate::console::{aggregation, peer_queries};
-use crate::data_folder;
+use crate::console::{self, aggregation, peer_queries};
 use crate::disk_space::coordination::exchange_reports;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::cipher::Randomness;
@@ -145,7 +144,7 @@ impl Node {
         let service = Arc::new(LeaderService {
             group: cluster.clone(),
             session: Arc::new(Session::new(world.random().next_u64())),
-            queue_group: None,
+            cluster_group: None,
             arrivals: Arrivals::default(),
             waiters: Waiters::default(),
             move_task_started: Arc::default(),
@@ -237,7 +236,8 @@ impl Node {
             background.spawn(issue_own_certificate(state.clone(), shown));
         }
         let is_stopping = state.is_stopping.clone();
-        startup.finish(Endpoints::new(state));
+        let console = console::endpoints::routes(&state);
+        startup.finish(Endpoints::new(state, console));
         Ok(Node {
             groups,
             wal,
@@ -349,7 +349,7 @@ fn log_options(config: &NodeConfig, file_descriptors: &FileDescriptors) -> Optio
         open_segments: file_descriptors.segments,
         segment_bytes: config.segment_bytes,
         progress: config.progress.clone(),
-        directory: data_folder::log_folder(&config.data),
+        directory: log_folder(&config.data),
     }
 }
 

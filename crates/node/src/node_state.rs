@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::message::{Content, ContentPlace};
 use zonemq_raft::Group;
 use zonemq_recording::Recorder;
 use zonemq_world::World;
@@ -14,7 +15,7 @@ use zonemq_world::World;
 use crate::access::authentication::Authenticator;
 use crate::access::request_time::Now;
 use crate::config::NodeConfig;
-use crate::console::queue_query::QueueReadings;
+use crate::console::queue_ranking::QueueReadings;
 use crate::console::viewers::ClusterViews;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
@@ -71,6 +72,18 @@ impl<W: World> NodeState<W> {
             region: self.defaults.region.clone(),
             name: name.to_owned(),
         }
+    }
+
+    /// The decrypted content of a message, or why it cannot be read.
+    pub(crate) async fn content_of(
+        &self,
+        group: &Group,
+        place: ContentPlace,
+    ) -> Result<Content, String> {
+        let mut content = group.content_at(place).await?;
+        let decrypted = self.encryption.decrypt(&mut content);
+        decrypted.map_err(|why| format!("it is encrypted: {why}"))?;
+        Ok(content)
     }
 
     /// The current time for checking signatures.

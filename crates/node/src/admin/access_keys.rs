@@ -25,7 +25,7 @@ use zonemq_world::World;
 use super::responses::KeyInfo;
 use crate::access::operator_request::OperatorRequest;
 use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
-use crate::console::group_queries::GroupQuery;
+use crate::cluster_query::group_queries::GroupQuery;
 use crate::encryption::cluster_secrets::ensure_key;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;

@@ -1,7 +1,8 @@
-//! Endpoints for operators: status, health, access keys, recovery, and what tests need.
+//! Endpoints for operators: status, health, access keys, dead letters, recovery, and what tests need.
 
 pub(crate) mod access_keys;
 pub(crate) mod clock;
+pub(crate) mod dead_letters;
 pub(crate) mod health;
 pub(crate) mod recovery;
 pub(crate) mod reset;

@@ -14,10 +14,10 @@ use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
 use zonemq_world::World;
 
+use crate::cluster_query::group_queries::{GroupQuery, Replicas};
 use crate::config::ClockCommand;
-use crate::console::group_queries::{GroupQuery, Replicas};
-use crate::console::url_query::text_in;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
+use crate::http::url_query::text_in;
 use crate::node_state::NodeState;
 use crate::setup::{apply, readiness};
 

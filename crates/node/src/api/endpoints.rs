@@ -10,7 +10,7 @@ use axum::http::header::{ACCEPT, AUTHORIZATION};
 use axum::http::{Method, Request, Response, StatusCode, Uri};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Redirect};
-use axum::routing::get;
+use axum::routing::{get, post};
 use bytes::Bytes;
 use http_body_util::{Either, Full};
 use hyper::body::Incoming;
@@ -20,7 +20,7 @@ use zonemq_world::World;
 
 use super::handler;
 use crate::access::path_permissions;
-use crate::admin::{access_keys, clock, health, recovery, reset, status};
+use crate::admin::{access_keys, clock, dead_letters, health, recovery, reset, status};
 use crate::fault_injection::client_requests::{let_answer_out, let_request_in};
 use crate::metrics::endpoint;
 use crate::node_state::NodeState;
@@ -28,7 +28,7 @@ use crate::sns_signatures::certificate_endpoint;
 use crate::sns_signatures::certificate_path::PATH_BEGINS;
 use crate::tls::certificate_authority;
 use crate::tls::plain_http::PLAIN_HTTP_PATHS;
-use crate::{console, event_catalog, fault_injection, membership, setup};
+use crate::{event_catalog, fault_injection, membership, setup};
 
 /// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.
 const OWN_PREFIXES: [&str; 8] = [
@@ -52,8 +52,8 @@ pub(crate) struct Endpoints<W: World> {
 }
 
 impl<W: World> Endpoints<W> {
-    pub(crate) fn new(node: Arc<NodeState<W>>) -> Endpoints<W> {
-        let own = TowerToHyperService::new(own_endpoints(&node));
+    pub(crate) fn new(node: Arc<NodeState<W>>, console: Router) -> Endpoints<W> {
+        let own = TowerToHyperService::new(own_endpoints(&node, console));
         Endpoints { node, own }
     }
 
@@ -114,12 +114,16 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
 }
 
 /// Each of these paths is also in the table of `path_permissions`.
-fn own_endpoints<W: World>(node: &Arc<NodeState<W>>) -> Router {
+fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router {
     Router::new()
         .route("/health", get(health::health::<W>))
         .route("/health/live", get(health::live))
         .route("/metrics", get(endpoint::metrics::<W>))
         .route("/admin/status", get(status::status::<W>))
+        .route(
+            "/admin/queues/{name}/return",
+            post(dead_letters::return_messages::<W>),
+        )
         .with_state(node.clone())
         .merge(access_keys::routes(node))
         .merge(membership::endpoints::routes(node))
@@ -130,7 +134,7 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>) -> Router {
         .merge(setup::endpoints::routes(node))
         .merge(setup::localstack::routes(node))
         .merge(certificate_endpoint::routes(node))
-        .merge(console::endpoints::routes(node))
+        .merge(console)
         .merge(event_catalog::endpoints::routes(node))
         .merge(fault_injection::endpoints::routes(
             node.config.faults.as_ref(),

@@ -24,8 +24,8 @@ use zonemq_world::World;
 
 use super::execution::{self, Missed};
 use super::service_call::Call;
-use crate::console::group_queries::{GroupQuery, Unanswered, complete};
-use crate::console::queue_key::named_in;
+use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete};
+use crate::cluster_query::queue_key::named_in;
 use crate::node_state::NodeState;
 use crate::routing::router::Unavailable;
 use crate::setup::apply;

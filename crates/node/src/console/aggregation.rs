@@ -12,8 +12,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_world::World;
 
 use super::fan_out;
-use super::inspection::Inspection;
 use super::viewers::Detail;
+use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
 use crate::node_state::NodeState;
 

@@ -9,8 +9,7 @@ use zonemq_queue::time::Millis;
 use zonemq_raft::timing::millis;
 use zonemq_world::World;
 
-use super::group_queries::{GroupQuery, Replicas};
-use super::shown_message::content_of;
+use crate::cluster_query::group_queries::{GroupQuery, Replicas};
 use crate::leader::arrivals::LONGEST_WAIT;
 use crate::node_state::NodeState;
 
@@ -62,7 +61,7 @@ pub(super) async fn waiting_in<W: World>(
         let (state, queue, now) = (group.read(Clone::clone), queue.clone(), group.time().now());
         let search = move || overdue(&state, &queue, now).take(limit).collect::<Vec<_>>();
         for (mut message, place) in node.world.compute(search).await.unwrap_or_default() {
-            let content = content_of(node, group, place).await.ok();
+            let content = node.content_of(group, place).await.ok();
             message.body = content.map(|it| {
                 String::from_utf8_lossy(&it.body)
                     .chars()

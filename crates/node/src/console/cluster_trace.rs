@@ -11,10 +11,11 @@ use zonemq_queue::ids::MessageId;
 use zonemq_world::World;
 
 use super::fan_out;
-use super::group_queries::GroupQuery;
-use super::inspection::Inspection;
 use super::message_life::LifeEvent;
-use super::message_trace::{message_id, message_in};
+use super::message_trace::message_in;
+use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::inspection::Inspection;
+use crate::http::url_query::message_id;
 use crate::node_state::NodeState;
 
 /// The state of a message on all nodes, and its life.

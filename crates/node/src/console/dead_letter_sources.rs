@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
-use super::group_queries::GroupQuery;
-use super::queue_query::SourcesByQueue;
+use super::queue_ranking::SourcesByQueue;
+use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 

@@ -8,8 +8,8 @@ use axum::routing::{get, post};
 use zonemq_world::World;
 
 use super::{
-    cluster_trace, dead_letters, event_stream, fault_broadcast, lessons, login, message_trace,
-    overview, page, peek, prediction, queue_endpoints, raft_log, recording, sqs_proxy, topics,
+    cluster_trace, event_stream, fault_broadcast, lessons, login, message_trace, overview, page,
+    peek, prediction, queue_endpoints, raft_log, recording, sqs_proxy, topics,
 };
 use crate::node_state::NodeState;
 
@@ -18,7 +18,6 @@ const LOG: &str = "/admin/log";
 const QUEUES: &str = "/admin/queues";
 const QUEUE: &str = "/admin/queues/{name}";
 const HISTORY: &str = "/admin/queues/{name}/history";
-const RETURN: &str = "/admin/queues/{name}/return";
 const BODY: &str = "/admin/messages/{id}/body";
 const PEEK: &str = "/admin/queues/{name}/messages";
 const MESSAGE: &str = "/admin/messages/{id}";
@@ -44,7 +43,6 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
         .route(QUEUES, get(queue_endpoints::list::<W>))
         .route(QUEUE, get(queue_endpoints::one::<W>))
         .route(HISTORY, get(queue_endpoints::history::<W>))
-        .route(RETURN, post(dead_letters::return_messages::<W>))
         .route(PEEK, get(peek::peek::<W>))
         .route(BODY, get(message_trace::body::<W>))
         .route(MESSAGE, get(message_trace::here::<W>))

@@ -16,8 +16,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use zonemq_world::World;
 
-use super::url_query::text_in;
 use super::viewers::{Detail, MAX_VIEWERS, Viewer};
+use crate::http::url_query::text_in;
 use crate::node_state::NodeState;
 
 /// A viewer that reads nothing for this long is disconnected. Viewers get the current view only, never missed ones.

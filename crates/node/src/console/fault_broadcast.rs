@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_world::World;
 
-use super::fan_out::send_as_operator;
+use crate::cluster_query::peer::send_as_operator;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::fault_injection::fault::Fault;
 use crate::node_state::NodeState;

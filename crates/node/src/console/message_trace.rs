@@ -16,9 +16,10 @@ use zonemq_queue::time::Millis;
 use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
-use super::group_queries::{GroupQuery, Replicas, complete};
 use super::message_life::{LifeEvent, life_of};
-use super::shown_message::{PeekedMessage, ShownMessage, content_of};
+use super::shown_message::{PeekedMessage, ShownMessage};
+use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
+use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
@@ -59,16 +60,6 @@ struct EntryPlace {
     applied: bool,
 }
 
-/// Parses an id in its printed form.
-pub(super) fn message_id(text: &str) -> Result<MessageId, (StatusCode, String)> {
-    let digits = text.replace('-', "");
-    let number = (digits.len() == 32).then(|| u128::from_str_radix(&digits, 16).ok());
-    number.flatten().map(MessageId).ok_or_else(|| {
-        let sentence = "a message id looks like 123e4567-e89b-42d3-a456-426614174000\n";
-        (StatusCode::BAD_REQUEST, sentence.to_owned())
-    })
-}
-
 /// `GET /admin/messages/{id}`
 pub(super) async fn here<W: World>(
     State(node): State<Arc<NodeState<W>>>,
@@ -103,7 +94,7 @@ pub(super) async fn message_in<W: World>(
     let group = &replica.group;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
-    let content = content_of(node, group, message.content).await;
+    let content = node.content_of(group, message.content).await;
     Some(json!(PeekedMessage::with(now, &message, content)))
 }
 
@@ -114,7 +105,7 @@ pub(super) async fn body_in<W: World>(
     id: MessageId,
 ) -> Option<Result<String, String>> {
     let (replica, _, message) = find(node, replicas, id).await?;
-    let content = content_of(node, &replica.group, message.content).await;
+    let content = node.content_of(&replica.group, message.content).await;
     Some(content.map(|content| String::from_utf8_lossy(&content.body).into_owned()))
 }
 

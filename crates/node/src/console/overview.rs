@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
-use super::group_queries::GroupQuery;
 use super::raft_log::{Log, log_of};
-use super::url_query::{number_in, text_in};
 use crate::admin::responses::Status;
+use crate::cluster_query::group_queries::GroupQuery;
 use crate::fault_injection::active_faults::FaultBoard;
 use crate::fault_injection::fault::Fault;
+use crate::http::url_query::{number_in, text_in};
 use crate::leader::message_counts::Counts;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;

@@ -14,11 +14,11 @@ use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_world::World;
 
 use super::channel_messages;
-use super::group_queries::GroupQuery;
-use super::queue_key::queue_named;
-use super::queue_query::PeekQuery;
-use super::shown_message::{PeekedMessage, content_of};
-use super::url_query::{number_in, text_in};
+use super::shown_message::PeekedMessage;
+use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::queue_key::queue_named;
+use crate::cluster_query::queue_query::PeekQuery;
+use crate::http::url_query::{number_in, text_in};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
@@ -129,7 +129,7 @@ pub(super) async fn peek_in<W: World>(
         for message in seen {
             (searched, last) = (searched + 1, Some(message.key));
             let mut content = if told_bytes < BODIES_BYTES || search.is_some() {
-                content_of(node, group, message.content).await
+                node.content_of(group, message.content).await
             } else {
                 Err("not included: the response has reached its size limit".to_owned())
             };

@@ -1,4 +1,4 @@
-//! Answers the queries of other nodes: about this node (`fan_out.rs`), and about its queue groups (`group_queries.rs`).
+//! Answers the queries of other nodes: about this node (`fan_out.rs`), and about its queue groups.
 
 use std::sync::Arc;
 
@@ -8,12 +8,12 @@ use tokio::task::JoinSet;
 use zonemq_raft::{ForwardedRequest, GroupId};
 use zonemq_world::World;
 
-use super::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
 use super::{
-    channel_messages, dead_letter_sources, dead_letters, fan_out, message_trace, overview, peek,
-    preview, queue_key, queue_list,
+    channel_messages, dead_letter_sources, fan_out, message_trace, overview, peek, queue_list,
 };
-use crate::admin::{access_keys, reset};
+use crate::admin::{access_keys, dead_letters, reset};
+use crate::cluster_query::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
+use crate::cluster_query::{preview, queue_key};
 use crate::event_catalog::{correlation, endpoints, topics};
 use crate::node_state::NodeState;
 

@@ -10,12 +10,12 @@ use serde::Serialize;
 use zonemq_world::World;
 
 use super::fan_out::{answer_of_leader, query_node};
-use super::group_queries::{GroupQuery, complete};
-use super::inspection::{Inspection, OF_THIS_NODE};
-use super::queue_key::queue_named;
 use super::queue_list::{page_of, part_in};
-use super::queue_query::QueueQuery;
-use super::url_query::{number_in, text_in};
+use crate::cluster_query::group_queries::{GroupQuery, complete};
+use crate::cluster_query::inspection::{Inspection, OF_THIS_NODE};
+use crate::cluster_query::queue_key::queue_named;
+use crate::cluster_query::queue_query::QueueQuery;
+use crate::http::url_query::{number_in, text_in};
 use crate::leader::queue_history::{Curves, Window};
 use crate::node_state::NodeState;
 

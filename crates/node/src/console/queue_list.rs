@@ -10,9 +10,10 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use super::dead_letter_sources;
-use super::group_queries::Replicas;
-use super::queue_query::{QueueQuery, Rank, Ranked, Show, SourcesByQueue};
+use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
+use crate::cluster_query::group_queries::Replicas;
+use crate::cluster_query::queue_query::{QueueQuery, Show};
 use crate::leader::queue_readings::{QueueReading, read_all_queues, read_queue};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use zonemq_raft::{EntrySummary, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
-use super::url_query::number_in;
+use crate::http::url_query::number_in;
 use crate::node_state::NodeState;
 
 const ENTRIES: u64 = 20;

@@ -13,10 +13,10 @@ use zonemq_recording::{
 };
 use zonemq_world::{Clock, World};
 
-use super::fan_out;
-use super::inspection::Inspection;
-use super::url_query::number_in;
+use crate::cluster_query::inspection::Inspection;
+use crate::cluster_query::peer::query_peer;
 use crate::config::Member;
+use crate::http::url_query::number_in;
 use crate::node_state::NodeState;
 
 /// The recording of one node.
@@ -87,13 +87,16 @@ fn now<W: World>(node: &NodeState<W>) -> u64 {
 
 async fn buffer_of<W: World>(node: &NodeState<W>, member: Member, millis: u64) -> NodeBuffer {
     let asked = now(node);
-    let query = Inspection::Recording { millis };
-    let answer = fan_out::query_node(node, &member, &query).await;
+    let own = if member.id == node.config.id {
+        Some(recorded_here(node, millis).await)
+    } else {
+        // A node that runs an earlier release records nothing.
+        let answer = query_peer(node, &member, &Inspection::Recording { millis }).await;
+        answer
+            .ok()
+            .and_then(|json| serde_json::from_str(&json).ok())
+    };
     let answered = now(node);
-    // A node that runs an earlier release records nothing.
-    let own = answer
-        .ok()
-        .and_then(|json| serde_json::from_str::<OwnRecording>(&json).ok());
     let (recorded, commands) =
         own.map_or((None, Vec::new()), |own| (Some(own.recorded), own.commands));
     let offset = recorded

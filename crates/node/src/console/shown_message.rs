@@ -6,15 +6,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::Serialize;
-use zonemq_queue::message::{
-    AttributeContent, AttributeValue, Content, ContentPlace, MessageAttributes,
-};
+use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes};
 use zonemq_queue::state::inspect::{InspectedMessage, MessageState};
 use zonemq_queue::time::Millis;
-use zonemq_raft::Group;
-use zonemq_world::World;
-
-use crate::node_state::NodeState;
 
 /// Longer bodies are truncated.
 const BODY_BYTES: usize = 256 << 10;
@@ -126,18 +120,6 @@ impl ShownBody {
             ..ShownBody::default()
         }
     }
-}
-
-/// The decrypted content of a message, or why it cannot be read.
-pub(super) async fn content_of<W: World>(
-    node: &NodeState<W>,
-    group: &Group,
-    place: ContentPlace,
-) -> Result<Content, String> {
-    let mut content = group.content_at(place).await?;
-    let decrypted = node.encryption.decrypt(&mut content);
-    decrypted.map_err(|why| format!("it is encrypted: {why}"))?;
-    Ok(content)
 }
 
 impl PeekedMessage {

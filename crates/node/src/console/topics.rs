@@ -10,8 +10,8 @@ use axum::response::{IntoResponse, Response};
 use zonemq_world::World;
 
 use super::fan_out::answer_of_leader;
-use super::group_queries::{GroupQuery, complete};
-use super::inspection::Inspection;
+use crate::cluster_query::group_queries::{GroupQuery, complete};
+use crate::cluster_query::inspection::Inspection;
 use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::node_state::NodeState;
 

@@ -11,7 +11,7 @@ use zonemq_raft::{Group, GroupId, Peers};
 
 use super::decision::{Decision, FreeSpace, decide, pausable_followers};
 use super::monitor::{CHECK_PAUSES, DiskMonitor, DiskSpace, LeaderDecision};
-use crate::console::inspection::Inspection;
+use crate::cluster_query::inspection::Inspection;
 
 /// A node that does not respond in time is queried again in the next round.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);

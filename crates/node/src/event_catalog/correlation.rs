@@ -11,7 +11,7 @@ use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
 use zonemq_world::World;
 
-use crate::console::group_queries::{GroupQuery, Replicas, complete};
+use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::node_state::NodeState;
 
 /// Log entries that are searched.

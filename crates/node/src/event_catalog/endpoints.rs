@@ -15,7 +15,7 @@ use zonemq_world::World;
 
 use super::asyncapi::{System, document};
 use super::{correlation, topics};
-use crate::console::group_queries::{GroupQuery, complete};
+use crate::cluster_query::group_queries::{GroupQuery, complete};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 

@@ -20,7 +20,7 @@ use zonemq_sns::without_password;
 use zonemq_sqs::shared::arn_of_topic;
 use zonemq_world::World;
 
-use crate::console::group_queries::GroupQuery;
+use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
 use crate::node_state::NodeState;

@@ -10,3 +10,4 @@ pub(crate) mod origin_check;
 pub(crate) mod request_body;
 pub(crate) mod server;
 pub(crate) mod startup;
+pub(crate) mod url_query;

@@ -16,13 +16,6 @@ use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::service::LeaderService;
 
-/// What a group other than the cluster's own follows.
-#[derive(Clone, Debug)]
-pub(crate) struct QueueGroup {
-    /// This node's replica of the cluster's own group.
-    pub(crate) cluster: Arc<Group>,
-}
-
 impl LeaderService {
     /// The service of a queue group, which shares the parts of the node with this one of the cluster's own group.
     pub(crate) fn for_queue_group(
@@ -30,11 +23,10 @@ impl LeaderService {
         group: Arc<Group>,
         session: Arc<Session>,
     ) -> LeaderService {
-        let cluster = self.group.clone();
         LeaderService {
             group,
             session,
-            queue_group: Some(QueueGroup { cluster }),
+            cluster_group: Some(self.group.clone()),
             arrivals: Arrivals::default(),
             waiters: Waiters::default(),
             move_task_started: Arc::default(),
@@ -45,38 +37,34 @@ impl LeaderService {
             ..self.clone()
         }
     }
-}
 
-impl QueueGroup {
     /// Fails if this node does not lead, or if its copy of the cluster's group is behind. Without the secrets in there,
     /// it would store bodies unencrypted, and could not decrypt the others.
-    pub(super) async fn prepare(&self, service: &LeaderService) -> Result<(), ProposeError> {
+    pub(super) async fn prepare_queue_group(&self, cluster: &Group) -> Result<(), ProposeError> {
         let rules_of = |state: &State| state.cluster().rules;
-        if !service.group.read(|state| state.directory().is_in_force()) {
-            let directory = self.cluster.read(|state| state.directory().clone());
+        if !self.group.read(|state| state.directory().is_in_force()) {
+            let directory = cluster.read(|state| state.directory().clone());
             if !directory.is_in_force() {
                 return Err(ProposeError::NotLeader { leader: None });
             }
-            let group = GroupId(service.group.id().0);
+            let group = GroupId(self.group.id().0);
             let command = GroupCommand::SetDirectory { group, directory };
-            service.maintain(command).await?;
+            self.maintain(command).await?;
         }
-        let advanced = self.cluster.read(State::advanced_millis);
-        if service.group.read(State::advanced_millis) < advanced {
-            service
-                .maintain(GroupCommand::FollowClock(advanced))
-                .await?;
+        let advanced = cluster.read(State::advanced_millis);
+        if self.group.read(State::advanced_millis) < advanced {
+            self.maintain(GroupCommand::FollowClock(advanced)).await?;
         }
         loop {
-            let (own, wanted) = (service.group.read(rules_of), self.cluster.read(rules_of));
-            if own > wanted || service.encryption.lacks_key(wanted) {
+            let (own, wanted) = (self.group.read(rules_of), cluster.read(rules_of));
+            if own > wanted || self.encryption.lacks_key(wanted) {
                 return Err(ProposeError::NotLeader { leader: None });
             }
             if own == wanted {
                 return Ok(());
             }
             let raise = Command::RaiseRules { to: own.next() };
-            service.propose_own(raise).await?;
+            self.propose_own(raise).await?;
         }
     }
 }

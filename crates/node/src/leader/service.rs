@@ -23,7 +23,6 @@ use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
 use super::message_counts::MessageCounters;
 use super::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
-use super::queue_group::QueueGroup;
 use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::topic_contracts::ContractChecker;
@@ -47,8 +46,8 @@ enum Poll {
 pub(crate) struct LeaderService {
     pub(crate) group: Arc<Group>,
     pub(crate) session: Arc<Session>,
-    /// `None` for the cluster's own group.
-    pub(crate) queue_group: Option<QueueGroup>,
+    /// For a queue group: this node's replica of the cluster's own group, which it follows.
+    pub(crate) cluster_group: Option<Arc<Group>>,
     pub(crate) arrivals: Arrivals,
     pub(crate) waiters: Waiters,
     /// Wakes the driver of message move tasks.
@@ -70,11 +69,11 @@ pub(crate) struct LeaderService {
 impl LeaderService {
     /// Executes a request, and counts the messages in it. Fails as soon as this node does not lead any more.
     pub(crate) async fn serve(&self, request: LeaderRequest) -> Result<LeaderReply, ProposeError> {
-        if let Some(queue_group) = &self.queue_group {
+        if let Some(cluster) = &self.cluster_group {
             if let LeaderRequest::CatchUp(index) = request {
-                Box::pin(queue_group.cluster.until_applied(index)).await;
+                Box::pin(cluster.until_applied(index)).await;
             }
-            Box::pin(queue_group.prepare(self)).await?;
+            Box::pin(self.prepare_queue_group(cluster)).await?;
         }
         let is_part = matches!(request, LeaderRequest::ExecutePart(..));
         let (by, mut request) = match request {
@@ -129,7 +128,7 @@ impl LeaderService {
 
     /// Whether sends are rejected if this node leads. If its own log runs out of space, they are at once.
     pub(crate) fn refuses_sends(&self) -> bool {
-        match self.queue_group {
+        match self.cluster_group {
             None => self.disk_monitor.are_sends_refused(true),
             Some(_) => self.lacks_disk_space.load(Relaxed) || self.disk_monitor.is_log_full(),
         }
@@ -183,9 +182,9 @@ impl LeaderService {
 
     /// Reads the state of this group, and that with the access keys.
     pub(crate) fn read_with_keys<T>(&self, read: impl FnOnce(States<'_>) -> T) -> T {
-        self.group.read(|resources| match &self.queue_group {
+        self.group.read(|resources| match &self.cluster_group {
             None => read(resources.into()),
-            Some(it) => it.cluster.read(|keys| read(States { resources, keys })),
+            Some(it) => it.read(|keys| read(States { resources, keys })),
         })
     }
 

@@ -1,6 +1,5 @@
 //! `/admin/members`: current and desired members, and the progress of changes. Requires the operator's signature.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -18,10 +17,10 @@ use zonemq_world::{Address, World};
 
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::OperatorRequest;
-use crate::admin::responses::{AcceptedChange, Joined, PeerInfo};
+use crate::admin::responses::{AcceptedChange, Joined, PeerInfo, Status};
+use crate::cluster_query::inspection::Inspection;
+use crate::cluster_query::peer::{query_peer, responds};
 use crate::config::Member;
-use crate::console::fan_out::query_node;
-use crate::console::inspection::Inspection;
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
 
@@ -78,15 +77,6 @@ struct MemberInfo {
     is_needed_by_queue_groups: bool,
 }
 
-/// The fields of an overview that are needed here.
-#[derive(Debug, Deserialize)]
-struct Overview {
-    id: u64,
-    applied_index: u64,
-    last_log_index: u64,
-    copy: String,
-}
-
 pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
     Router::new()
         .route(MEMBERS, get(list::<W>).post(change::<W>))
@@ -111,32 +101,30 @@ async fn list<W: World>(
             .map(|it| it.group)
             .collect()
     };
-    let overviews = seen.iter().filter_map(|(.., overview)| overview.as_ref());
-    let last_log_index = overviews.map(|it| it.last_log_index).max().unwrap_or(0);
-    let listed = seen
-        .into_iter()
-        .map(|(member, wanted, overview)| MemberInfo {
-            id: member.id,
-            zone: member.zone,
-            api: member.api.to_string(),
-            peer: member.peer.to_string(),
-            wanted: match wanted {
-                NodeRole::Voter => "voter",
-                NodeRole::Learner => "learner",
-                NodeRole::Drained => "drained",
-            },
-            now: if members.is_voter(member.id) {
-                Some("voter")
-            } else {
-                members.learners.contains(&member.id).then_some("learner")
-            },
-            answers: overview.is_some(),
-            applied_index: overview.as_ref().map(|it| it.applied_index),
-            last_log_index,
-            copy: overview.map(|it| it.copy),
-            queue_groups: queue_groups(member.id),
-            is_needed_by_queue_groups: node.groups.may_need(member.id, &desired),
-        });
+    let statuses = seen.iter().filter_map(|(.., status)| status.as_ref());
+    let last_log_index = statuses.map(|it| it.last_log_index).max().unwrap_or(0);
+    let listed = seen.into_iter().map(|(member, wanted, status)| MemberInfo {
+        id: member.id,
+        zone: member.zone,
+        api: member.api.to_string(),
+        peer: member.peer.to_string(),
+        wanted: match wanted {
+            NodeRole::Voter => "voter",
+            NodeRole::Learner => "learner",
+            NodeRole::Drained => "drained",
+        },
+        now: if members.is_voter(member.id) {
+            Some("voter")
+        } else {
+            members.learners.contains(&member.id).then_some("learner")
+        },
+        answers: status.is_some(),
+        applied_index: status.as_ref().map(|it| it.applied_index),
+        last_log_index,
+        copy: status.and_then(|it| it.copy),
+        queue_groups: queue_groups(member.id),
+        is_needed_by_queue_groups: node.groups.may_need(member.id, &desired),
+    });
     let mut listed: Vec<MemberInfo> = listed.collect();
     // Nodes that are being removed.
     let known = node.member_list.ids();
@@ -165,7 +153,7 @@ async fn list<W: World>(
 /// Queries the progress of all members at once.
 async fn query_members<W: World>(
     node: &Arc<NodeState<W>>,
-) -> Vec<(Member, NodeRole, Option<Overview>)> {
+) -> Vec<(Member, NodeRole, Option<Status>)> {
     let known = node.cluster().read(|state| state.members().clone());
     // Includes nodes that have just joined.
     node.update_members(&known);
@@ -175,13 +163,18 @@ async fn query_members<W: World>(
         let wanted = wanted.map_or(NodeRole::Voter, |known| known.wanted);
         let node = node.clone();
         asking.spawn(async move {
-            let answer = query_node(&node, &member, &Inspection::NODE_STATE).await;
-            let overview = answer.ok().and_then(|json| {
-                let overview: Overview = serde_json::from_str(&json).ok()?;
-                // Another node may use its address now.
-                (overview.id == member.id).then_some(overview)
-            });
-            (member, wanted, overview)
+            let status = if member.id == node.config.id {
+                Some(Status::of(&node))
+            } else {
+                // An overview contains the status.
+                let answer = query_peer(&node, &member, &Inspection::NODE_STATE).await;
+                answer
+                    .ok()
+                    .and_then(|json| serde_json::from_str(&json).ok())
+            };
+            // Another node may use its address now.
+            let status = status.filter(|it| it.id == member.id);
+            (member, wanted, status)
         });
     }
     let mut seen = asking.join_all().await;
@@ -248,11 +241,11 @@ async fn change<W: World>(
 /// Returns the other members to a member that has lost its disk.
 async fn rejoin<W: World>(node: &Arc<NodeState<W>>, id: u64, zone: &str) -> Response {
     let seen = query_members(node).await;
-    let Some((known, _, overview)) = seen.iter().find(|(member, ..)| member.id == id) else {
+    let Some((known, _, status)) = seen.iter().find(|(member, ..)| member.id == id) else {
         let why = format!("n{id} is no node of this cluster: without --id, this one gets a new id");
         return error_response(StatusCode::NOT_FOUND, &why);
     };
-    if overview.is_some() {
+    if status.is_some() {
         let why = format!("n{id} runs: without --id, this one gets a new id");
         return error_response(StatusCode::CONFLICT, &why);
     }
@@ -334,9 +327,7 @@ async fn address_conflict<W: World>(
         let mut places = [&member.api, &member.peer].into_iter();
         if let Some(address) = places.find(|at| own.contains(&Some((*at).clone())))
             && !is_same_disk(&member.id)
-            && query_node(node, member, &Inspection::NODE_STATE)
-                .await
-                .is_ok()
+            && responds(node, member, &Inspection::NODE_STATE).await
         {
             return Some((member.id, address.clone()));
         }
@@ -370,11 +361,11 @@ async fn apply_change<W: World>(
     let revision = node.cluster().read(|state| state.members().revision());
     let seen = query_members(node).await.into_iter();
     let seen: Vec<MemberStatus> = seen
-        .map(|(member, wanted, overview)| MemberStatus {
+        .map(|(member, wanted, status)| MemberStatus {
             id: member.id,
             zone: member.zone,
             wanted,
-            answers: overview.is_some(),
+            answers: status.is_some(),
         })
         .collect();
     let Plan { wanted, voters } = plan(&seen, change).map_err(|error| {

@@ -14,8 +14,8 @@ use zonemq_raft::LogThrottle;
 use zonemq_world::World;
 
 use super::plan::{Candidate, plan};
-use crate::console::fan_out::query_node;
-use crate::console::inspection::Inspection;
+use crate::cluster_query::inspection::Inspection;
+use crate::cluster_query::peer::responds;
 use crate::membership::plan::voters_for_zones;
 use crate::node_state::NodeState;
 
@@ -105,11 +105,9 @@ async fn first_placement<W: World>(
         return None;
     }
     let all = node.member_list.current();
-    let asked = all
-        .iter()
-        .map(|it| query_node(node, it, &Inspection::Status));
+    let asked = all.iter().map(|it| responds(node, it, &Inspection::Status));
     let answers = join_all(asked).await;
-    if let Some((silent, _)) = all.iter().zip(answers).find(|(_, answer)| answer.is_err()) {
+    if let Some((silent, _)) = all.iter().zip(answers).find(|(_, responds)| !responds) {
         let why = format!(
             "queue groups are founded once all nodes run: n{} does not answer",
             silent.id

@@ -20,8 +20,8 @@ use super::definitions::{SetupProgress, SetupStage};
 use crate::admin::health::health;
 use crate::api::handler::request_id;
 use crate::api::queue_lookup;
-use crate::console::preview::{Preview, preview};
-use crate::console::queue_query::PreviewQuery;
+use crate::cluster_query::preview::{Preview, preview};
+use crate::cluster_query::queue_query::PreviewQuery;
 use crate::node_state::NodeState;
 
 /// Far more than the parameters of a receive need.

@@ -1,11 +1,12 @@
-//! Parameters in the query string of a request.
+//! Parameters in the URL of a request.
 
 use std::str::FromStr;
 
 use axum::http::{StatusCode, Uri};
+use zonemq_queue::ids::MessageId;
 
 /// A number in the query string; `default` if absent, and an error message if it is invalid.
-pub(super) fn number_in<N: FromStr + std::fmt::Display>(
+pub(crate) fn number_in<N: FromStr + std::fmt::Display>(
     uri: &Uri,
     name: &str,
     default: N,
@@ -26,10 +27,20 @@ pub(crate) fn text_in(uri: &Uri, name: &str) -> Option<String> {
 }
 
 /// The path with these parameters.
-pub(super) fn with_query(path: &str, parameters: &[(&str, &str)]) -> String {
+pub(crate) fn with_query(path: &str, parameters: &[(&str, &str)]) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
     query.extend_pairs(parameters);
     format!("{path}?{}", query.finish())
+}
+
+/// Parses a message id in its printed form.
+pub(crate) fn message_id(text: &str) -> Result<MessageId, (StatusCode, String)> {
+    let digits = text.replace('-', "");
+    let number = (digits.len() == 32).then(|| u128::from_str_radix(&digits, 16).ok());
+    number.flatten().map(MessageId).ok_or_else(|| {
+        let sentence = "a message id looks like 123e4567-e89b-42d3-a456-426614174000\n";
+        (StatusCode::BAD_REQUEST, sentence.to_owned())
+    })
 }
 
 #[cfg(test)]

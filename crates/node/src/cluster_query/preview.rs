@@ -9,7 +9,6 @@ use zonemq_world::World;
 
 use super::group_queries::GroupQuery;
 use super::queue_query::PreviewQuery;
-use super::shown_message::content_of;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
@@ -35,7 +34,7 @@ pub(crate) async fn preview<W: World>(
 }
 
 /// The same from a replica on this node.
-pub(super) async fn preview_in<W: World>(
+pub(crate) async fn preview_in<W: World>(
     node: &NodeState<W>,
     replica: Arc<LeaderService>,
     queue: &QueueKey,
@@ -63,7 +62,7 @@ pub(super) async fn preview_in<W: World>(
         state,
     ) in stored
     {
-        let content = content_of(node, group, message.content).await;
+        let content = node.content_of(group, message.content).await;
         let content =
             content.map_err(|why| format!("message {} cannot be read: {why}", message.id))?;
         bytes += content.size_bytes();

@@ -1,4 +1,4 @@
-//! Asks the nodes that hold queue groups what operators want to know of them. `peer_queries.rs` answers.
+//! Queries about queue groups, and the choice of the node that answers for each group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::node_state::NodeState;
 use crate::routing::route::Route;
 
 /// Queries are sent to this group id, which no group has.
-pub(super) const GROUP_QUERIES: GroupId = GroupId(u32::MAX);
+pub(crate) const GROUP_QUERIES: GroupId = GroupId(u32::MAX);
 
 /// The replicas for which a node answers.
 pub(crate) type Replicas = Vec<Arc<LeaderService>>;

@@ -1,15 +1,10 @@
-//! Which queues and messages a request wants to see, and in what order they come.
-
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+//! Parameters of queries that list queues and messages.
 
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
-use zonemq_queue::ids::{MessageKey, QueueKey};
+use zonemq_queue::ids::MessageKey;
 
-use super::url_query::{number_in, text_in};
-use crate::leader::queue_readings::QueueReading;
+use crate::http::url_query::{number_in, text_in};
 
 const QUEUES: usize = 50;
 const MAX_QUEUES: usize = 500;
@@ -17,20 +12,20 @@ const MAX_QUEUES: usize = 500;
 /// What a request asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct QueueQuery {
-    pub(super) show: Show,
+    pub(crate) show: Show,
     /// A part of the name, whatever the case.
-    pub(super) search: String,
-    pub(super) offset: usize,
-    pub(super) limit: usize,
+    pub(crate) search: String,
+    pub(crate) offset: usize,
+    pub(crate) limit: usize,
 }
 
 /// Which messages of a queue a request asks for.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PeekQuery {
-    pub(super) limit: usize,
-    pub(super) after: Option<MessageKey>,
+    pub(crate) limit: usize,
+    pub(crate) after: Option<MessageKey>,
     /// In lower case.
-    pub(super) search: Option<String>,
+    pub(crate) search: Option<String>,
 }
 
 /// Which messages a preview has besides the visible ones.
@@ -60,7 +55,7 @@ const SHOWN: [(&str, Show); 4] = [
 ];
 
 impl QueueQuery {
-    pub(super) fn of(uri: &Uri) -> Result<QueueQuery, (StatusCode, String)> {
+    pub(crate) fn of(uri: &Uri) -> Result<QueueQuery, (StatusCode, String)> {
         let named = text_in(uri, "show").unwrap_or_else(|| "all".to_owned());
         let show = SHOWN.iter().find(|(name, _)| *name == named);
         let (_, show) = show.ok_or_else(|| {
@@ -76,7 +71,7 @@ impl QueueQuery {
     }
 
     /// The parameters of the request.
-    pub(super) fn parameters(&self) -> [(&'static str, String); 4] {
+    pub(crate) fn parameters(&self) -> [(&'static str, String); 4] {
         let named = SHOWN.iter().find(|(_, show)| *show == self.show);
         [
             ("show", named.map_or("all", |(name, _)| name).to_owned()),
@@ -84,50 +79,6 @@ impl QueueQuery {
             ("offset", self.offset.to_string()),
             ("limit", self.limit.to_string()),
         ]
-    }
-}
-
-/// What was last found out about all queues.
-#[derive(Debug, Default)]
-pub(crate) struct QueueReadings {
-    pub(super) ranked: Latest<Vec<Ranked>>,
-    pub(super) sources: Latest<SourcesByQueue>,
-}
-
-/// A value, and when it was found.
-type Latest<T> = Mutex<Option<(Instant, Arc<T>)>>;
-
-/// Dead-letter queues with their sources in other groups.
-pub(super) type SourcesByQueue = BTreeMap<QueueKey, Vec<QueueKey>>;
-
-#[derive(Debug)]
-pub(crate) struct Ranked {
-    pub(super) rank: Rank,
-    pub(super) is_busy: bool,
-    pub(super) is_dead_letter_queue: bool,
-    pub(super) reading: QueueReading,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Rank {
-    Attention,
-    Busy,
-    HasMessages,
-    Idle,
-}
-
-impl Ranked {
-    pub(super) fn is_shown(&self, show: Show) -> bool {
-        match show {
-            Show::All => true,
-            Show::Attention => self.rank == Rank::Attention,
-            Show::Busy => self.is_busy,
-            Show::DeadLetters => self.is_dead_letter_queue,
-        }
-    }
-
-    pub(super) fn matches(&self, search: &str) -> bool {
-        search.is_empty() || self.reading.key.name.to_lowercase().contains(search)
     }
 }
 

@@ -12,7 +12,7 @@ use zonemq_queue::state::State;
 use zonemq_world::World;
 
 use super::group_queries::{GroupQuery, complete};
-use super::url_query::text_in;
+use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
@@ -21,7 +21,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The queue with this name. If there are several, it is the one of the default account and region, or the one that the
 /// request names.
-pub(super) async fn queue_named<W: World>(
+pub(crate) async fn queue_named<W: World>(
     node: &NodeState<W>,
     name: &str,
     uri: &Uri,

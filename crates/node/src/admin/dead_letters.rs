@@ -11,9 +11,9 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_world::World;
 
-use super::group_queries::GroupQuery;
-use super::message_trace::message_id;
-use super::queue_key::queue_named;
+use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::queue_key::queue_named;
+use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
@@ -23,20 +23,20 @@ const MAX_MESSAGES: usize = 100;
 /// The messages to return.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Chosen {
+pub(crate) struct Chosen {
     /// Their ids.
     messages: Vec<String>,
 }
 
 /// The result. Stable: tools read it.
 #[derive(Debug, Serialize)]
-pub(super) struct Returned {
+pub(crate) struct Returned {
     /// Messages that were returned. All others are hidden or gone, or the queue from which they came is.
     returned: u64,
 }
 
 /// `POST` with `{"messages": ["ID", …]}`.
-pub(super) async fn return_messages<W: World>(
+pub(crate) async fn return_messages<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Path(name): Path<String>,
     uri: Uri,
@@ -75,7 +75,7 @@ pub(super) async fn return_messages<W: World>(
 }
 
 /// The places of those messages that the queue holds.
-pub(super) async fn keys_in<W: World>(
+pub(crate) async fn keys_in<W: World>(
     node: &NodeState<W>,
     replica: Arc<LeaderService>,
     queue: QueueKey,

@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::QueueKey;
 
 use super::queue_query::QueueQuery;
-use super::url_query::with_query;
+use crate::http::url_query::with_query;
 use crate::leader::queue_history::Window;
 
 /// Query parameter that asks for the answer of this node only.
-pub(super) const OF_THIS_NODE: &str = "of";
+pub(crate) const OF_THIS_NODE: &str = "of";
 const THIS_NODE: (&str, &str) = (OF_THIS_NODE, "this-node");
 
 /// A query, sent as JSON over the link. New variants are added at the end.
@@ -52,7 +52,7 @@ impl Inspection {
     };
 
     /// The HTTP path with the same response.
-    pub(super) fn path(&self) -> String {
+    pub(crate) fn path(&self) -> String {
         match self {
             Inspection::Overview {
                 entries,

@@ -1,0 +1,8 @@
+//! Read-only queries to other nodes, about their state and their queue groups. `console/peer_queries.rs` answers them.
+
+pub(crate) mod group_queries;
+pub(crate) mod inspection;
+pub(crate) mod peer;
+pub(crate) mod preview;
+pub(crate) mod queue_key;
+pub(crate) mod queue_query;

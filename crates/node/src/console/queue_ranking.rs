@@ -1,0 +1,55 @@
+//! The order in which queues are listed, and the cache of the last ranking.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use zonemq_queue::ids::QueueKey;
+
+use crate::cluster_query::queue_query::Show;
+use crate::leader::queue_readings::QueueReading;
+
+/// What was last found out about all queues.
+#[derive(Debug, Default)]
+pub(crate) struct QueueReadings {
+    pub(super) ranked: Latest<Vec<Ranked>>,
+    pub(super) sources: Latest<SourcesByQueue>,
+}
+
+/// A value, and when it was found.
+type Latest<T> = Mutex<Option<(Instant, Arc<T>)>>;
+
+/// Dead-letter queues with their sources in other groups.
+pub(super) type SourcesByQueue = BTreeMap<QueueKey, Vec<QueueKey>>;
+
+#[derive(Debug)]
+pub(super) struct Ranked {
+    pub(super) rank: Rank,
+    pub(super) is_busy: bool,
+    pub(super) is_dead_letter_queue: bool,
+    pub(super) reading: QueueReading,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Rank {
+    Attention,
+    Busy,
+    HasMessages,
+    Idle,
+}
+
+impl Ranked {
+    pub(super) fn is_shown(&self, show: Show) -> bool {
+        match show {
+            Show::All => true,
+            Show::Attention => self.rank == Rank::Attention,
+            Show::Busy => self.is_busy,
+            Show::DeadLetters => self.is_dead_letter_queue,
+        }
+    }
+
+    pub(super) fn matches(&self, search: &str) -> bool {
+        search.is_empty() || self.reading.key.name.to_lowercase().contains(search)
+    }
+}
