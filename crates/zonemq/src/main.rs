@@ -62,7 +62,7 @@ fn main() -> ExitCode {
 
 /// The command in the arguments and the environment, or the exit code after help or an error was printed.
 fn parse() -> Result<Command, ExitCode> {
-    let mut all = environment::lenient(Cli::command());
+    let mut all = environment::lenient(cli::with_grouped_help());
     let matches = all.try_get_matches_from_mut(std::env::args_os());
     let matches = matches.map_err(|error| reject(&error))?;
     environment::check_comments(&all, &matches).map_err(|failure| fail(&failure))?;

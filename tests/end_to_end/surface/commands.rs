@@ -27,8 +27,10 @@ pub(super) fn describe(command: &str, lines: &mut BTreeSet<String>) {
 }
 
 fn subcommands(help: &str) -> Vec<&str> {
-    let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let list = list.take_while(|line| !line.is_empty());
+    let list = help
+        .lines()
+        .skip_while(|line| !line.starts_with("Commands"));
+    let list = list.take_while(|line| !line.ends_with(':') || line.starts_with("Commands"));
     // Commands are indented by two spaces, and descriptions by more.
     let commands = list.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
     let names = commands.filter_map(|line| line.split_whitespace().next());
