@@ -1,4 +1,4 @@
-//! Each HTTP path is accessible only to the callers that `docs/security.md` lists, even from localhost or through a
+//! Each HTTP path is accessible only to the callers that `docs/http.md` lists, even from localhost or through a
 //! proxy.
 
 use std::fs;
@@ -13,11 +13,14 @@ use tokio::net::{TcpListener, TcpStream};
 use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
 
-const PAGE: &str = include_str!("../../docs/security.md");
+const PAGES: &str = concat!(
+    include_str!("../../docs/security.md"),
+    include_str!("../../docs/http.md")
+);
 
-/// The table rows of the page: the first cell, the code spans in it, and the other cells.
+/// The table rows of the pages: the first cell, the code spans in it, and the other cells.
 pub(crate) fn rows() -> impl Iterator<Item = (&'static str, Vec<&'static str>, Vec<&'static str>)> {
-    let rows = PAGE.lines().filter_map(|line| line.strip_prefix("| "));
+    let rows = PAGES.lines().filter_map(|line| line.strip_prefix("| "));
     rows.filter_map(|row| {
         let (first, rest) = row.trim_end_matches(" |").split_once(" | ")?;
         let names = first.split('`').skip(1).step_by(2).collect();

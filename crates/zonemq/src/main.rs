@@ -238,6 +238,7 @@ mod tests {
         };
         let words = command
             .split_whitespace()
+            .take_while(|word| *word != ">")
             .map(|word| word.trim_matches('\''));
         let stands_for_another = |word: &str| word.len() > 1 && word == word.to_uppercase();
         match Cli::try_parse_from(words.clone()) {

@@ -181,11 +181,14 @@ mod tests {
 
     use super::*;
 
-    const PAGE: &str = include_str!("../../../../docs/security.md");
+    const PAGES: &str = concat!(
+        include_str!("../../../../docs/security.md"),
+        include_str!("../../../../docs/http.md")
+    );
 
-    /// Rows of the tables in the page: all of the first cell, the code in it, and the text of the second cell.
+    /// Rows of the tables in the pages: all of the first cell, the code in it, and the text of the second cell.
     fn rows() -> impl Iterator<Item = (&'static str, Vec<&'static str>, &'static str)> {
-        let rows = PAGE.lines().filter_map(|line| line.strip_prefix("| "));
+        let rows = PAGES.lines().filter_map(|line| line.strip_prefix("| "));
         rows.filter_map(|row| {
             let (first, rest) = row.split_once(" | ")?;
             let names = first.split('`').skip(1).step_by(2).collect();
