@@ -13,7 +13,7 @@ use zonemq_recording::Recorder;
 use zonemq_wal::Progress;
 use zonemq_world::Address;
 
-use crate::fault_injection::active_faults::FaultBoard;
+use crate::fault_injection::active_faults::ActiveFaults;
 use crate::setup::definitions::Setup;
 use crate::tls::certificate::ShownCertificate;
 use crate::webhooks::tls::Authorities;
@@ -232,7 +232,7 @@ pub struct NodeConfig {
     /// What a server for tests or development has before it is ready.
     pub setup: Setup,
     /// Injected faults; `None` if fault injection is disabled.
-    pub faults: Option<FaultBoard>,
+    pub faults: Option<ActiveFaults>,
 }
 
 pub(crate) fn log_folder(data: &Path) -> PathBuf {

@@ -54,7 +54,7 @@ pub use config::{
 pub use console::lecture_page;
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
-pub use fault_injection::active_faults::FaultBoard;
+pub use fault_injection::active_faults::ActiveFaults;
 pub use fault_injection::fault::{Effect, Fault, FaultError};
 pub use membership::unresponsive::advice_if_lost;
 pub use membership::zone_risk::{ZoneRisk, zone_risk};

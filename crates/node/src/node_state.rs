@@ -78,9 +78,9 @@ impl<W: World> NodeState<W> {
     pub(crate) async fn content_of(
         &self,
         group: &Group,
-        place: ContentPlace,
+        location: ContentPlace,
     ) -> Result<Content, String> {
-        let mut content = group.content_at(place).await?;
+        let mut content = group.content_at(location).await?;
         let decrypted = self.encryption.decrypt(&mut content);
         decrypted.map_err(|why| format!("it is encrypted: {why}"))?;
         Ok(content)

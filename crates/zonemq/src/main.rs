@@ -152,9 +152,9 @@ fn reject(error: &clap::Error) -> ExitCode {
             }
         }
         _ => {
-            let told = error.to_string();
-            let cause = environment::cause_of(&told);
-            let sentence = cause.unwrap_or_else(|| one_sentence(&told, std::env::args_os()));
+            let message = error.to_string();
+            let cause = environment::cause_of(&message);
+            let sentence = cause.unwrap_or_else(|| one_sentence(&message, std::env::args_os()));
             print_error!("{sentence}");
             Failure::USAGE.into()
         }
@@ -163,9 +163,9 @@ fn reject(error: &clap::Error) -> ExitCode {
 
 /// Shortens an error message of clap to what is wrong and which alternative may be meant. The help describes the
 /// usage better.
-fn one_sentence(told: &str, words: impl IntoIterator<Item = OsString>) -> String {
+fn one_sentence(message: &str, words: impl IntoIterator<Item = OsString>) -> String {
     let joined = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut paragraphs = told.split("\n\n").map(joined);
+    let mut paragraphs = message.split("\n\n").map(joined);
     let wrong = paragraphs.next().unwrap_or_default();
     let mut sentence = wrong.trim_start_matches("error: ").to_owned();
     for paragraph in paragraphs {
@@ -180,15 +180,15 @@ fn one_sentence(told: &str, words: impl IntoIterator<Item = OsString>) -> String
 /// The subcommand that was meant, as far as it can be recognized.
 fn command_of(words: impl IntoIterator<Item = OsString>) -> String {
     let all = Cli::command();
-    let (mut known, mut said) = (&all, "zonemq".to_owned());
+    let (mut known, mut name) = (&all, "zonemq".to_owned());
     for word in words.into_iter().skip(1) {
         let Some(command) = known.find_subcommand(&word) else {
             break;
         };
-        said = format!("{said} {}", command.get_name());
+        name = format!("{name} {}", command.get_name());
         known = command;
     }
-    said
+    name
 }
 
 #[cfg(test)]
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn a_mistake_is_told_in_a_sentence_with_what_may_be_meant_and_the_page_that_helps() {
-        for (words, told) in [
+        for (words, message) in [
             ("zonemq upp", &["'upp'", "'up'", "`zonemq --help`"][..]),
             (
                 "zonemq fault kil n1",
@@ -222,7 +222,7 @@ mod tests {
         ] {
             let sentence = refused(words);
             assert!(
-                told.iter().all(|part| sentence.contains(part)),
+                message.iter().all(|part| sentence.contains(part)),
                 "{sentence}"
             );
             assert!(!sentence.contains('\n'), "{sentence}");

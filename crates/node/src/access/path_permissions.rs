@@ -199,11 +199,11 @@ mod tests {
     #[test]
     fn the_documentation_lists_the_access_level_of_each_path() {
         for (path, access) in PATHS {
-            let said: Vec<_> = rows()
+            let documented: Vec<_> = rows()
                 .filter(|(_, names, _)| names.contains(&path))
                 .collect();
-            let [(_, _, who)] = said[..] else {
-                panic!("{path} stands in {} rows", said.len());
+            let [(_, _, who)] = documented[..] else {
+                panic!("{path} stands in {} rows", documented.len());
             };
             let expected = match access {
                 Access::Public => "everyone",
@@ -213,8 +213,8 @@ mod tests {
             };
             assert_eq!(who, expected, "{path}");
         }
-        let said = rows().flat_map(|(_, names, _)| names);
-        for path in said.filter(|name| name.starts_with('/')) {
+        let documented = rows().flat_map(|(_, names, _)| names);
+        for path in documented.filter(|name| name.starts_with('/')) {
             assert!(
                 PATHS.iter().any(|(known, _)| *known == path),
                 "{path} is gone"
@@ -226,10 +226,10 @@ mod tests {
     fn the_documentation_lists_each_operation_once() {
         let count = |name: &dyn Display, is_of_topics: bool| {
             let name = name.to_string();
-            let said = rows().filter(|(first, names, _)| {
+            let documented = rows().filter(|(first, names, _)| {
                 first.starts_with("SNS: ") == is_of_topics && names.contains(&name.as_str())
             });
-            said.count()
+            documented.count()
         };
         for name in OperationName::ALL {
             assert_eq!(count(&name.as_str(), false), 1, "{}", name.as_str());

@@ -21,11 +21,11 @@ use zonemq_world::World;
 use super::handler;
 use crate::access::path_permissions;
 use crate::admin::{access_keys, clock, dead_letters, health, recovery, reset, status};
-use crate::fault_injection::client_requests::{let_answer_out, let_request_in};
+use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::metrics::endpoint;
 use crate::node_state::NodeState;
 use crate::sns_signatures::certificate_endpoint;
-use crate::sns_signatures::certificate_path::PATH_BEGINS;
+use crate::sns_signatures::certificate_path::PATH_PREFIX;
 use crate::tls::certificate_authority;
 use crate::tls::plain_http::PLAIN_HTTP_PATHS;
 use crate::{event_catalog, fault_injection, membership, setup};
@@ -39,7 +39,7 @@ const OWN_PREFIXES: [&str; 8] = [
     "/_localstack/health",
     "/_localstack/init",
     "/_aws/sqs/messages",
-    PATH_BEGINS,
+    PATH_PREFIX,
 ];
 
 /// Responses of SQS are complete; those of other endpoints may be streamed.
@@ -73,9 +73,9 @@ impl<W: World> Endpoints<W> {
         if !OWN_PREFIXES.iter().any(|own| path.starts_with(own)) {
             // Without the HTTP router, since nearly all requests come here.
             let faults = self.node.config.faults.as_ref();
-            let_request_in(faults).await;
+            apply_request_faults(faults).await;
             let answer = handler::handle(&self.node, caller.ip().to_canonical(), request).await;
-            let_answer_out(faults).await;
+            apply_response_faults(faults).await;
             return answer.map(|body| Either::Left(Full::new(body)));
         }
         let node = &self.node;

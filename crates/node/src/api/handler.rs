@@ -162,9 +162,9 @@ fn rejection<W: World>(
     request: &Request<Bytes>,
 ) -> Option<String> {
     let error = node.origin_check.check(request.uri(), request.headers());
-    let listened_to = || node.config.plain_http.check(caller, request.extensions());
+    let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
     let why = error.map_err(|error| error.to_string());
-    why.and_then(|()| listened_to().map_err(|listened| listened.to_string()))
+    why.and_then(|()| check_tls_requirement().map_err(|listened| listened.to_string()))
         .err()
 }
 

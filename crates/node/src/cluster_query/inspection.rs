@@ -87,13 +87,13 @@ impl Inspection {
 
 /// Names of queues need no escaping in a path.
 fn path_of(queue: &QueueKey, part: &str, parameters: &[(&str, &str)]) -> String {
-    let place = [
+    let location = [
         THIS_NODE,
         ("account", queue.account.as_str()),
         ("region", queue.region.as_str()),
     ];
     let path = format!("/admin/queues/{}{part}", queue.name);
-    with_query(&path, &[&place, parameters].concat())
+    with_query(&path, &[&location, parameters].concat())
 }
 
 #[cfg(test)]

@@ -63,12 +63,13 @@ pub(crate) async fn queue_named<W: World>(
         0 => refused(format!("there is no queue {name} on this node\n")),
         1 => Ok(found.swap_remove(0)),
         _ => {
-            let places = found.iter();
-            let places = places.map(|key| format!("{} of account {}", key.region, key.account));
-            let places: Vec<String> = places.collect();
+            let locations = found.iter();
+            let locations =
+                locations.map(|key| format!("{} of account {}", key.region, key.account));
+            let locations: Vec<String> = locations.collect();
             refused(format!(
                 "there are several queues {name}: in {}. Name the region and the account\n",
-                places.join(", ")
+                locations.join(", ")
             ))
         }
     }

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_world::World;
 
-use super::fan_out;
+use super::node_queries;
 use super::viewers::Detail;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
@@ -60,13 +60,13 @@ impl Responses {
     fn view(&self, from: u64, members: &[Member]) -> Option<Bytes> {
         let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let mut view = format!("data: {{\"from\":{from},\"nodes\":[");
-        for (place, member) in members.iter().enumerate() {
+        for (index, member) in members.iter().enumerate() {
             let (_, responses) = nodes.get(&member.id)?;
             let (seen, why) = match responses {
                 Ok(json) => (json.as_str(), "null".to_owned()),
                 Err(why) => ("null", serde_json::Value::from(why.as_str()).to_string()),
             };
-            let comma = if place == 0 { "" } else { "," };
+            let comma = if index == 0 { "" } else { "," };
             let zone = serde_json::Value::from(member.zone.as_str());
             // Writing to a string cannot fail.
             let _ = write!(
@@ -117,7 +117,7 @@ async fn query_each_round<W: World>(
     };
     while rounds.changed().await.is_ok() {
         let round = *rounds.borrow_and_update();
-        let answer = fan_out::query_node(&node, &member, &inspection).await;
+        let answer = node_queries::query_node(&node, &member, &inspection).await;
         responses.record(member.id, round, answer);
     }
 }

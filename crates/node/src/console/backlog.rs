@@ -5,7 +5,7 @@ use std::fmt;
 use crate::leader::queue_history::Rates;
 
 /// A queue needs attention once its oldest message has waited for so long.
-const PATIENCE_MILLIS: u64 = 30_000;
+const THRESHOLD_MILLIS: u64 = 30_000;
 /// Rates below this are rest.
 const LEAST_RATE: f64 = 0.05;
 
@@ -76,7 +76,7 @@ impl Backlog {
             return Reason::Locked(left);
         }
         if let Some(idle) = self.idle_millis
-            && idle >= PATIENCE_MILLIS
+            && idle >= THRESHOLD_MILLIS
             && self.waiting_receivers == 0
             && received < LEAST_RATE
         {
@@ -95,7 +95,7 @@ impl Backlog {
     }
 
     fn is_old(&self) -> bool {
-        self.oldest_age_millis >= PATIENCE_MILLIS
+        self.oldest_age_millis >= THRESHOLD_MILLIS
     }
 
     /// Whether somebody should look at the queue.

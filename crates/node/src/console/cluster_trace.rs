@@ -10,9 +10,9 @@ use serde_json::Value;
 use zonemq_queue::ids::MessageId;
 use zonemq_world::World;
 
-use super::fan_out;
-use super::message_life::LifeEvent;
+use super::message_timeline::TimelineEvent;
 use super::message_trace::message_in;
+use super::node_queries;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
 use crate::http::url_query::message_id;
@@ -23,7 +23,7 @@ use crate::node_state::NodeState;
 pub(super) struct Traces {
     nodes: Vec<NodeTrace>,
     /// In order.
-    life: Vec<LifeEvent>,
+    life: Vec<TimelineEvent>,
     /// Earlier events may be missing.
     life_since_millis: Option<u64>,
     /// The message with its content, if a queue holds it.
@@ -51,7 +51,7 @@ pub(super) async fn everywhere<W: World>(
         let (node, inspection) = (node.clone(), inspection.clone());
         let asking = {
             let member = member.clone();
-            tokio::spawn(async move { fan_out::query_node(&node, &member, &inspection).await })
+            tokio::spawn(async move { node_queries::query_node(&node, &member, &inspection).await })
         };
         asked.push((member, asking));
     }
@@ -72,7 +72,7 @@ pub(super) async fn everywhere<W: World>(
             why,
         });
     }
-    let (life, life_since_millis) = merged_life(&nodes);
+    let (life, life_since_millis) = merged_timeline(&nodes);
     Ok(Json(Traces {
         nodes,
         life,
@@ -82,11 +82,12 @@ pub(super) async fn everywhere<W: World>(
 }
 
 /// The events that all nodes have recorded while they led, and since when they are complete.
-fn merged_life(nodes: &[NodeTrace]) -> (Vec<LifeEvent>, Option<u64>) {
+fn merged_timeline(nodes: &[NodeTrace]) -> (Vec<TimelineEvent>, Option<u64>) {
     let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
     // Earlier releases record none.
-    let events = |trace: &Value| serde_json::from_value::<Vec<LifeEvent>>(trace["life"].clone());
-    let mut life: Vec<LifeEvent> = traces()
+    let events =
+        |trace: &Value| serde_json::from_value::<Vec<TimelineEvent>>(trace["life"].clone());
+    let mut life: Vec<TimelineEvent> = traces()
         .filter_map(|it| events(it).ok())
         .flatten()
         .collect();
@@ -98,7 +99,7 @@ fn merged_life(nodes: &[NodeTrace]) -> (Vec<LifeEvent>, Option<u64>) {
         let sent = traces().find_map(|trace| {
             let at = trace["message"]["sent_at_millis"].as_u64()?;
             let source = trace["message"]["dead_letter_source"].as_str();
-            Some(LifeEvent::sent(at, source.or(trace["queue"].as_str())?))
+            Some(TimelineEvent::sent(at, source.or(trace["queue"].as_str())?))
         });
         life.extend(sent);
     }
@@ -147,15 +148,15 @@ mod tests {
             // An earlier release.
             node(4, Some(json!({}))),
         ];
-        let (life, since) = merged_life(&nodes);
-        let told: Vec<&str> = life.iter().map(|event| event.event.as_str()).collect();
-        assert_eq!((told, since), (vec!["sent", "deleted"], Some(5)));
+        let (life, since) = merged_timeline(&nodes);
+        let actual: Vec<&str> = life.iter().map(|event| event.event.as_str()).collect();
+        assert_eq!((actual, since), (vec!["sent", "deleted"], Some(5)));
     }
 
     #[test]
     fn a_message_that_was_sent_before_anything_was_recorded_has_a_beginning() {
         let trace = json!({"queue": "q", "message": {"sent_at_millis": 3}, "life": []});
-        let (life, _) = merged_life(&[node(1, Some(trace))]);
-        assert_eq!(life, [LifeEvent::sent(3, "q")]);
+        let (life, _) = merged_timeline(&[node(1, Some(trace))]);
+        assert_eq!(life, [TimelineEvent::sent(3, "q")]);
     }
 }

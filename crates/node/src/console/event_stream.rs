@@ -89,11 +89,11 @@ impl hyper::body::Body for ViewStream {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::console::viewers::ClusterView;
+    use crate::console::viewers::PublishedView;
 
     #[tokio::test(start_paused = true)]
     async fn a_viewer_that_reads_nothing_is_disconnected() {
-        let cluster_view = ClusterView::default();
+        let cluster_view = PublishedView::default();
         let (_stop, stopping) = watch::channel(false);
         let begin = || {
             let (to, taken) = mpsc::channel(1);
@@ -117,7 +117,7 @@ mod tests {
 
     #[tokio::test]
     async fn viewers_are_disconnected_when_the_node_stops() {
-        let cluster_view = ClusterView::default();
+        let cluster_view = PublishedView::default();
         let (stop, stopping) = watch::channel(false);
         let (to, mut taken) = mpsc::channel(1);
         let showing = tokio::spawn(stream_views(

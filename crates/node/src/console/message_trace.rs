@@ -16,7 +16,7 @@ use zonemq_queue::time::Millis;
 use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
-use super::message_life::{LifeEvent, life_of};
+use super::message_timeline::{TimelineEvent, timeline_of};
 use super::shown_message::{PeekedMessage, ShownMessage};
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::http::url_query::message_id;
@@ -45,15 +45,15 @@ pub(super) struct Trace {
     on_its_way_to: Vec<String>,
     /// The log entry that contains the message. Known while a queue holds the message, or while the entry is among
     /// the last of the log.
-    entry: Option<EntryPlace>,
+    entry: Option<EntryPosition>,
     /// What happened to the message while this node led.
-    life: Vec<LifeEvent>,
+    life: Vec<TimelineEvent>,
     /// Earlier events are not known.
     life_since_millis: Option<u64>,
 }
 
 #[derive(Debug, Serialize)]
-struct EntryPlace {
+struct EntryPosition {
     index: u64,
     durable: bool,
     committed: bool,
@@ -184,7 +184,7 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
     let group = &service.group;
     let stamp = group.time().now();
     let now = group.read(|state| state.queue_time(stamp));
-    let (life, life_since) = life_in_all_groups(node, id);
+    let (life, life_since) = timeline_in_all_groups(node, id);
     let durable_index = group.durable_index();
     let status = group.status();
     Trace {
@@ -195,7 +195,7 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
         durable_index,
         committed_index: status.committed_index,
         applied_index: status.applied_index,
-        entry: index.map(|index| EntryPlace {
+        entry: index.map(|index| EntryPosition {
             index,
             durable: index <= durable_index,
             committed: index <= status.committed_index,
@@ -211,16 +211,16 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
 }
 
 /// What happened to a message while this node led its groups, and since when that is known.
-fn life_in_all_groups<W: World>(
+fn timeline_in_all_groups<W: World>(
     node: &NodeState<W>,
     id: MessageId,
-) -> (Vec<LifeEvent>, Option<Millis>) {
+) -> (Vec<TimelineEvent>, Option<Millis>) {
     let (mut life, mut since) = (Vec::new(), None);
     for replica in node.groups.with_queues() {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
         let history = message_counters.events.of(id);
         let timeout = |queue: &QueueKey| group.read(|state| state.visibility_timeout(queue));
-        life.extend(life_of(id, &history, group.time().now(), timeout));
+        life.extend(timeline_of(id, &history, group.time().now(), timeout));
         since = since.max(history.since);
     }
     life.sort_by_key(|event| event.at_millis);

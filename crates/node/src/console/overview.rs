@@ -14,7 +14,7 @@ use zonemq_world::World;
 use super::raft_log::{Log, log_of};
 use crate::admin::responses::Status;
 use crate::cluster_query::group_queries::GroupQuery;
-use crate::fault_injection::active_faults::FaultBoard;
+use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::fault::Fault;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::message_counts::Counts;
@@ -113,7 +113,7 @@ pub(super) async fn overview_of<W: World>(
         queues,
         more_queues,
         faults_enabled: faults.is_some(),
-        faults: faults.as_ref().map_or_else(Vec::new, FaultBoard::active),
+        faults: faults.as_ref().map_or_else(Vec::new, ActiveFaults::active),
         status: Status::of(node),
         log,
     }

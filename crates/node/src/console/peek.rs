@@ -120,7 +120,7 @@ pub(super) async fn peek_in<W: World>(
     let now = group.read(|state| state.queue_time(now));
     let next = |after, limit| group.read(|state| state.peek(queue, after, limit));
     let mut messages = Vec::new();
-    let (mut searched, mut read_bytes, mut told_bytes) = (0, 0, 0);
+    let (mut searched, mut read_bytes, mut body_bytes_shown) = (0, 0, 0);
     'all: while messages.len() < limit && searched < MAX_SEARCHED && read_bytes < SEARCHED_BYTES {
         let seen = next(last, limit - messages.len())?;
         if seen.is_empty() {
@@ -128,7 +128,7 @@ pub(super) async fn peek_in<W: World>(
         }
         for message in seen {
             (searched, last) = (searched + 1, Some(message.key));
-            let mut content = if told_bytes < BODIES_BYTES || search.is_some() {
+            let mut content = if body_bytes_shown < BODIES_BYTES || search.is_some() {
                 node.content_of(group, message.content).await
             } else {
                 Err("not included: the response has reached its size limit".to_owned())
@@ -137,11 +137,11 @@ pub(super) async fn peek_in<W: World>(
             read_bytes += size;
             let is_found = |search: &Search| search.matches(&message, content.as_ref().ok());
             if search.as_ref().is_none_or(is_found) {
-                if told_bytes >= BODIES_BYTES {
+                if body_bytes_shown >= BODIES_BYTES {
                     content =
                         Err("not included: the response has reached its size limit".to_owned());
                 }
-                told_bytes += size;
+                body_bytes_shown += size;
                 messages.push(PeekedMessage::with(now, &message, content));
             }
             if read_bytes >= SEARCHED_BYTES {

@@ -1,4 +1,4 @@
-//! Answers the queries of other nodes: about this node (`fan_out.rs`), and about its queue groups.
+//! Answers the queries of other nodes: about this node (`node_queries.rs`), and about its queue groups.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use zonemq_raft::{ForwardedRequest, GroupId};
 use zonemq_world::World;
 
 use super::{
-    channel_messages, dead_letter_sources, fan_out, message_trace, overview, peek, queue_list,
+    channel_messages, dead_letter_sources, message_trace, node_queries, overview, peek, queue_list,
 };
 use crate::admin::{access_keys, dead_letters, reset};
 use crate::cluster_query::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
@@ -38,7 +38,7 @@ pub(crate) async fn serve<W: World>(
         let answering = async move {
             let answer = match group {
                 GROUP_QUERIES => of_groups(&node, &request).await,
-                _ => fan_out::answer_to_peer(&node, &request).await,
+                _ => node_queries::answer_to_peer(&node, &request).await,
             };
             if let Some(answer) = answer {
                 reply.send(answer.into()).await;
@@ -76,7 +76,7 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
             serde_json::from_value(message).ok()?,
         )),
         GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
-        GroupQuery::Correlation(id) => json(&correlation::story_in(node, all, id).await),
+        GroupQuery::Correlation(id) => json(&correlation::trace_in(node, all, id).await),
         GroupQuery::Policy(question) => json(&access_keys::explain_in(
             &one,
             serde_json::from_value(question).ok()?,

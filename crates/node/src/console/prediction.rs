@@ -10,7 +10,7 @@ use zonemq_world::World;
 use crate::admin::responses::QueueGroupStatus;
 use crate::node_state::NodeState;
 use crate::placement::status::queue_groups;
-use crate::prediction::cluster_picture::Picture;
+use crate::prediction::cluster_view::ClusterView;
 use crate::prediction::predict::{Prediction, predict};
 use crate::prediction::queue_groups::describe_groups;
 
@@ -22,22 +22,22 @@ const MAX_EFFECTS: usize = 1000;
 /// Returns the prediction for the cluster in the request.
 pub(super) async fn outlook<W: World>(
     State(node): State<Arc<NodeState<W>>>,
-    Json(picture): Json<Picture>,
+    Json(cluster_view): Json<ClusterView>,
 ) -> Result<Json<Prediction>, (StatusCode, String)> {
-    if picture.nodes.len() > MAX_NODES || picture.effects.len() > MAX_EFFECTS {
+    if cluster_view.nodes.len() > MAX_NODES || cluster_view.effects.len() > MAX_EFFECTS {
         let sentence = format!(
             "a prediction covers at most {MAX_NODES} nodes and {MAX_EFFECTS} effects of faults\n"
         );
         return Err((StatusCode::BAD_REQUEST, sentence));
     }
     let timeout = node.config.request_timeout;
-    let mut prediction = predict(&picture, &[], timeout, None);
+    let mut prediction = predict(&cluster_view, &[], timeout, None);
     let groups: Vec<_> = queue_groups(&node)
         .iter()
-        .map(QueueGroupStatus::picture)
+        .map(QueueGroupStatus::cluster_view)
         .collect();
     prediction
         .says
-        .extend(describe_groups(&picture, &[], &groups, 0));
+        .extend(describe_groups(&cluster_view, &[], &groups, 0));
     Ok(Json(prediction))
 }

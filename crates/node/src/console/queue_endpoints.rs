@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use zonemq_world::World;
 
-use super::fan_out::{answer_of_leader, query_node};
+use super::node_queries::{answer_of_leader, query_node};
 use super::queue_list::{page_of, part_in};
 use crate::cluster_query::group_queries::{GroupQuery, complete};
 use crate::cluster_query::inspection::{Inspection, OF_THIS_NODE};

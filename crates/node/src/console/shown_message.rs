@@ -150,10 +150,13 @@ mod tests {
     fn a_long_body_is_truncated_between_characters() {
         let long = Bytes::from("é".repeat(BODY_BYTES));
         let odd = Bytes::from(format!("x{}", "é".repeat(BODY_BYTES)));
-        for (body, told_bytes) in [(long, BODY_BYTES), (odd, BODY_BYTES - 1)] {
+        for (body, body_bytes_shown) in [(long, BODY_BYTES), (odd, BODY_BYTES - 1)] {
             let shown = ShownBody::of(&body);
             let text = shown.body.unwrap();
-            assert_eq!((text.len(), shown.body_is_truncated), (told_bytes, true));
+            assert_eq!(
+                (text.len(), shown.body_is_truncated),
+                (body_bytes_shown, true)
+            );
             assert_eq!(shown.body_bytes, Some(body.len()));
             assert!(!text.contains('\u{fffd}'));
         }

@@ -167,8 +167,8 @@ mod tests {
 
     #[test]
     fn a_forwarded_call_is_a_valid_sqs_request() {
-        let said = call(r#"{"operation": "SendMessage", "input": {"MessageBody": "a \"b\" é"}}"#);
-        let request = request(&member(1, [127, 0, 0, 1]), said).unwrap();
+        let parsed = call(r#"{"operation": "SendMessage", "input": {"MessageBody": "a \"b\" é"}}"#);
+        let request = request(&member(1, [127, 0, 0, 1]), parsed).unwrap();
         assert_eq!(request.uri(), "/");
         assert_eq!(request.headers()[TARGET], "AmazonSQS.SendMessage");
         assert_eq!(request.headers()[HOST], "127.0.0.1:9324");
@@ -181,8 +181,8 @@ mod tests {
     #[test]
     fn invalid_operation_names_are_rejected() {
         for operation in ["", "Send Message", r"Send\r\nHost: x", "AmazonSQS.X", "é"] {
-            let said = call(&format!(r#"{{"operation": "{operation}", "input": {{}}}}"#));
-            let refused = request(&member(1, [127, 0, 0, 1]), said).unwrap_err();
+            let parsed = call(&format!(r#"{{"operation": "{operation}", "input": {{}}}}"#));
+            let refused = request(&member(1, [127, 0, 0, 1]), parsed).unwrap_err();
             assert_eq!(refused, ProxyError::NoOperation, "{operation}");
         }
     }

@@ -9,7 +9,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use zonemq_world::World;
 
-use super::fan_out::answer_of_leader;
+use super::node_queries::answer_of_leader;
 use crate::cluster_query::group_queries::{GroupQuery, complete};
 use crate::cluster_query::inspection::Inspection;
 use crate::event_catalog::topics::{topics_in, topics_of};

@@ -58,10 +58,10 @@ impl Detail {
 
 /// The views of the cluster.
 #[derive(Debug, Default)]
-pub(crate) struct ClusterViews([ClusterView; 4]);
+pub(crate) struct ClusterViews([PublishedView; 4]);
 
 impl ClusterViews {
-    pub(super) fn of(&self, detail: Detail) -> &ClusterView {
+    pub(super) fn of(&self, detail: Detail) -> &PublishedView {
         let [nodes, stage, log, queues] = &self.0;
         match detail {
             Detail::Nodes => nodes,
@@ -74,15 +74,15 @@ impl ClusterViews {
 
 /// Distributes a view to all of its viewers.
 #[derive(Debug)]
-pub(crate) struct ClusterView {
+pub(crate) struct PublishedView {
     /// The latest view as it is sent; empty if there is none.
     views: watch::Sender<Bytes>,
     pub(super) viewers: watch::Sender<usize>,
 }
 
-impl Default for ClusterView {
-    fn default() -> ClusterView {
-        ClusterView {
+impl Default for PublishedView {
+    fn default() -> PublishedView {
+        PublishedView {
             views: watch::Sender::new(Bytes::new()),
             viewers: watch::Sender::new(0),
         }
@@ -96,7 +96,7 @@ pub(super) struct Viewer {
     viewers: watch::Sender<usize>,
 }
 
-impl ClusterView {
+impl PublishedView {
     /// Adds a viewer, unless the limit is reached.
     pub(super) fn add_viewer(&self) -> Option<Viewer> {
         let joined = self.viewers.send_if_modified(|viewers| {
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn the_number_of_viewers_is_limited() {
-        let cluster_view = ClusterView::default();
+        let cluster_view = PublishedView::default();
         let mut viewers: Vec<Viewer> = (0..MAX_VIEWERS)
             .map(|_| cluster_view.add_viewer().expect("there is room"))
             .collect();

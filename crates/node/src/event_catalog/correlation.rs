@@ -21,7 +21,7 @@ const MAX_EVENTS: usize = 200;
 
 /// Stable: tools read it.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Story {
+pub(crate) struct CorrelationTrace {
     correlation_id: String,
     /// In sending order.
     events: Vec<Event>,
@@ -72,30 +72,30 @@ fn belongs_to(correlation_id: &str, content: &Content) -> bool {
         })
 }
 
-pub(super) async fn story<W: World>(
+pub(super) async fn trace<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Path(correlation_id): Path<String>,
-) -> Result<Json<Story>, (StatusCode, String)> {
+) -> Result<Json<CorrelationTrace>, (StatusCode, String)> {
     let question = GroupQuery::Correlation(correlation_id.clone());
     let parts = question.ask_all(&node, |replicas| {
-        story_in(&node, replicas, correlation_id.clone())
+        trace_in(&node, replicas, correlation_id.clone())
     });
     let parts = complete(parts.await)?;
-    let mut story = Story::about(correlation_id);
+    let mut trace = CorrelationTrace::new(correlation_id);
     for part in parts {
         let part = part.map_err(|why| {
             let sentence = format!("the log cannot be read: {why}\n");
             (StatusCode::INTERNAL_SERVER_ERROR, sentence)
         })?;
-        story.events.extend(part.events);
-        story.since_millis = story.since_millis.max(part.since_millis);
+        trace.events.extend(part.events);
+        trace.since_millis = trace.since_millis.max(part.since_millis);
     }
-    story.events.sort_by_key(|event| event.at_millis);
-    story.events = merge_copies(story.events);
-    story
+    trace.events.sort_by_key(|event| event.at_millis);
+    trace.events = merge_copies(trace.events);
+    trace
         .events
-        .drain(..story.events.len().saturating_sub(MAX_EVENTS));
-    Ok(Json(story))
+        .drain(..trace.events.len().saturating_sub(MAX_EVENTS));
+    Ok(Json(trace))
 }
 
 /// A published event is in the log of each group that has a queue for it. The first of these entries counts.
@@ -113,9 +113,9 @@ fn merge_copies(events: Vec<Event>) -> Vec<Event> {
     merged
 }
 
-impl Story {
-    fn about(correlation_id: String) -> Story {
-        Story {
+impl CorrelationTrace {
+    fn new(correlation_id: String) -> CorrelationTrace {
+        CorrelationTrace {
             correlation_id,
             events: Vec::new(),
             since_millis: None,
@@ -124,26 +124,26 @@ impl Story {
 }
 
 /// The events in the logs of some groups.
-pub(crate) async fn story_in<W: World>(
+pub(crate) async fn trace_in<W: World>(
     node: &NodeState<W>,
     replicas: Replicas,
     correlation_id: String,
-) -> Result<Story, String> {
-    let mut story = Story::about(correlation_id);
+) -> Result<CorrelationTrace, String> {
+    let mut trace = CorrelationTrace::new(correlation_id);
     for replica in replicas {
-        add_events(node, &replica.group, &mut story).await?;
+        add_events(node, &replica.group, &mut trace).await?;
     }
-    Ok(story)
+    Ok(trace)
 }
 
 /// Adds the events in the log of one group.
 async fn add_events<W: World>(
     node: &NodeState<W>,
     group: &Group,
-    story: &mut Story,
+    trace: &mut CorrelationTrace,
 ) -> Result<(), String> {
     let is_wanted = |_, content: &mut Content| {
-        node.encryption.decrypt(content).is_ok() && belongs_to(&story.correlation_id, content)
+        node.encryption.decrypt(content).is_ok() && belongs_to(&trace.correlation_id, content)
     };
     let past = group
         .search_sent_messages(ENTRIES, MAX_EVENTS, is_wanted)
@@ -154,11 +154,11 @@ async fn add_events<W: World>(
     let state = group.read(Clone::clone);
     let holders = node.world.compute(move || state.holders(&places)).await;
     let mut holders = holders.ok_or("the search for queues failed")?;
-    story.events.extend(found.into_iter().map(|sent| {
+    trace.events.extend(found.into_iter().map(|sent| {
         let held_by = holders.remove(&sent.place).unwrap_or_default();
         event(sent, held_by.into_iter().map(|queue| queue.name).collect())
     }));
-    story.since_millis = story.since_millis.max(since.map(|at| at.0));
+    trace.since_millis = trace.since_millis.max(since.map(|at| at.0));
     Ok(())
 }
 

@@ -27,7 +27,7 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
     Router::new()
         .route(EVENTS, get(events::<W>))
         .route(RECIPIENTS, post(topics::recipients::<W>))
-        .route(CORRELATION, get(correlation::story::<W>))
+        .route(CORRELATION, get(correlation::trace::<W>))
         .with_state(node.clone())
 }
 

@@ -13,18 +13,18 @@ use zonemq_world::faulty::{FaultRules, SharedFaultRules};
 use super::fault::{Effect, Fault, FaultError, MAX_FAULTS};
 
 /// Ends faults when their time is over, if fault injection is enabled.
-pub(crate) async fn keep_time(board: Option<FaultBoard>) {
-    if let Some(board) = board {
-        board.run().await;
+pub(crate) async fn keep_time(active_faults: Option<ActiveFaults>) {
+    if let Some(active_faults) = active_faults {
+        active_faults.run().await;
     }
 }
 
 /// Active faults of this node. Clones share them.
 #[derive(Clone, Debug)]
-pub struct FaultBoard {
+pub struct ActiveFaults {
     me: u64,
-    book: SharedFaultRules,
-    posted: Arc<Mutex<BTreeMap<u64, Posted>>>,
+    shared_rules: SharedFaultRules,
+    posted: Arc<Mutex<BTreeMap<u64, InjectedFault>>>,
     /// Notified when the next end may have become earlier.
     changed: Arc<Notify>,
     /// Set when the node starts.
@@ -32,18 +32,18 @@ pub struct FaultBoard {
 }
 
 #[derive(Debug)]
-struct Posted {
+struct InjectedFault {
     words: String,
     effects: Vec<Effect>,
     until: Option<Instant>,
 }
 
-impl FaultBoard {
-    /// For a node whose world follows the rules in `book`.
-    pub fn new(me: u64, book: SharedFaultRules) -> Self {
-        FaultBoard {
+impl ActiveFaults {
+    /// For a node whose world follows the rules in `shared_rules`.
+    pub fn new(me: u64, shared_rules: SharedFaultRules) -> Self {
+        ActiveFaults {
             me,
-            book,
+            shared_rules,
             posted: Arc::default(),
             changed: Arc::default(),
             recorder: Arc::default(),
@@ -63,7 +63,7 @@ impl FaultBoard {
     }
 
     // Each critical section leaves the map consistent.
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<u64, Posted>> {
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<u64, InjectedFault>> {
         self.posted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -85,13 +85,13 @@ impl FaultBoard {
             cut: fault.effects.iter().filter_map(Effect::cut_link).collect(),
         });
         let left = fault.left_millis.map(Duration::from_millis);
-        let fault = Posted {
+        let fault = InjectedFault {
             words: fault.words,
             effects: fault.effects,
             until: left.map(|left| Instant::now() + left),
         };
         posted.insert(number, fault);
-        self.put_in_force(&posted);
+        self.apply_effects(&posted);
         Ok(number)
     }
 
@@ -115,7 +115,7 @@ impl FaultBoard {
         };
         tracing::warn!(number, fault = fault.words, "mended");
         self.record(EventKind::FaultEnded(number));
-        self.put_in_force(&posted);
+        self.apply_effects(&posted);
         true
     }
 
@@ -129,7 +129,7 @@ impl FaultBoard {
             self.record(EventKind::FaultEnded(*number));
         }
         posted.clear();
-        self.put_in_force(&posted);
+        self.apply_effects(&posted);
     }
 
     /// Active faults in the order of their numbers.
@@ -154,12 +154,12 @@ impl FaultBoard {
     /// Records the addresses at which a node listens for peers.
     pub(crate) fn locate(&self, node: u64, addresses: &[Address]) {
         for address in addresses {
-            self.book.locate(node, address.clone());
+            self.shared_rules.locate(node, address.clone());
         }
     }
 
-    pub(super) fn book(&self) -> &SharedFaultRules {
-        &self.book
+    pub(super) fn shared_rules(&self) -> &SharedFaultRules {
+        &self.shared_rules
     }
 
     /// Ends each fault when its time is over.
@@ -173,13 +173,13 @@ impl FaultBoard {
                 }
             };
             tokio::select! {
-                () = is_over => self.end_what_is_over(),
+                () = is_over => self.remove_expired(),
                 () = self.changed.notified() => {}
             }
         }
     }
 
-    fn end_what_is_over(&self) {
+    fn remove_expired(&self) {
         let now = Instant::now();
         let mut posted = self.locked();
         posted.retain(|number, fault| {
@@ -190,10 +190,10 @@ impl FaultBoard {
             }
             lasts
         });
-        self.put_in_force(&posted);
+        self.apply_effects(&posted);
     }
 
-    fn put_in_force(&self, posted: &BTreeMap<u64, Posted>) {
+    fn apply_effects(&self, posted: &BTreeMap<u64, InjectedFault>) {
         let mut rules = FaultRules::default();
         for effect in posted.values().flat_map(|fault| &fault.effects) {
             match *effect {
@@ -209,7 +209,7 @@ impl FaultBoard {
                 Effect::Link { .. } | Effect::Disk { .. } | Effect::Clients { .. } => {}
             }
         }
-        self.book.set(rules);
+        self.shared_rules.set(rules);
         self.changed.notify_one();
     }
 }
@@ -233,63 +233,71 @@ mod tests {
         }
     }
 
-    fn board() -> (FaultBoard, SharedFaultRules) {
-        let book = SharedFaultRules::new();
-        (FaultBoard::new(1, book.clone()), book)
+    fn active_faults() -> (ActiveFaults, SharedFaultRules) {
+        let shared_rules = SharedFaultRules::new();
+        (ActiveFaults::new(1, shared_rules.clone()), shared_rules)
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_fault_ends_by_itself_and_leaves_the_others() {
-        let (board, book) = board();
-        let running = tokio::spawn(board.clone().run());
-        assert_eq!(board.post(cut(0, 1, 2, Some(10_000))), Ok(1));
-        assert_eq!(board.post(cut(0, 3, 1, None)), Ok(2));
+        let (active_faults, shared_rules) = active_faults();
+        let running = tokio::spawn(active_faults.clone().run());
+        assert_eq!(active_faults.post(cut(0, 1, 2, Some(10_000))), Ok(1));
+        assert_eq!(active_faults.post(cut(0, 3, 1, None)), Ok(2));
         tokio::time::sleep(Duration::from_millis(9_999)).await;
-        assert_eq!(board.active()[0].left_millis, Some(1));
-        assert!(!book.read(|rules| rules.can_connect(1, 2)));
-        book.wait_until(|rules| rules.can_connect(1, 2)).await;
-        let numbers: Vec<u64> = board.active().iter().map(|fault| fault.number).collect();
+        assert_eq!(active_faults.active()[0].left_millis, Some(1));
+        assert!(!shared_rules.read(|rules| rules.can_connect(1, 2)));
+        shared_rules
+            .wait_until(|rules| rules.can_connect(1, 2))
+            .await;
+        let numbers: Vec<u64> = active_faults
+            .active()
+            .iter()
+            .map(|fault| fault.number)
+            .collect();
         assert_eq!(numbers, [2]);
-        assert!(board.undo(2) && !board.undo(2));
-        assert!(book.is_calm());
+        assert!(active_faults.undo(2) && !active_faults.undo(2));
+        assert!(shared_rules.is_calm());
         running.abort();
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_fault_can_be_extended_until_it_ends() {
-        let (board, book) = board();
-        let running = tokio::spawn(board.clone().run());
-        board.post(cut(1, 1, 2, Some(2_000))).unwrap();
+        let (active_faults, shared_rules) = active_faults();
+        let running = tokio::spawn(active_faults.clone().run());
+        active_faults.post(cut(1, 1, 2, Some(2_000))).unwrap();
         for _ in 0..5 {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            assert!(board.renew(1, Duration::from_secs(2)));
+            assert!(active_faults.renew(1, Duration::from_secs(2)));
         }
         let began = Instant::now();
-        book.wait_until(|rules| rules.can_connect(1, 2)).await;
+        shared_rules
+            .wait_until(|rules| rules.can_connect(1, 2))
+            .await;
         assert_eq!(began.elapsed(), Duration::from_secs(2));
-        assert!(!board.renew(1, Duration::from_secs(2)));
-        assert!(book.is_calm());
+        assert!(!active_faults.renew(1, Duration::from_secs(2)));
+        assert!(shared_rules.is_calm());
         running.abort();
     }
 
     #[test]
     fn a_node_lists_all_faults_and_applies_only_its_own_effects() {
-        let (board, book) = board();
-        assert_eq!(board.post(cut(7, 2, 3, None)), Ok(7));
-        assert!(book.is_calm());
-        assert_eq!(board.active().len(), 1);
-        board.heal();
-        assert_eq!(board.active(), []);
+        let (active_faults, shared_rules) = active_faults();
+        assert_eq!(active_faults.post(cut(7, 2, 3, None)), Ok(7));
+        assert!(shared_rules.is_calm());
+        assert_eq!(active_faults.active().len(), 1);
+        active_faults.heal();
+        assert_eq!(active_faults.active(), []);
     }
 
     #[test]
     fn invalid_faults_are_rejected() {
-        let (board, _) = board();
+        let (active_faults, _) = active_faults();
         let nothing = Fault {
             effects: Vec::new(),
             ..cut(1, 1, 2, None)
         };
-        assert_eq!(board.post(nothing), Err(FaultError::Effects));
+        assert_eq!(active_faults.post(nothing), Err(FaultError::Effects));
         let always_lost = Effect::Link {
             from: 1,
             to: 2,
@@ -317,20 +325,33 @@ mod tests {
                 effects: vec![effect],
                 ..cut(1, 1, 2, None)
             };
-            assert!(matches!(board.post(fault), Err(FaultError::OutOfRange(..))));
+            assert!(matches!(
+                active_faults.post(fault),
+                Err(FaultError::OutOfRange(..))
+            ));
         }
         let last = cut(u64::MAX, 1, 2, None);
-        let told_at_length = Fault {
+        let too_long = Fault {
             words: "cut".repeat(1000),
             ..cut(1, 1, 2, None)
         };
-        for fault in [last, told_at_length] {
-            assert!(matches!(board.post(fault), Err(FaultError::OutOfRange(..))));
+        for fault in [last, too_long] {
+            assert!(matches!(
+                active_faults.post(fault),
+                Err(FaultError::OutOfRange(..))
+            ));
         }
         for number in 1..=100 {
-            assert_eq!(board.post(cut(number, 1, 2, None)), Ok(number));
+            assert_eq!(active_faults.post(cut(number, 1, 2, None)), Ok(number));
         }
-        assert_eq!(board.post(cut(0, 1, 2, None)), Err(FaultError::TooMany));
-        assert_eq!(board.post(cut(7, 1, 3, None)), Ok(7), "in place of another");
+        assert_eq!(
+            active_faults.post(cut(0, 1, 2, None)),
+            Err(FaultError::TooMany)
+        );
+        assert_eq!(
+            active_faults.post(cut(7, 1, 3, None)),
+            Ok(7),
+            "in place of another"
+        );
     }
 }

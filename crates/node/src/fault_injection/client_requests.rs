@@ -3,27 +3,33 @@
 
 use zonemq_world::faulty::{FaultRules, Passage};
 
-use super::active_faults::FaultBoard;
+use super::active_faults::ActiveFaults;
 
 /// Delays a client's request as the injected faults demand.
-pub(crate) async fn let_request_in(board: Option<&FaultBoard>) {
-    get_through(board, |rules| rules.clients.requests).await;
+pub(crate) async fn apply_request_faults(active_faults: Option<&ActiveFaults>) {
+    get_through(active_faults, |rules| rules.clients.requests).await;
 }
 
 /// The same for the response.
-pub(crate) async fn let_answer_out(board: Option<&FaultBoard>) {
-    get_through(board, |rules| rules.clients.answers).await;
+pub(crate) async fn apply_response_faults(active_faults: Option<&ActiveFaults>) {
+    get_through(active_faults, |rules| rules.clients.answers).await;
 }
 
 /// Waits as long as messages are held, and forever if they are lost: then the wait ends when the client disconnects.
-async fn get_through(board: Option<&FaultBoard>, passage: impl Fn(&FaultRules) -> Passage) {
-    let Some(book) = board.map(FaultBoard::book).filter(|book| !book.is_calm()) else {
+async fn get_through(
+    active_faults: Option<&ActiveFaults>,
+    passage: impl Fn(&FaultRules) -> Passage,
+) {
+    let Some(shared_rules) = active_faults
+        .map(ActiveFaults::shared_rules)
+        .filter(|shared_rules| !shared_rules.is_calm())
+    else {
         return;
     };
-    match book.read(&passage) {
+    match shared_rules.read(&passage) {
         Passage::Open => {}
         Passage::Held => {
-            Box::pin(book.wait_until(|rules| passage(rules) != Passage::Held)).await;
+            Box::pin(shared_rules.wait_until(|rules| passage(rules) != Passage::Held)).await;
         }
         Passage::Swallowed | Passage::Refused => std::future::pending().await,
     }

@@ -9,7 +9,7 @@ use axum::routing::{any, get};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 
-use super::active_faults::FaultBoard;
+use super::active_faults::ActiveFaults;
 use super::fault::{Fault, MAX_MILLIS};
 
 const ALL: &str = "/admin/faults";
@@ -19,15 +19,15 @@ pub(crate) const FAULTS_ARE_OFF: &str =
     "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
 
 /// `None` if fault injection is disabled.
-pub(crate) fn routes(board: Option<&FaultBoard>) -> Router {
-    let Some(board) = board else {
+pub(crate) fn routes(active_faults: Option<&ActiveFaults>) -> Router {
+    let Some(active_faults) = active_faults else {
         let refuse = any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF));
         return Router::new().route(ALL, refuse.clone()).route(ONE, refuse);
     };
     Router::new()
         .route(ALL, get(list).post(post).delete(heal))
         .route(ONE, axum::routing::post(renew).delete(undo))
-        .with_state(board.clone())
+        .with_state(active_faults.clone())
 }
 
 /// Active faults. Stable: tools read it.
@@ -36,15 +36,15 @@ struct Active {
     faults: Vec<Fault>,
 }
 
-async fn list(State(board): State<FaultBoard>) -> Json<Active> {
+async fn list(State(active_faults): State<ActiveFaults>) -> Json<Active> {
     Json(Active {
-        faults: board.active(),
+        faults: active_faults.active(),
     })
 }
 
 /// Responds with `{"number": ...}`.
-async fn post(State(board): State<FaultBoard>, Json(fault): Json<Fault>) -> Response {
-    match board.post(fault) {
+async fn post(State(active_faults): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
+    match active_faults.post(fault) {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),
         Err(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
     }
@@ -57,16 +57,16 @@ struct Renewal {
 }
 
 async fn renew(
-    State(board): State<FaultBoard>,
+    State(active_faults): State<ActiveFaults>,
     Path(number): Path<u64>,
     Json(renewal): Json<Renewal>,
 ) -> Response {
     let left = Duration::from_millis(renewal.left_millis.min(MAX_MILLIS));
-    done(number, board.renew(number, left))
+    done(number, active_faults.renew(number, left))
 }
 
-async fn undo(State(board): State<FaultBoard>, Path(number): Path<u64>) -> Response {
-    done(number, board.undo(number))
+async fn undo(State(active_faults): State<ActiveFaults>, Path(number): Path<u64>) -> Response {
+    done(number, active_faults.undo(number))
 }
 
 fn done(number: u64, is_there: bool) -> Response {
@@ -78,8 +78,8 @@ fn done(number: u64, is_there: bool) -> Response {
     }
 }
 
-async fn heal(State(board): State<FaultBoard>) -> StatusCode {
-    board.heal();
+async fn heal(State(active_faults): State<ActiveFaults>) -> StatusCode {
+    active_faults.heal();
     StatusCode::NO_CONTENT
 }
 
@@ -113,11 +113,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_fault_is_injected_listed_and_removed() {
-        let book = SharedFaultRules::new();
-        let here = routes(Some(&FaultBoard::new(1, book.clone())));
+        let shared_rules = SharedFaultRules::new();
+        let here = routes(Some(&ActiveFaults::new(1, shared_rules.clone())));
         let (status, text) = ask(&here, "POST", ALL, CUT).await;
         assert_eq!((status, text.as_str()), (StatusCode::OK, r#"{"number":1}"#));
-        assert!(!book.read(|rules| rules.can_connect(1, 2)));
+        assert!(!shared_rules.read(|rules| rules.can_connect(1, 2)));
         let (_, list) = ask(&here, "GET", ALL, "").await;
         assert!(
             list.contains(r#""number":1,"words":"cut n1->n2""#),
@@ -127,7 +127,7 @@ mod tests {
             ask(&here, "DELETE", "/admin/faults/1", "").await.0,
             StatusCode::NO_CONTENT
         );
-        assert!(book.is_calm());
+        assert!(shared_rules.is_calm());
         let (status, text) = ask(&here, "DELETE", "/admin/faults/1", "").await;
         assert_eq!(status, StatusCode::NOT_FOUND, "{text}");
         assert_eq!(

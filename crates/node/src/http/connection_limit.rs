@@ -106,13 +106,13 @@ mod tests {
 
     #[tokio::test]
     async fn connections_should_close_while_a_client_waits() {
-        let mut places = ConnectionLimit::new(1);
-        let (clients_waiting, usage) = (places.clients_waiting(), places.usage());
+        let mut connections = ConnectionLimit::new(1);
+        let (clients_waiting, usage) = (connections.clients_waiting(), connections.usage());
         assert_eq!((usage.open(), usage.limit()), (0, 1));
-        let open = places.acquire().await;
+        let open = connections.acquire().await;
         assert_eq!(usage.open(), 1);
         assert!(!clients_waiting.should_close());
-        let waiting = tokio::spawn(async move { places.acquire().await });
+        let waiting = tokio::spawn(async move { connections.acquire().await });
         while !clients_waiting.should_close() {
             tokio::task::yield_now().await;
         }

@@ -14,7 +14,7 @@ use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{ReceivedMessage, SentMessage};
 use zonemq_queue::time::{Millis, Seconds};
 
-use super::message_events::{MessageEvents, What};
+use super::message_events::{MessageEventKind, MessageEvents};
 
 /// Each needs about 300 bytes. Further queues are counted only in the total, until others are deleted.
 const MAX_QUEUES: usize = 100_000;
@@ -160,13 +160,16 @@ impl MessageCounters {
                     self.total.sent.fetch_add(1, Ordering::Relaxed);
                     if let Some(counters) = self.counters(queue) {
                         counters.counters.sent.fetch_add(1, Ordering::Relaxed);
-                        self.events
-                            .record(now, &counters.queue, [What::Sent(*message)]);
+                        self.events.record(
+                            now,
+                            &counters.queue,
+                            [MessageEventKind::Sent(*message)],
+                        );
                     }
                 }
                 Event::Moved(moved) => {
-                    let what = What::Moved(Box::new(moved.clone()));
-                    self.events.record(now, &moved.from, [what]);
+                    let kind = MessageEventKind::Moved(Box::new(moved.clone()));
+                    self.events.record(now, &moved.from, [kind]);
                 }
                 _ => {}
             }
@@ -258,9 +261,9 @@ impl Counters {
 }
 
 /// What the reply tells about single messages.
-fn happened(outcome: &Outcome, handles: &Handles) -> Vec<What> {
-    let sent = |message: &SentMessage| What::Sent(message.id);
-    let received = |message: &ReceivedMessage| What::Received {
+fn happened(outcome: &Outcome, handles: &Handles) -> Vec<MessageEventKind> {
+    let sent = |message: &SentMessage| MessageEventKind::Sent(message.id);
+    let received = |message: &ReceivedMessage| MessageEventKind::Received {
         message: message.id,
         key: message.receipt_handle.message,
         receive_count: message.receive_count,
@@ -275,14 +278,16 @@ fn happened(outcome: &Outcome, handles: &Handles) -> Vec<What> {
         (Outcome::Notified(each), _) => each.iter().map(|it| received(&it.message)).collect(),
         (Outcome::Each(each), Handles::Deleted(keys)) => {
             let deleted = each.iter().zip(keys).filter(|(result, _)| result.is_ok());
-            deleted.map(|(_, key)| What::Deleted(*key)).collect()
+            deleted
+                .map(|(_, key)| MessageEventKind::Deleted(*key))
+                .collect()
         }
         (Outcome::Each(each), Handles::Hidden(changes)) => {
             let hidden = each
                 .iter()
                 .zip(changes)
                 .filter(|(result, _)| result.is_ok());
-            let hidden = hidden.map(|(_, (key, timeout))| What::Hidden {
+            let hidden = hidden.map(|(_, (key, timeout))| MessageEventKind::Hidden {
                 key: *key,
                 timeout: *timeout,
             });

@@ -37,12 +37,12 @@ pub(crate) struct MessageEvent {
     pub(crate) at: Millis,
     /// The queue that held the message.
     pub(crate) queue: Arc<QueueKey>,
-    pub(crate) what: What,
+    pub(crate) kind: MessageEventKind,
 }
 
 /// What happened. Requests with a receipt handle name a message by its key, which is known since it was received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum What {
+pub(crate) enum MessageEventKind {
     /// The message is committed. Recorded again if a duplicate was dropped.
     Sent(MessageId),
     Received {
@@ -75,12 +75,12 @@ impl MessageEvents {
         &self,
         at: Millis,
         queue: &Arc<QueueKey>,
-        all: impl IntoIterator<Item = What>,
+        all: impl IntoIterator<Item = MessageEventKind>,
     ) {
         let mut buffer = self.locked();
-        for what in all {
+        for kind in all {
             let queue = Arc::clone(queue);
-            buffer.push(MessageEvent { at, queue, what }, MAX_EVENTS);
+            buffer.push(MessageEvent { at, queue, kind }, MAX_EVENTS);
         }
     }
 
@@ -88,7 +88,7 @@ impl MessageEvents {
     pub(crate) fn of(&self, id: MessageId) -> MessageHistory {
         let mut history = MessageHistory::default();
         // Where it was received last.
-        let mut place = None;
+        let mut location = None;
         let mut next = 0;
         loop {
             let buffer = self.locked();
@@ -98,9 +98,9 @@ impl MessageEvents {
             let mut count = 0;
             for event in searched {
                 count += 1;
-                if event.is_of(id, place.as_ref()) {
-                    if let What::Received { key, .. } = &event.what {
-                        place = Some((Arc::clone(&event.queue), *key));
+                if event.is_of(id, location.as_ref()) {
+                    if let MessageEventKind::Received { key, .. } = &event.kind {
+                        location = Some((Arc::clone(&event.queue), *key));
                     }
                     history.events.push(event.clone());
                 }
@@ -118,12 +118,14 @@ impl MessageEvents {
 }
 
 impl MessageEvent {
-    fn is_of(&self, id: MessageId, place: Option<&(Arc<QueueKey>, MessageKey)>) -> bool {
-        match &self.what {
-            What::Sent(message) | What::Received { message, .. } => *message == id,
-            What::Moved(moved) => moved.message == id || moved.now == id,
-            What::Hidden { key, .. } | What::Deleted(key) => {
-                place.is_some_and(|(queue, known)| known == key && **queue == *self.queue)
+    fn is_of(&self, id: MessageId, location: Option<&(Arc<QueueKey>, MessageKey)>) -> bool {
+        match &self.kind {
+            MessageEventKind::Sent(message) | MessageEventKind::Received { message, .. } => {
+                *message == id
+            }
+            MessageEventKind::Moved(moved) => moved.message == id || moved.now == id,
+            MessageEventKind::Hidden { key, .. } | MessageEventKind::Deleted(key) => {
+                location.is_some_and(|(queue, known)| known == key && **queue == *self.queue)
             }
         }
     }
@@ -156,8 +158,8 @@ mod tests {
         })
     }
 
-    fn received(message: MessageId, key: MessageKey) -> What {
-        What::Received {
+    fn received(message: MessageId, key: MessageKey) -> MessageEventKind {
+        MessageEventKind::Received {
             message,
             key,
             receive_count: 1,
@@ -172,18 +174,26 @@ mod tests {
         events.record(
             Millis(10),
             &orders,
-            [What::Sent(ID), What::Sent(MessageId(8))],
+            [
+                MessageEventKind::Sent(ID),
+                MessageEventKind::Sent(MessageId(8)),
+            ],
         );
         events.record(Millis(20), &other, [received(MessageId(9), KEY)]);
         events.record(Millis(30), &orders, [received(ID, KEY)]);
         // Another queue has another message with this key.
-        events.record(Millis(40), &other, [What::Deleted(KEY)]);
-        events.record(Millis(50), &orders, [What::Deleted(KEY)]);
+        events.record(Millis(40), &other, [MessageEventKind::Deleted(KEY)]);
+        events.record(Millis(50), &orders, [MessageEventKind::Deleted(KEY)]);
         let history = events.of(ID);
-        let found: Vec<&What> = history.events.iter().map(|event| &event.what).collect();
+        let found: Vec<&MessageEventKind> =
+            history.events.iter().map(|event| &event.kind).collect();
         assert_eq!(
             found,
-            [&What::Sent(ID), &received(ID, KEY), &What::Deleted(KEY)]
+            [
+                &MessageEventKind::Sent(ID),
+                &received(ID, KEY),
+                &MessageEventKind::Deleted(KEY)
+            ]
         );
         assert_eq!(history.since, Some(Millis(10)));
     }
@@ -194,7 +204,7 @@ mod tests {
         let event = |at| MessageEvent {
             at: Millis(at),
             queue: queue("orders"),
-            what: What::Sent(ID),
+            kind: MessageEventKind::Sent(ID),
         };
         for at in [1, 2, 3] {
             buffer.push(event(at), 2);

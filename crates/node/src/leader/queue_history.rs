@@ -228,16 +228,16 @@ impl History {
             visible = point.map_or(visible, |point| point.visible);
             // A step tells of the time before it.
             let since = step.at.0.checked_sub(window.from_millis + 1);
-            let place = since.map(|since| since / window.interval_millis.max(1));
-            let place = place.and_then(|place| usize::try_from(place).ok());
-            let Some(place) = place.filter(|place| *place < intervals) else {
+            let index = since.map(|since| since / window.interval_millis.max(1));
+            let index = index.and_then(|index| usize::try_from(index).ok());
+            let Some(index) = index.filter(|index| *index < intervals) else {
                 continue;
             };
-            curves.visible[place] = Some(visible);
+            curves.visible[index] = Some(visible);
             if let Some(point) = point {
-                curves.sent[place] += point.sent;
-                curves.received[place] += point.received;
-                curves.deleted[place] += point.deleted;
+                curves.sent[index] += point.sent;
+                curves.received[index] += point.received;
+                curves.deleted[index] += point.deleted;
             }
         }
         curves

@@ -324,8 +324,8 @@ async fn address_conflict<W: World>(
         })
     };
     for member in node.member_list.current().iter() {
-        let mut places = [&member.api, &member.peer].into_iter();
-        if let Some(address) = places.find(|at| own.contains(&Some((*at).clone())))
+        let mut in_use = [&member.api, &member.peer].into_iter();
+        if let Some(address) = in_use.find(|at| own.contains(&Some((*at).clone())))
             && !is_same_disk(&member.id)
             && responds(node, member, &Inspection::NODE_STATE).await
         {

@@ -9,7 +9,7 @@ use zonemq_raft::{GroupMembers, LinkKeyError, Peers};
 use zonemq_world::Address;
 
 use crate::config::Member;
-use crate::fault_injection::active_faults::FaultBoard;
+use crate::fault_injection::active_faults::ActiveFaults;
 
 /// Members with their addresses. Clones share them.
 #[derive(Clone, Debug)]
@@ -68,7 +68,7 @@ impl MemberList {
         state: &Members,
         served: &GroupMembers,
         peers: &Peers,
-        faults: Option<&FaultBoard>,
+        faults: Option<&ActiveFaults>,
     ) {
         if let Err(error) = self.try_update(state, served, peers, faults) {
             tracing::error!(%error, "the links to the members cannot be set up");
@@ -80,7 +80,7 @@ impl MemberList {
         state: &Members,
         served: &GroupMembers,
         peers: &Peers,
-        faults: Option<&FaultBoard>,
+        faults: Option<&ActiveFaults>,
     ) -> Result<(), LinkKeyError> {
         if !state.are_known() {
             return Ok(());
@@ -119,7 +119,7 @@ impl MemberList {
 /// Records the initial members. Has no effect if they are recorded already.
 pub(crate) fn initial_members(members: &[Member]) -> MemberCommand {
     let nodes = members.iter();
-    let nodes = nodes.map(|member| (member.id, place_of(member)));
+    let nodes = nodes.map(|member| (member.id, addresses_of(member)));
     MemberCommand::Bootstrap {
         nodes: nodes.collect(),
     }
@@ -136,7 +136,7 @@ fn member_at(id: u64, addresses: &NodeAddresses) -> Option<Member> {
 }
 
 /// The member's location as it is recorded.
-pub(super) fn place_of(member: &Member) -> NodeAddresses {
+pub(super) fn addresses_of(member: &Member) -> NodeAddresses {
     NodeAddresses {
         zone: member.zone.clone(),
         api: member.api.to_string(),

@@ -193,9 +193,9 @@ fn choose<'n>(eligible: &[&'n MemberStatus], count: usize) -> Vec<&'n MemberStat
             .iter()
             .filter(|node| chosen.iter().all(|it| it.id != node.id));
         let next = left.min_by_key(|node| {
-            let crowd = in_zone.get(node.zone.as_str()).copied().unwrap_or(0);
+            let voters_in_zone = in_zone.get(node.zone.as_str()).copied().unwrap_or(0);
             let is_new = node.wanted != NodeRole::Voter;
-            (is_new, crowd, !node.answers, node.id)
+            (is_new, voters_in_zone, !node.answers, node.id)
         });
         let Some(next) = next else { break };
         *in_zone.entry(&next.zone).or_default() += 1;
@@ -232,22 +232,22 @@ mod tests {
     use super::*;
 
     /// `1a` votes in zone a, `4d?` is a learner, `2b!` votes and does not respond, `3c-` is drained.
-    fn nodes(said: &str) -> Vec<MemberStatus> {
-        let node = |said: &str| MemberStatus {
-            id: said[..1].parse().unwrap(),
-            zone: said[1..2].to_owned(),
-            wanted: match said {
-                _ if said.contains('?') => NodeRole::Learner,
-                _ if said.contains('-') => NodeRole::Drained,
+    fn nodes(spec: &str) -> Vec<MemberStatus> {
+        let node = |spec: &str| MemberStatus {
+            id: spec[..1].parse().unwrap(),
+            zone: spec[1..2].to_owned(),
+            wanted: match spec {
+                _ if spec.contains('?') => NodeRole::Learner,
+                _ if spec.contains('-') => NodeRole::Drained,
                 _ => NodeRole::Voter,
             },
-            answers: !said.contains('!'),
+            answers: !spec.contains('!'),
         };
-        said.split(' ').map(node).collect()
+        spec.split(' ').map(node).collect()
     }
 
-    fn voters(said: &str, change: Change) -> Result<Vec<u64>, PlanError> {
-        let plan = plan(&nodes(said), change)?;
+    fn voters(spec: &str, change: Change) -> Result<Vec<u64>, PlanError> {
+        let plan = plan(&nodes(spec), change)?;
         Ok(plan.voters.into_iter().collect())
     }
 

@@ -12,7 +12,7 @@ use zonemq_raft::{GroupMembers, Role, Step, WantedMembers};
 use zonemq_world::World;
 
 use super::catch_up::CatchUp;
-use super::member_list::place_of;
+use super::member_list::addresses_of;
 use super::plan::{Change, MemberStatus, Plan, plan};
 use super::unresponsive::{Unresponsive, advice_if_lost};
 use crate::node_state::NodeState;
@@ -181,7 +181,7 @@ impl Reconciler {
 
 /// Records the current address of this node, if it has changed.
 fn changed_address<W: World>(node: &NodeState<W>, members: &Members) -> Option<MemberCommand> {
-    let addresses = place_of(node.config.own()?);
+    let addresses = addresses_of(node.config.own()?);
     let known = members.nodes().get(&node.config.id)?;
     (known.addresses != addresses).then_some(MemberCommand::Move {
         node: node.config.id,

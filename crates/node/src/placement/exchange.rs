@@ -27,11 +27,11 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
         node.reports.hear(own);
         let mut others = node.member_list.replicas(&node.cluster().members());
         others.remove(&node.config.id);
-        let tell_all = async {
+        let send_to_all = async {
             join_all(
                 others
                     .iter()
-                    .map(|other| tell(&node, *other, encoded.clone())),
+                    .map(|other| send_report(&node, *other, encoded.clone())),
             )
             .await;
             std::future::pending::<()>().await;
@@ -40,7 +40,7 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
         let pause = DiskSpace::pause(node.disk_monitor.disk());
         // A slow peer holds up nothing: it sends its own report anyway.
         tokio::select! {
-            () = tell_all => {}
+            () = send_to_all => {}
             () = sleep(pause) => {}
             _ = news.changed() => sleep(SHORTEST_PAUSE).await,
             _ = placed.changed() => {}
@@ -48,7 +48,7 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
     }
 }
 
-async fn tell<W: World>(node: &NodeState<W>, other: u64, report: Bytes) {
+async fn send_report<W: World>(node: &NodeState<W>, other: u64, report: Bytes) {
     let answer = node.router.peers.forward(other, REPORTS, report).await;
     if let Some(report) = answer.ok().and_then(|it| codec::decode(&it).ok()) {
         node.reports.hear(report);

@@ -35,7 +35,7 @@ pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -
     while let Some((group, at, node)) = plan.better_replica() {
         plan.groups[group][at] = node;
     }
-    while let Some(chain) = nodes.iter().find_map(|node| plan.relief_of(node.id)) {
+    while let Some(chain) = nodes.iter().find_map(|node| plan.leader_transfers(node.id)) {
         for (group, at) in chain {
             plan.groups[group].swap(0, at);
         }
@@ -57,12 +57,12 @@ pub(super) fn next_voters<'z>(
     };
     let mut next = now.clone();
     next.remove(&leaving);
-    let crowd = |node: &u64| {
+    let voters_in_zone = |node: &u64| {
         next.iter()
             .filter(|it| zone_of(**it) == zone_of(*node))
             .count()
     };
-    match wanted.difference(now).copied().min_by_key(crowd) {
+    match wanted.difference(now).copied().min_by_key(voters_in_zone) {
         Some(coming) => next.into_iter().chain([coming]).collect(),
         None => wanted.clone(),
     }
@@ -84,7 +84,7 @@ impl Plan<'_> {
     }
 
     /// The voters of a group in a zone, without one node.
-    fn crowd(&self, group: usize, zone: &str, without: u64) -> usize {
+    fn voters_in_zone(&self, group: usize, zone: &str, without: u64) -> usize {
         let others = self.inside(group).filter(|it| it.id != without);
         others.filter(|it| it.zone == zone).count()
     }
@@ -101,8 +101,8 @@ impl Plan<'_> {
 
     fn best_addition(&self, group: usize) -> Option<u64> {
         let best = self.outside(group).min_by_key(|node| {
-            let crowd = self.crowd(group, node.zone, node.id);
-            (crowd, !node.is_ready, self.replicas_on(node.id))
+            let voters_in_zone = self.voters_in_zone(group, node.zone, node.id);
+            (voters_in_zone, !node.is_ready, self.replicas_on(node.id))
         });
         best.map(|node| node.id)
     }
@@ -119,8 +119,9 @@ impl Plan<'_> {
         for group in 0..self.groups.len() {
             for (at, from) in self.inside(group).enumerate() {
                 for to in self.outside(group).filter(|node| node.is_ready) {
-                    let crowd = |node: &Candidate<'_>| self.crowd(group, node.zone, from.id);
-                    let Some(safer) = crowd(from).checked_sub(crowd(to)) else {
+                    let voters_in_zone =
+                        |node: &Candidate<'_>| self.voters_in_zone(group, node.zone, from.id);
+                    let Some(safer) = voters_in_zone(from).checked_sub(voters_in_zone(to)) else {
                         continue;
                     };
                     let gain = (safer, load(from.id).saturating_sub(load(to.id) + 1));
@@ -135,7 +136,7 @@ impl Plan<'_> {
 
     /// The shortest chain of transfers by which a node leads one group less, and one that leads far fewer gets one
     /// more. Each transfer is a group, and the position of its next leader.
-    fn relief_of(&self, busy: u64) -> Option<Vec<(usize, usize)>> {
+    fn leader_transfers(&self, busy: u64) -> Option<Vec<(usize, usize)>> {
         let most = self.led_by(busy).checked_sub(2)?;
         let (mut reached, mut chains) =
             (BTreeSet::from([busy]), VecDeque::from([(busy, Vec::new())]));

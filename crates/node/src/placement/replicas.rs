@@ -54,7 +54,7 @@ impl Replicas {
                 tasks.spawn(exchange::run(node.clone()));
             }
             while let Some((id, leader)) = leaders.next_if(|(id, _)| id.0 as usize <= groups) {
-                let keeper = Keeper {
+                let keeper = ReplicaSupervisor {
                     node: node.clone(),
                     host: self.host.clone(),
                     id,
@@ -73,14 +73,14 @@ impl Replicas {
 }
 
 /// Looks after one queue group on this node.
-struct Keeper<W: World> {
+struct ReplicaSupervisor<W: World> {
     node: Arc<NodeState<W>>,
     host: Arc<Host>,
     id: GroupId,
     leader: watch::Sender<Leadership>,
 }
 
-impl<W: World> Keeper<W> {
+impl<W: World> ReplicaSupervisor<W> {
     fn route(&self) -> &Route {
         self.node.groups.route(ids::GroupId(self.id.0))
     }

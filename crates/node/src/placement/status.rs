@@ -6,12 +6,12 @@ use zonemq_world::World;
 use super::reports::wanted_voters;
 use crate::admin::responses::{QueueGroup, QueueGroupStatus};
 use crate::node_state::NodeState;
-use crate::prediction::queue_groups::GroupPicture;
+use crate::prediction::queue_groups::GroupView;
 use crate::routing::route::Route;
 
 impl QueueGroupStatus {
-    pub(crate) fn picture(&self) -> GroupPicture {
-        GroupPicture {
+    pub(crate) fn cluster_view(&self) -> GroupView {
+        GroupView {
             group: self.report.group,
             leader: self.report.leader,
             voters: self.report.voters.iter().copied().collect(),

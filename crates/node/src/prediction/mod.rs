@@ -2,12 +2,12 @@
 //!
 //! `zonemq fault` and the console show the prediction first, so that the result can be compared with it.
 
-pub(crate) mod cluster_picture;
+pub(crate) mod cluster_view;
 pub(crate) mod node_names;
 pub(crate) mod predict;
 pub(crate) mod queue_groups;
 
-pub use cluster_picture::{Picture, PictureNode, ProcessState};
+pub use cluster_view::{ClusterView, ClusterViewNode, ProcessState};
 pub use node_names::names;
 pub use predict::{Leadership, Prediction, ZoneOutlook, predict};
-pub use queue_groups::{GroupPicture, describe_groups};
+pub use queue_groups::{GroupView, describe_groups};

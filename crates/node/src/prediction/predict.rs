@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use zonemq_raft::timing;
 
-use super::cluster_picture::{Picture, ProcessState};
+use super::cluster_view::{ClusterView, ProcessState};
 use super::node_names::names;
 
 /// Followers start an election after this time without a heartbeat.
@@ -75,7 +75,7 @@ pub struct ZoneOutlook {
 /// Predicts the impact when the cluster becomes `after`. If the leader is among the nodes in `restarted`, it hands
 /// over leadership first. A fault may end by itself after `lasts`.
 pub fn predict(
-    after: &Picture,
+    after: &ClusterView,
     restarted: &[u64],
     request_timeout: Duration,
     lasts: Option<Duration>,
@@ -117,7 +117,7 @@ pub fn predict(
     prediction
 }
 
-pub(super) fn leadership(after: &Picture, restarted: &[u64]) -> Leadership {
+pub(super) fn leadership(after: &ClusterView, restarted: &[u64]) -> Leadership {
     let candidates: Vec<u64> = after.ids().filter(|id| after.can_lead(*id)).collect();
     // A leader with a full disk hands over if other nodes can accept sends.
     let hands_over =
@@ -158,7 +158,7 @@ enum Service {
 }
 
 impl Service {
-    fn of(delay: &DelayMillis, after: &Picture) -> Service {
+    fn of(delay: &DelayMillis, after: &ClusterView) -> Service {
         if delay.ends_leases() {
             Service::Nothing
         } else if accepts_sends(after) {
@@ -178,7 +178,7 @@ impl Service {
 }
 
 /// Whether no disk is full, or a majority of the voters has space.
-fn accepts_sends(after: &Picture) -> bool {
+fn accepts_sends(after: &ClusterView) -> bool {
     let has_space = |id: &u64| after.runs(*id) && !after.is_full(*id);
     let is_any_full = after.voters().any(|id| after.is_full(id));
     !is_any_full || after.voters().filter(has_space).count() >= after.majority()
@@ -195,7 +195,7 @@ impl Leadership {
     }
 }
 
-fn zones(after: &Picture, leaders: &[u64]) -> Vec<ZoneOutlook> {
+fn zones(after: &ClusterView, leaders: &[u64]) -> Vec<ZoneOutlook> {
     let mut zones: BTreeMap<&str, ZoneOutlook> = BTreeMap::new();
     for node in &after.nodes {
         let outlook = zones.entry(&node.zone).or_insert_with(|| ZoneOutlook {
@@ -223,7 +223,7 @@ fn zones(after: &Picture, leaders: &[u64]) -> Vec<ZoneOutlook> {
 fn describe_leadership(
     prediction: &Prediction,
     service: Service,
-    after: &Picture,
+    after: &ClusterView,
     restarted: &[u64],
     without_leader: &str,
 ) -> String {
@@ -274,7 +274,7 @@ fn describe_leadership(
 }
 
 /// How long the slowest candidate waits for a vote.
-fn vote_millis(after: &Picture, candidates: &[u64]) -> u64 {
+fn vote_millis(after: &ClusterView, candidates: &[u64]) -> u64 {
     let links = after.links();
     let way = |from: u64, to: u64| links.link(from, to).latency_millis;
     let votes = candidates.iter().flat_map(|from| {
@@ -286,7 +286,7 @@ fn vote_millis(after: &Picture, candidates: &[u64]) -> u64 {
 
 /// The number of voters that hear a leader in time, including itself. The others start elections, but get no votes
 /// from these.
-fn hear_in_time(after: &Picture, leader: u64) -> usize {
+fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
     let links = after.links();
     let hears = |id: &u64| {
         let rule = links.link(leader, *id);
@@ -302,7 +302,7 @@ fn hear_in_time(after: &Picture, leader: u64) -> usize {
 }
 
 /// Whether a leader still sends heartbeats, so that followers do not notice its failure.
-fn is_noticed_late(after: &Picture) -> bool {
+fn is_noticed_late(after: &ClusterView) -> bool {
     let Some(leader) = after.leader.filter(|leader| after.runs(*leader)) else {
         return false;
     };
@@ -327,7 +327,7 @@ struct DelayMillis {
 }
 
 impl DelayMillis {
-    fn of(leaders: &[u64], after: &Picture) -> DelayMillis {
+    fn of(leaders: &[u64], after: &ClusterView) -> DelayMillis {
         let links = after.links();
         let way = |from: u64, to: u64| {
             let rule = links.link(from, to);
@@ -384,7 +384,7 @@ fn describe_delay(delay: &DelayMillis) -> Option<String> {
     ))
 }
 
-fn describe_full_disks(after: &Picture) -> Option<String> {
+fn describe_full_disks(after: &ClusterView) -> Option<String> {
     let full: Vec<u64> = after.ids().filter(|id| after.is_full(*id)).collect();
     if full.is_empty() {
         return None;
@@ -404,7 +404,7 @@ fn describe_full_disks(after: &Picture) -> Option<String> {
     })
 }
 
-fn describe_service(prediction: &Prediction, after: &Picture) -> Vec<String> {
+fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String> {
     let leaders = prediction.leadership.leaders();
     if leaders.is_empty() {
         return Vec::new();
@@ -459,7 +459,7 @@ fn describe_service(prediction: &Prediction, after: &Picture) -> Vec<String> {
     says
 }
 
-fn why_not(after: &Picture, id: u64) -> String {
+fn why_not(after: &ClusterView, id: u64) -> String {
     let state = after.node(id).map_or(ProcessState::Down, |node| node.state);
     match state {
         ProcessState::Down => format!("n{id} is down"),

@@ -1,12 +1,12 @@
 //! What a fault means for queue groups, each of which has its own voters and leader.
 
-use super::cluster_picture::Picture;
+use super::cluster_view::ClusterView;
 use super::node_names::names;
 use super::predict::{Leadership, leadership};
 
 /// A queue group before a fault.
 #[derive(Clone, Debug)]
-pub struct GroupPicture {
+pub struct GroupView {
     /// Its number.
     pub group: u32,
     /// Its leader, if it has a majority.
@@ -15,24 +15,24 @@ pub struct GroupPicture {
     pub voters: Vec<u64>,
 }
 
-impl GroupPicture {
+impl GroupView {
     /// The same nodes and faults, with the voters and the leader of this group.
-    pub fn seen_in(&self, cluster: &Picture) -> Picture {
-        let mut picture = cluster.clone();
-        picture.leader = self.leader;
-        for node in &mut picture.nodes {
+    pub fn seen_in(&self, cluster: &ClusterView) -> ClusterView {
+        let mut cluster_view = cluster.clone();
+        cluster_view.leader = self.leader;
+        for node in &mut cluster_view.nodes {
             node.votes = self.voters.contains(&node.id);
         }
-        picture
+        cluster_view
     }
 }
 
 /// Sentences for the end of a [prediction](super::predict()) about the group `about`: which group that is, and what
 /// happens to the others. There are none in a cluster without queue groups.
 pub fn describe_groups(
-    after: &Picture,
+    after: &ClusterView,
     restarted: &[u64],
-    groups: &[GroupPicture],
+    groups: &[GroupView],
     about: u32,
 ) -> Vec<String> {
     if groups.is_empty() {
@@ -74,18 +74,18 @@ pub fn describe_groups(
 
 #[cfg(test)]
 mod tests {
-    use super::super::cluster_picture::ProcessState;
+    use super::super::cluster_view::ProcessState;
     use super::*;
 
     /// The sentences if these of six nodes are killed.
     fn without(killed: &[u64], about: u32) -> Vec<String> {
         let groups = [(1, [1, 2, 3]), (2, [4, 5, 6]), (3, [2, 4, 6])];
-        let groups = groups.map(|(group, voters)| GroupPicture {
+        let groups = groups.map(|(group, voters)| GroupView {
             group,
             leader: Some(voters[0]),
             voters: voters.into(),
         });
-        let before = Picture::of_zones(["a", "b", "c", "a", "b", "c"], Some(1));
+        let before = ClusterView::of_zones(["a", "b", "c", "a", "b", "c"], Some(1));
         describe_groups(
             &before.with_state(killed, ProcessState::Down),
             &[],

@@ -11,7 +11,7 @@ use axum::routing::get;
 use zonemq_sqs::shared::CERTIFICATE;
 use zonemq_world::World;
 
-use super::certificate_path::{PATH_BEGINS, path_of};
+use super::certificate_path::{PATH_PREFIX, path_of};
 use crate::node_state::NodeState;
 
 pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
@@ -25,7 +25,7 @@ async fn certificate<W: World>(
     Path(name): Path<String>,
 ) -> Response {
     let path = format!("/{name}");
-    if !path.starts_with(PATH_BEGINS) {
+    if !path.starts_with(PATH_PREFIX) {
         return StatusCode::NOT_FOUND.into_response();
     }
     let Some(key) = node.signing_key().await else {

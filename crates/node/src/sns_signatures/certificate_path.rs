@@ -3,8 +3,8 @@
 use super::key::SigningKey;
 
 /// Common prefix of all paths of the certificate.
-pub(crate) const PATH_BEGINS: &str = "/SimpleNotificationService";
+pub(crate) const PATH_PREFIX: &str = "/SimpleNotificationService";
 
 pub(super) fn path_of(key: &SigningKey) -> String {
-    format!("{PATH_BEGINS}-{}.pem", key.fingerprint)
+    format!("{PATH_PREFIX}-{}.pem", key.fingerprint)
 }

@@ -195,8 +195,8 @@ async fn lists_metrics_the_clock_and_a_reset_cover_all_groups() {
     }
     for action in ["ListTopics", "ListSubscriptions"] {
         let page = cluster.sns(action, &[]).await.unwrap();
-        let places = names.iter().map(|name| page.find(&topic_arn(name)));
-        assert!(places.collect::<Option<Vec<_>>>().unwrap().is_sorted());
+        let indexes = names.iter().map(|name| page.find(&topic_arn(name)));
+        assert!(indexes.collect::<Option<Vec<_>>>().unwrap().is_sorted());
     }
 
     for name in &names {
@@ -260,9 +260,9 @@ async fn operators_see_the_messages_that_wait_in_channels() {
         [&trace["copies"], &trace["on_its_way_to"]],
         [&json!(["basket"]), &json!(["fruit"])]
     );
-    let story = cluster.shown("correlations/apple", |_| true).await;
-    assert_eq!(story["events"].as_array().map(Vec::len), Some(1));
-    assert_eq!(story["events"][0]["held_by"], json!(["basket"]));
+    let trace = cluster.shown("correlations/apple", |_| true).await;
+    assert_eq!(trace["events"].as_array().map(Vec::len), Some(1));
+    assert_eq!(trace["events"][0]["held_by"], json!(["basket"]));
 
     assert_eq!(cluster.receive("basket", 20).await, [&*event]);
     assert_eq!(cluster.receive("basket", 0).await, [""; 0]);

@@ -352,8 +352,11 @@ pub(crate) mod tests {
             ..node(4, "whole", 1)
         };
         for copy in ["empty", "filling"] {
-            let told = learner(Some(copy)).missing_data();
-            assert_eq!(told.as_deref(), Some("n4 is receiving a copy of all data."));
+            let message = learner(Some(copy)).missing_data();
+            assert_eq!(
+                message.as_deref(),
+                Some("n4 is receiving a copy of all data.")
+            );
         }
         for copy in [None, Some("whole")] {
             assert_eq!(learner(copy).missing_data(), None, "{copy:?}");
@@ -383,7 +386,7 @@ pub(crate) mod tests {
 
     #[test]
     fn who_keeps_the_cluster_from_new_rules_is_named() {
-        let told = |knows: [u16; 3]| {
+        let message = |knows: [u16; 3]| {
             let nodes = (1..).zip(knows).map(|(id, knows)| NodeStatus {
                 knows_rules: Some(knows),
                 ..node(id, "whole", 1)
@@ -394,9 +397,9 @@ pub(crate) mod tests {
             };
             status.rules_advice().expect("they answer")
         };
-        assert_eq!(told([1, 1, 1]), "Rules version 1 is active.");
-        assert!(told([2, 1, 1]).contains("Version 2 is activated after you upgrade n2, n3."));
-        assert!(told([2, 2, 2]).contains("All nodes support version 2"));
+        assert_eq!(message([1, 1, 1]), "Rules version 1 is active.");
+        assert!(message([2, 1, 1]).contains("Version 2 is activated after you upgrade n2, n3."));
+        assert!(message([2, 2, 2]).contains("All nodes support version 2"));
     }
 
     #[test]
@@ -405,10 +408,10 @@ pub(crate) mod tests {
             nodes: vec![node(1, "empty", 0), node(2, "empty", 0)],
             ..ClusterStatus::default()
         };
-        let [told] = &status.temporary_problems()[..] else {
+        let [message] = &status.temporary_problems()[..] else {
             panic!("one sentence for all");
         };
-        assert!(told.contains("--bootstrap"), "{told}");
+        assert!(message.contains("--bootstrap"), "{message}");
     }
 
     #[test]
@@ -421,9 +424,9 @@ pub(crate) mod tests {
             ],
             ..ClusterStatus::default()
         };
-        let told = status.temporary_problems();
-        assert_eq!(told.len(), 2);
-        assert_eq!(told[0], "n2 is catching up: entry 70 of 90.");
-        assert!(told[1].contains("entry 5 of 90"), "{told:?}");
+        let message = status.temporary_problems();
+        assert_eq!(message.len(), 2);
+        assert_eq!(message[0], "n2 is catching up: entry 70 of 90.");
+        assert!(message[1].contains("entry 5 of 90"), "{message:?}");
     }
 }

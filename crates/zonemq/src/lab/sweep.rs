@@ -73,7 +73,7 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
     }
     fs::create_dir_all(&folder)
         .with_context(|| format!("{} cannot be created", folder.display()))?;
-    let place = match args.engine {
+    let location = match args.engine {
         Engine::Real => "on real processes",
         Engine::Sim => "in the simulator",
     };
@@ -81,7 +81,7 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
         title: args
             .title
             .clone()
-            .unwrap_or_else(|| format!("{} {place}", args.scenario)),
+            .unwrap_or_else(|| format!("{} {location}", args.scenario)),
         x_title: args.x_title.clone(),
         teaches: variants
             .first()

@@ -26,7 +26,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(45);
 pub(crate) struct TemporaryCluster {
     up: Child,
     /// Keeps the pipe open for further output of `up`.
-    _said: BufReader<ChildStdout>,
+    _reader: BufReader<ChildStdout>,
     data: PathBuf,
 }
 
@@ -44,14 +44,14 @@ impl TemporaryCluster {
         stop: &mut StopSignal,
     ) -> Result<(TemporaryCluster, Cluster), Failure> {
         let mut up = up(arguments)?;
-        let said = up
+        let reader = up
             .stdout
             .take()
             .context("cannot read the output of `zonemq up`")?;
-        let mut said = BufReader::new(said);
+        let mut reader = BufReader::new(reader);
         let mut line = String::new();
         let heard = tokio::select! {
-            heard = said.read_line(&mut line) => heard,
+            heard = reader.read_line(&mut line) => heard,
             () = stop.received() => {
                 end(up).await?;
                 return Err(anyhow!("the command was interrupted").into());
@@ -62,13 +62,13 @@ impl TemporaryCluster {
             let how = up.wait().await.context("cannot wait for `zonemq up`")?;
             return Err(anyhow!("the cluster did not start ({how})").into());
         }
-        let told: UpOutput =
+        let output: UpOutput =
             serde_json::from_str(&line).context("the output of `zonemq up` is not valid")?;
-        let (_, cluster) = DataFolder::existing(&told.data)?;
+        let (_, cluster) = DataFolder::existing(&output.data)?;
         let own = TemporaryCluster {
             up,
-            _said: said,
-            data: told.data,
+            _reader: reader,
+            data: output.data,
         };
         Ok((own, cluster))
     }

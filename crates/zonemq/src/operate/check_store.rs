@@ -133,13 +133,13 @@ fn print_contents(stored: &Stored) {
     let entries =
         entries.map(|(first, last)| format!("{} to {}", HumanCount(first), HumanCount(last)));
     print_line!("  entries   {}", or_none(entries));
-    for (index, (id, place)) in group.members.iter().enumerate() {
+    for (index, (id, addresses)) in group.members.iter().enumerate() {
         print_line!(
             "  {:<8}  {id}={}@{}/{}",
             if index == 0 { "members" } else { "" },
-            place.zone,
-            place.api,
-            place.peer
+            addresses.zone,
+            addresses.api,
+            addresses.peer
         );
     }
     if group.queue_groups > 0 {

@@ -14,7 +14,7 @@ use crate::terminal::table;
 const TEXT_CHARS: usize = 40;
 
 #[derive(Debug, Deserialize)]
-struct Story {
+struct CorrelationTrace {
     events: Vec<Event>,
 }
 
@@ -42,13 +42,13 @@ pub(crate) async fn follow(view: &View, id: &str, as_json: bool) -> Result<(), F
         print_line!("{answer}");
         return Ok(());
     }
-    let story: Story = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
-    output::styled_text(&render(&story, id));
+    let trace: CorrelationTrace = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
+    output::styled_text(&render(&trace, id));
     Ok(())
 }
 
-fn render(story: &Story, id: &str) -> String {
-    let Some(first) = story.events.first() else {
+fn render(trace: &CorrelationTrace, id: &str) -> String {
+    let Some(first) = trace.events.first() else {
         return format!("The log contains no event with the correlation id {id}.\n");
     };
     let mut table = table::with_header([
@@ -60,7 +60,7 @@ fn render(story: &Story, id: &str) -> String {
         "caused by",
         "held by",
     ]);
-    for event in &story.events {
+    for event in &trace.events {
         let text = |text: &Option<String>| one_line(text.as_deref().unwrap_or("-"), TEXT_CHARS);
         let held_by = event.held_by.join(", ");
         table.add_row([
@@ -100,10 +100,10 @@ mod tests {
             event(1_000, "e1", None, &[]),
             event(1_250, "e2", Some("e1"), &["billing", "audit"]),
         ];
-        let text = render(&Story { events }, "c");
-        let places = ["no queue", "250 ms", "billing, audit"].map(|it| text.find(it));
+        let text = render(&CorrelationTrace { events }, "c");
+        let indexes = ["no queue", "250 ms", "billing, audit"].map(|it| text.find(it));
         assert!(
-            places.iter().all(Option::is_some) && places.is_sorted(),
+            indexes.iter().all(Option::is_some) && indexes.is_sorted(),
             "{text}"
         );
     }

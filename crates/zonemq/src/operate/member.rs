@@ -28,7 +28,7 @@ const PATH: &str = "/admin/members";
 const WATCHED_FOR: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// While clients send, a node that is up to date can lag behind by this many entries.
-const ON_ITS_WAY: u64 = 100;
+const ENTRIES_IN_FLIGHT: u64 = 100;
 
 #[derive(Args, Debug)]
 pub(crate) struct MemberArgs {
@@ -360,7 +360,7 @@ impl Listed {
             let is_silent = !self.answers;
             return if is_silent { "does not respond" } else { "" }.to_owned();
         };
-        if applied + ON_ITS_WAY > self.last_log_index {
+        if applied + ENTRIES_IN_FLIGHT > self.last_log_index {
             return "100 %".to_owned();
         }
         let percent = applied * 100 / self.last_log_index;
@@ -430,9 +430,9 @@ mod tests {
             copy: Some("empty".to_owned()),
             ..member(Some("voter"), "voter", Some(0))
         };
-        let told = (empty.state(), empty.share());
+        let actual = (empty.state(), empty.share());
         let expected = ("will vote once it has data", "empty");
-        assert_eq!((told.0.as_str(), told.1.as_str()), expected);
+        assert_eq!((actual.0.as_str(), actual.1.as_str()), expected);
     }
 
     #[test]

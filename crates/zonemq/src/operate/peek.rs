@@ -113,14 +113,14 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
             }
         }
         Some(queue) => {
-            let places = [("region", &args.region), ("account", &args.account)];
-            let places = places.into_iter().filter_map(|(name, value)| {
+            let filters = [("region", &args.region), ("account", &args.account)];
+            let filters = filters.into_iter().filter_map(|(name, value)| {
                 let value = value.as_ref()?;
                 Some(format!("&{name}={value}"))
             });
-            let places: Vec<String> = places.collect();
-            let (limit, places) = (args.limit, places.concat());
-            let path = format!("/admin/queues/{queue}/messages?limit={limit}{places}");
+            let filters: Vec<String> = filters.collect();
+            let (limit, filters) = (args.limit, filters.concat());
+            let path = format!("/admin/queues/{queue}/messages?limit={limit}{filters}");
             let answer = view.get_text(node, &path).await?;
             if args.json {
                 answer + "\n"

@@ -157,7 +157,7 @@ async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     let stored = check_store::read(store.clone()).await?;
     let stored = stored.map_err(|error| refused(&error))?;
     let mut members = stored.group.members.iter();
-    let (_, place) = members
+    let (_, addresses) = members
         .find(|(id, _)| *id == voter)
         .ok_or_else(|| refused(&format!("this cluster has no node n{voter}")))?;
     let inherited = stored.inherit(&world, &store, voter).await;
@@ -173,7 +173,7 @@ async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     }
     let identity = Identity {
         id: voter,
-        zone: place.zone.clone(),
+        zone: addresses.zone.clone(),
         cluster: owner.cluster,
     };
     identity.write(world.disk(), folder)?;

@@ -49,11 +49,11 @@ struct Trace {
     on_its_way_to: Vec<String>,
     /// What happened to the message while this node led. Missing in older releases.
     #[serde(default)]
-    life: Vec<LifeEvent>,
+    life: Vec<TimelineEvent>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct LifeEvent {
+struct TimelineEvent {
     at_millis: u64,
     event: String,
     queue: String,
@@ -200,7 +200,7 @@ fn render(nodes: &[NodeTrace]) -> String {
 /// What happened to the message, as all leaders have seen it.
 fn life(nodes: &[NodeTrace]) -> String {
     let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
-    let mut events: Vec<&LifeEvent> = traces().flat_map(|trace| &trace.life).collect();
+    let mut events: Vec<&TimelineEvent> = traces().flat_map(|trace| &trace.life).collect();
     if events.is_empty() {
         return String::new();
     }
@@ -329,7 +329,7 @@ mod tests {
             trace: None,
         };
         let mut first = trace(true, Some(message));
-        let event = |at_millis, says: &str| LifeEvent {
+        let event = |at_millis, says: &str| TimelineEvent {
             at_millis,
             event: String::new(),
             queue: "work".to_owned(),

@@ -169,7 +169,7 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
         }
     }
     // Programs expect a single line.
-    let tell = |news: &str| {
+    let announce = |news: &str| {
         if !args.json {
             print_line!("{news}");
         }
@@ -177,9 +177,9 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
     match lifetime {
         Lifetime::Detached => Ok(()),
         Lifetime::FollowsUp => tokio::select! {
-            ended = supervise(&folder, &mut children, tell) => ended,
+            ended = supervise(&folder, &mut children, announce) => ended,
             () = stop.received() => {
-                tell("Stopping.");
+                announce("Stopping.");
                 stop_all(&folder, &cluster).await
             }
             () = &mut orphaned => stop_all(&folder, &cluster).await,
@@ -375,19 +375,19 @@ fn print_welcome(
 }
 
 /// Suggests the next commands.
-fn print_next(cluster: &Cluster, said: &str, lifetime: Lifetime) {
+fn print_next(cluster: &Cluster, data_option: &str, lifetime: Lifetime) {
     match lifetime {
-        Lifetime::Detached => print_line!("Stop it with `zonemq down{said}`."),
+        Lifetime::Detached => print_line!("Stop it with `zonemq down{data_option}`."),
         Lifetime::FollowsUp => print_line!("Stop it with Ctrl-C."),
     }
     let shown = if cluster.service.auth == Some(Auth::On) {
-        format!("To open the console in a browser, run `zonemq console{said}`")
+        format!("To open the console in a browser, run `zonemq console{data_option}`")
     } else {
         let first = cluster.nodes[0].api;
         format!("Open the console at http://{first}/console")
     };
     print_line!(
-        "{shown}. To watch the cluster here, run `zonemq top{said}`; for lessons, `zonemq learn{said}`."
+        "{shown}. To watch the cluster here, run `zonemq top{data_option}`; for lessons, `zonemq learn{data_option}`."
     );
 }
 
@@ -416,7 +416,7 @@ fn print_json(folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<()> {
 async fn supervise(
     folder: &DataFolder,
     children: &mut Children,
-    tell: impl Fn(&str),
+    announce: impl Fn(&str),
 ) -> Result<(), Failure> {
     loop {
         let Some((node, how)) = children.next_ended().await? else {
@@ -432,11 +432,11 @@ async fn supervise(
         let latest = folder.load()?;
         let is_member = latest.is_none_or(|it| it.nodes.iter().any(|other| other.id == node.id));
         if !is_member {
-            tell(&format!("{name} ended: it was removed from the cluster."));
+            announce(&format!("{name} ended: it was removed from the cluster."));
         } else if how.code() == Some(Failure::REMOVED.into()) {
-            tell(&format!("{name} ended: its folder was removed."));
+            announce(&format!("{name} ended: its folder was removed."));
         } else {
-            tell(&format!(
+            announce(&format!(
                 "{name} ended ({how}): start it again with `zonemq fault restart {name}`."
             ));
         }

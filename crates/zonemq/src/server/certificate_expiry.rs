@@ -6,8 +6,8 @@ use zonemq_node::Validity;
 
 /// Programs renew certificates earlier. So the warning starts in the last fifth of the lifetime, but at most two
 /// weeks before the end.
-const LAST_PART_OF_LIFE: u32 = 5;
-const AT_MOST_BEFORE: Duration = Duration::from_hours(14 * 24);
+const LIFETIME_DIVISOR: u32 = 5;
+const MAX_WARNING_PERIOD: Duration = Duration::from_hours(14 * 24);
 const REMINDER_INTERVAL: Duration = Duration::from_hours(24);
 
 /// The problem with a certificate.
@@ -20,11 +20,11 @@ pub(crate) enum Expiry {
 /// Repeats each warning once a day.
 #[derive(Debug, Default)]
 pub(crate) struct ExpiryReminder {
-    last: Option<Said>,
+    last: Option<LastWarning>,
 }
 
 #[derive(Debug)]
-struct Said {
+struct LastWarning {
     of: Validity,
     expiry: Expiry,
     at: Duration,
@@ -34,21 +34,21 @@ impl ExpiryReminder {
     /// Returns the warning that is due at `now`, the time since the Unix epoch.
     pub(crate) fn due(&mut self, of: Validity, now: Duration) -> Option<Expiry> {
         let expiry = expiry(of, now)?;
-        let is_said = self.last.as_ref().is_some_and(|said| {
-            said.of == of && said.expiry == expiry && now < said.at + REMINDER_INTERVAL
+        let was_warned = self.last.as_ref().is_some_and(|warning| {
+            warning.of == of && warning.expiry == expiry && now < warning.at + REMINDER_INTERVAL
         });
-        if is_said {
+        if was_warned {
             return None;
         }
         let at = now;
-        self.last = Some(Said { of, expiry, at });
+        self.last = Some(LastWarning { of, expiry, at });
         Some(expiry)
     }
 }
 
 fn expiry(of: Validity, now: Duration) -> Option<Expiry> {
     let life = of.until.saturating_sub(of.from);
-    let near = AT_MOST_BEFORE.min(life / LAST_PART_OF_LIFE);
+    let near = MAX_WARNING_PERIOD.min(life / LIFETIME_DIVISOR);
     match of.until.checked_sub(now) {
         None => Some(Expiry::Past),
         Some(left) if left < near => Some(Expiry::Near),

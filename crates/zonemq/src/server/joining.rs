@@ -89,7 +89,7 @@ fn warn_of_contradictions(joined: &Joined, args: &NodeArgs) {
     let is_other = [
         args.id != 0 && args.id != joined.id,
         !args.cluster.is_empty() && args.cluster != joined.cluster,
-        args.zone.as_ref().is_some_and(|said| said != zone),
+        args.zone.as_ref().is_some_and(|given| given != zone),
     ];
     if is_other.contains(&true) {
         warn!(
@@ -105,10 +105,10 @@ fn warn_of_contradictions(joined: &Joined, args: &NodeArgs) {
 /// Updates the address of this node according to its options.
 fn update_addresses(own: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> {
     let listed = args.members.iter().find(|member| member.id == own.id);
-    let said = listed
+    let given = listed
         .map(|it| (&it.api, &it.peer))
         .or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
-    if let Some((api, peer)) = said {
+    if let Some((api, peer)) = given {
         (own.api, own.peer) = (api.to_string(), peer.to_string());
         return Ok(());
     }
@@ -209,9 +209,9 @@ async fn own_addresses(args: &NodeArgs, url: &str) -> Result<[String; 2], Failur
     let peer_port = args
         .listen_peers
         .map_or(port + PEER_PORT_OFFSET, |listen| listen.port());
-    let said =
+    let given =
         |listen: Option<SocketAddr>| listen.map(|it| it.ip()).filter(|ip| !ip.is_unspecified());
-    let ip = match said(args.listen).or(said(args.listen_peers)) {
+    let ip = match given(args.listen).or(given(args.listen_peers)) {
         Some(ip) => ip,
         None => local_address(url).await?,
     };

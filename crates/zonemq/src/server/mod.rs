@@ -21,8 +21,8 @@ use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use zonemq_keys::ClusterKey;
 use zonemq_node::{
-    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, Fault,
-    FaultBoard, KmsKeys, LinkKey, Member, Node, NodeConfig, NodeFailure, PlainHttp, Progress,
+    ActiveFaults, Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand,
+    Cooldown, Fault, KmsKeys, LinkKey, Member, Node, NodeConfig, NodeFailure, PlainHttp, Progress,
     Recorder, RulesVersion, StartError, TopicSignatures, ZoneRisk, zone_risk,
 };
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
@@ -97,7 +97,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     let config = NodeConfig {
         recorder: Recorder::new(move || clock.elapsed()),
         tls,
-        faults: fault_board(&args, book)?,
+        faults: active_faults(&args, book)?,
         webhooks_ca: args.service.topics.authorities()?,
         ..config(&args, &me, keys, open_files, progress.clone())
     };
@@ -126,7 +126,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
                 }
             });
         }
-        () = told_to_stop(&node, &mut stop, args.shutdown_delay) => "signal",
+        () = stop_requested(&node, &mut stop, args.shutdown_delay) => "signal",
         () = &mut parent_ended => "the parent process ended",
     };
     info!(reason, "stopping");
@@ -139,7 +139,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
 }
 
 /// Waits for a signal, and then gives load balancers this time to notice that the node stops. Ctrl-C does not wait.
-async fn told_to_stop(node: &Node, stop: &mut StopSignal, delay: Duration) {
+async fn stop_requested(node: &Node, stop: &mut StopSignal, delay: Duration) {
     if stop.next().await == Stop::Told && !delay.is_zero() {
         node.announce_shutdown();
         info!(?delay, "reporting 503 on /health before stopping");
@@ -303,22 +303,22 @@ fn with_faults(
 }
 
 /// The active faults, which can include some from the start.
-fn fault_board(
+fn active_faults(
     args: &NodeArgs,
     book: Option<SharedFaultRules>,
-) -> Result<Option<FaultBoard>, Failure> {
+) -> Result<Option<ActiveFaults>, Failure> {
     let Some(book) = book else { return Ok(None) };
-    let board = FaultBoard::new(args.id, book);
+    let active_faults = ActiveFaults::new(args.id, book);
     let active = args.active_faults.as_deref().unwrap_or("[]");
     let active: Vec<Fault> = serde_json::from_str(active).map_err(|error| {
         Failure::Usage(format!("--active-faults is not a list of faults: {error}"))
     })?;
     for fault in active {
-        board
+        active_faults
             .post(fault)
             .map_err(|error| Failure::Usage(format!("--active-faults: {error}")))?;
     }
-    Ok(Some(board))
+    Ok(Some(active_faults))
 }
 
 /// Checks the member list, and returns this node.

@@ -214,20 +214,22 @@ impl Authorizer {
             None => PolicyDecision::Deny(None),
         };
         let age = requested.of.map_or(Age::Current, |of| age_of(state, of));
-        let identity_says = |own: AttachedPolicy<'_>| {
-            let said = says(Kind::Identity, own.text, own.age, &requested.action);
+        let identity_decision = |own: AttachedPolicy<'_>| {
+            let own_decision = says(Kind::Identity, own.text, own.age, &requested.action);
             match requested.formerly {
-                Some(action) if said == PolicyDecision::Nothing && own.age == Age::Earlier => {
+                Some(action)
+                    if own_decision == PolicyDecision::Nothing && own.age == Age::Earlier =>
+                {
                     says(Kind::Identity, own.text, own.age, action)
                 }
-                _ => said,
+                _ => own_decision,
             }
         };
         let results = PolicyResults {
             resource: requested.policy.map_or(PolicyDecision::Nothing, |text| {
                 says(Kind::Resource, text, age, &requested.action)
             }),
-            identity: own.map(identity_says),
+            identity: own.map(identity_decision),
         };
         let is_owner = **who != VerifiedIdentity::Anonymous && by.account == requested.owner;
         let is_root_repair = is_owner

@@ -22,18 +22,18 @@ const QUEUE: &str = "http://localhost:9324/111111111111/orders";
 
 /// Protocol of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Speaks {
+enum Protocol {
     Json,
     Query,
-    OfTopics,
+    Sns,
 }
 
 /// Error as a client sees it: status, code, JSON's `__type`, and text.
-type Told<'t> = (u16, &'t str, &'t str, String);
+type ExpectedError<'t> = (u16, &'t str, &'t str, String);
 
-fn request(speaks: Speaks, operation: &str, input: &[(&str, &str)]) -> Request<Bytes> {
+fn request(protocol: Protocol, operation: &str, input: &[(&str, &str)]) -> Request<Bytes> {
     let post = Request::post("/").header("host", "localhost:9324");
-    let request = if speaks == Speaks::Json {
+    let request = if protocol == Protocol::Json {
         let input: serde_json::Map<String, Value> = input
             .iter()
             .map(|(name, value)| ((*name).to_owned(), Value::from(*value)))
@@ -51,10 +51,10 @@ fn request(speaks: Speaks, operation: &str, input: &[(&str, &str)]) -> Request<B
 }
 
 /// The response to a rejected caller.
-fn told(speaks: Speaks, response: &Response<Bytes>) -> (u16, String, String, String) {
+fn error_parts(protocol: Protocol, response: &Response<Bytes>) -> (u16, String, String, String) {
     let body = std::str::from_utf8(response.body()).expect("text");
     let status = response.status().as_u16();
-    if speaks == Speaks::Json {
+    if protocol == Protocol::Json {
         let header = response.headers()["x-amzn-query-error"].to_str();
         let code = header.expect("text").strip_suffix(";Sender");
         let body: Value = serde_json::from_str(body).expect("JSON");
@@ -77,19 +77,19 @@ fn told(speaks: Speaks, response: &Response<Bytes>) -> (u16, String, String, Str
     (status, text("Code"), String::new(), text("Message"))
 }
 
-fn check(speaks: Speaks, response: &Response<Bytes>, wanted: &Told<'_>, what: &str) {
-    let (status, code, shape, text) = told(speaks, response);
+fn check(protocol: Protocol, response: &Response<Bytes>, wanted: &ExpectedError<'_>, what: &str) {
+    let (status, code, shape, text) = error_parts(protocol, response);
     let shape = shape.strip_prefix("com.amazon.coral.service#");
-    let is_shape = speaks != Speaks::Json || shape == Some(wanted.2);
+    let is_shape = protocol != Protocol::Json || shape == Some(wanted.2);
     assert!(is_shape, "{what}: {shape:?}");
     assert_eq!((status, &*code), (wanted.0, wanted.1), "{what}: {text}");
     assert_eq!(text, wanted.3, "{what}");
 }
 
 /// A valid request with a known access key, after this change.
-fn refused(speaks: Speaks, change: impl Fn(&mut Request<Bytes>)) -> Response<Bytes> {
-    let mut request = request(speaks, "ListQueues", &[]);
-    let service = if speaks == Speaks::OfTopics {
+fn refused(protocol: Protocol, change: impl Fn(&mut Request<Bytes>)) -> Response<Bytes> {
+    let mut request = request(protocol, "ListQueues", &[]);
+    let service = if protocol == Protocol::Sns {
         "sns"
     } else {
         "sqs"
@@ -124,10 +124,10 @@ fn set(request: &mut Request<Bytes>, name: &'static str, value: &str) {
 
 /// Replaces a part of the `Authorization` header.
 fn say(request: &mut Request<Bytes>, what: &str, instead: &str) {
-    let said = request.headers()["authorization"].to_str().expect("text");
-    assert!(said.contains(what), "{said}");
-    let said = said.replacen(what, instead, 1);
-    set(request, "authorization", &said);
+    let authorization = request.headers()["authorization"].to_str().expect("text");
+    assert!(authorization.contains(what), "{authorization}");
+    let authorization = authorization.replacen(what, instead, 1);
+    set(request, "authorization", &authorization);
 }
 
 /// A change of a valid request, and the resulting error.
@@ -242,16 +242,16 @@ const SIGNATURES: [Row; 9] = [
 
 #[test]
 fn errors_for_invalid_signatures_match_aws() {
-    for speaks in [Speaks::Json, Speaks::Query, Speaks::OfTopics] {
+    for protocol in [Protocol::Json, Protocol::Query, Protocol::Sns] {
         for (what, change, (status, code, shape, text)) in SIGNATURES {
             let wanted = (status, code, shape, text.to_owned());
-            check(speaks, &refused(speaks, change), &wanted, what);
+            check(protocol, &refused(protocol, change), &wanted, what);
         }
         // With another secret, or changed in transit: the error then includes the string to sign.
-        let mismatch = refused(speaks, |request| set(request, "host", "proxy"));
-        let (status, code, shape, text) = told(speaks, &mismatch);
+        let mismatch = refused(protocol, |request| set(request, "host", "proxy"));
+        let (status, code, shape, text) = error_parts(protocol, &mismatch);
         assert_eq!((status, &*code), (403, "SignatureDoesNotMatch"));
-        assert!(speaks != Speaks::Json || shape.ends_with("#InvalidSignatureException"));
+        assert!(protocol != Protocol::Json || shape.ends_with("#InvalidSignatureException"));
         let first = "The request signature we calculated does not match the signature you provided. Check your AWS \
                      Secret Access Key and signing method. Consult the service documentation for details.";
         assert_eq!(text.lines().next(), Some(first));
@@ -319,12 +319,12 @@ fn ask(state: &mut State, request: &Request<Bytes>, who: Identity) -> Response<B
 fn errors_for_missing_permissions_match_aws() {
     let owner = || identity(OWNER, "owner");
     let shut = r#"{"Statement":{"Effect":"Deny","Principal":"*","Action":"sqs:SendMessage"}}"#;
-    for speaks in [Speaks::Json, Speaks::Query] {
+    for protocol in [Protocol::Json, Protocol::Query] {
         let mut state = state();
-        let create = request(speaks, "CreateQueue", &[("QueueName", "orders")]);
+        let create = request(protocol, "CreateQueue", &[("QueueName", "orders")]);
         assert_eq!(ask(&mut state, &create, owner()).status(), 200);
         let send = [("QueueUrl", QUEUE), ("MessageBody", "m")];
-        let send = request(speaks, "SendMessage", &send);
+        let send = request(protocol, "SendMessage", &send);
         let denied = |text: &str| {
             (
                 403,
@@ -335,17 +335,17 @@ fn errors_for_missing_permissions_match_aws() {
         };
         let error = ask(&mut state, &send, Identity::Anonymous);
         let wanted = denied("Access to the resource http://localhost:9324/ is denied.");
-        check(speaks, &error, &wanted, "nobody has signed");
+        check(protocol, &error, &wanted, "nobody has signed");
         let other = ask(&mut state, &send, identity(OTHER, "shop"));
         let wanted = denied(
             "User: arn:aws:iam::222222222222:user/shop is not authorized to perform: sqs:sendmessage on resource: \
              arn:aws:sqs:us-east-1:111111111111:orders because no resource-based policy allows the sqs:sendmessage \
              action",
         );
-        check(speaks, &other, &wanted, "no policy allows it");
+        check(protocol, &other, &wanted, "no policy allows it");
 
         let json = request(
-            Speaks::Json,
+            Protocol::Json,
             "SetQueueAttributes",
             &[("QueueUrl", QUEUE), ("Attributes", "")],
         );
@@ -357,26 +357,31 @@ fn errors_for_missing_permissions_match_aws() {
             "User: arn:aws:iam::111111111111:user/owner is not authorized to perform: sqs:sendmessage on resource: \
              arn:aws:sqs:us-east-1:111111111111:orders with an explicit deny in a resource-based policy",
         );
-        check(speaks, &ask(&mut state, &send, owner()), &wanted, "denied");
+        check(
+            protocol,
+            &ask(&mut state, &send, owner()),
+            &wanted,
+            "denied",
+        );
     }
     let mut state = state();
-    let create = request(Speaks::OfTopics, "CreateTopic", &[("Name", "orders")]);
+    let create = request(Protocol::Sns, "CreateTopic", &[("Name", "orders")]);
     assert_eq!(ask(&mut state, &create, owner()).status(), 200);
     let topic = "arn:aws:sns:us-east-1:111111111111:orders";
     let publish = request(
-        Speaks::OfTopics,
+        Protocol::Sns,
         "Publish",
         &[("TopicArn", topic), ("Message", "m")],
     );
     let error = ask(&mut state, &publish, Identity::Anonymous);
     let text = "Request is missing Authentication Token".to_owned();
     let wanted = (403, "MissingAuthenticationToken", "", text);
-    check(Speaks::OfTopics, &error, &wanted, "nobody has signed");
+    check(Protocol::Sns, &error, &wanted, "nobody has signed");
     let other = ask(&mut state, &publish, identity(OTHER, "shop"));
     let text = format!(
         "User: arn:aws:iam::222222222222:user/shop is not authorized to perform: SNS:Publish on resource: {topic} \
          because no resource-based policy allows the SNS:Publish action"
     );
     let wanted = (403, "AuthorizationError", "", text);
-    check(Speaks::OfTopics, &other, &wanted, "no policy allows it");
+    check(Protocol::Sns, &other, &wanted, "no policy allows it");
 }

@@ -4,9 +4,9 @@ use super::*;
 use crate::fault_injection::fault::Effect;
 
 /// Nodes 1, 2, ... in zones a, b, c, a, b.
-fn cluster(count: usize, leader: Option<u64>) -> Picture {
+fn cluster(count: usize, leader: Option<u64>) -> ClusterView {
     let zones = ["a", "b", "c"].into_iter().cycle();
-    Picture::of_zones(zones.take(count), leader)
+    ClusterView::of_zones(zones.take(count), leader)
 }
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ fn both_ways(one: &[u64], other: &[u64]) -> Vec<Effect> {
     cut(&pairs)
 }
 
-fn told(after: &Picture) -> (Leadership, String) {
+fn predicted(after: &ClusterView) -> (Leadership, String) {
     let prediction = predict(after, &[], TIMEOUT, None);
     (prediction.leadership, prediction.says.join(" "))
 }
@@ -41,7 +41,7 @@ fn changes(candidates: &[u64]) -> Leadership {
 #[test]
 fn a_leader_in_the_minority_is_replaced_and_its_zone_is_served_elsewhere() {
     let after = cluster(3, Some(1)).with_effects(&both_ways(&[1], &[2, 3]));
-    let (leadership, says) = told(&after);
+    let (leadership, says) = predicted(&after);
     assert_eq!(leadership, changes(&[2, 3]));
     assert_eq!(
         says,
@@ -56,7 +56,7 @@ fn a_leader_in_the_minority_is_replaced_and_its_zone_is_served_elsewhere() {
 #[test]
 fn the_loss_of_a_follower_only_reduces_the_margin() {
     let after = cluster(3, Some(1)).with_state(&[2], ProcessState::Down);
-    let (leadership, says) = told(&after);
+    let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
     assert!(
         says.starts_with(
@@ -65,7 +65,7 @@ fn the_loss_of_a_follower_only_reduces_the_margin() {
     );
     assert!(says.contains("Clients of zone b are not served there, for n2 is down"));
     let after = cluster(5, Some(1)).with_state(&[2], ProcessState::Paused);
-    let (_, says) = told(&after);
+    let (_, says) = predicted(&after);
     assert!(!says.contains("spared"), "{says}");
     assert!(says.contains("served through n1, n4, n5, n3"), "{says}");
 }
@@ -84,13 +84,13 @@ fn without_a_majority_there_is_no_leader_and_nothing_is_lost() {
     let soon = predict(&after, &[], TIMEOUT, Some(Duration::from_secs(3)));
     assert!(soon.says[0].contains("Writes wait until that ends, in 3 s;"));
     let two_dead = cluster(3, Some(1)).with_state(&[1, 3], ProcessState::Down);
-    assert_eq!(told(&two_dead).0, Leadership::Nobody);
+    assert_eq!(predicted(&two_dead).0, Leadership::Nobody);
 }
 
 #[test]
 fn a_link_between_leader_and_follower_leaves_the_follower_without_a_leader() {
     let after = cluster(3, Some(1)).with_effects(&cut(&[(1, 3)]));
-    let (leadership, says) = told(&after);
+    let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
     assert!(
         says.contains("2 of 3 voters (nodes whose votes count) stay connected"),
@@ -108,7 +108,7 @@ fn a_link_between_leader_and_follower_leaves_the_follower_without_a_leader() {
 #[test]
 fn a_leader_that_receives_nothing_is_replaced_late() {
     let after = cluster(3, Some(1)).with_effects(&cut(&[(2, 1), (3, 1)]));
-    let (leadership, says) = told(&after);
+    let (leadership, says) = predicted(&after);
     assert_eq!(leadership, changes(&[2, 3]));
     assert!(says.contains("may take 4 s"), "{says}");
 }
@@ -123,7 +123,7 @@ fn an_election_takes_longer_if_votes_are_slow() {
         },
     };
     let slow = cluster(3, Some(1)).with_effects(&[disk(1), disk(2), disk(3)]);
-    let says = told(&slow.with_state(&[1], ProcessState::Down)).1;
+    let says = predicted(&slow.with_state(&[1], ProcessState::Down)).1;
     assert!(says.contains("in some seconds"), "{says}");
 }
 
@@ -138,9 +138,9 @@ fn a_write_is_as_slow_as_the_fastest_majority() {
         },
     };
     let one = cluster(3, Some(1)).with_effects(&[slow(1, 2), slow(2, 1)]);
-    assert!(told(&one).1.contains("as fast as before"));
+    assert!(predicted(&one).1.contains("as fast as before"));
     let both = one.with_effects(&[slow(1, 3), slow(3, 1)]);
-    let says = told(&both).1;
+    let says = predicted(&both).1;
     assert!(says.contains("about 700 ms longer"), "{says}");
     assert!(
         says.contains("takes no writes until its links are faster"),
@@ -158,9 +158,9 @@ fn a_write_is_as_slow_as_the_fastest_majority() {
         },
     };
     let one = cluster(3, Some(1)).with_effects(&[disk(2)]);
-    assert!(told(&one).1.contains("as fast as before"));
+    assert!(predicted(&one).1.contains("as fast as before"));
     let two = one.with_effects(&[disk(3)]);
-    let says = told(&two).1;
+    let says = predicted(&two).1;
     assert!(says.contains("about 500 ms longer"), "{says}");
     assert!(!says.contains("heartbeats"), "{says}");
 }
@@ -179,16 +179,16 @@ fn an_election_is_possible_if_too_few_voters_hear_the_leader_in_time() {
     let three = cluster(3, Some(1));
     // n3 still gets heartbeats, and votes for no other node.
     let one = three.with_effects(&[slow(1, 2, 400, 0.0)]);
-    assert_eq!(told(&one).0, Leadership::Stays { leader: 1 });
+    assert_eq!(predicted(&one).0, Leadership::Stays { leader: 1 });
     let may_change = Leadership::MayChange {
         candidates: vec![1, 2, 3],
     };
     for (latency, loss) in [(400, 0.0), (0, 0.3)] {
         let both = three.with_effects(&[slow(1, 2, latency, loss), slow(1, 3, latency, loss)]);
-        assert_eq!(told(&both).0, may_change);
+        assert_eq!(predicted(&both).0, may_change);
     }
     let hardly = three.with_effects(&[slow(1, 2, 100, 0.05), slow(1, 3, 100, 0.05)]);
-    assert_eq!(told(&hardly).0, Leadership::Stays { leader: 1 });
+    assert_eq!(predicted(&hardly).0, Leadership::Stays { leader: 1 });
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn clients_of_an_unreachable_node_are_served_elsewhere_and_its_vote_stays() {
         node: 1,
         rule: held,
     }]);
-    let (leadership, says) = told(&after);
+    let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
     assert!(
         says.contains("zone a are not served there, for n1 and its clients do not hear each other; n2 or n3 would serve them"),
@@ -229,15 +229,15 @@ fn a_leader_with_a_full_disk_hands_over_unless_too_few_voters_have_space() {
         },
     };
     let three = cluster(3, Some(1));
-    let (leadership, says) = told(&three.with_effects(&[full(1)]));
+    let (leadership, says) = predicted(&three.with_effects(&[full(1)]));
     assert_eq!(leadership, changes(&[2, 3]));
     assert!(says.contains("when the leader has handed over"), "{says}");
     assert!(says.contains("sends are accepted"), "{says}");
-    let (leadership, says) = told(&three.with_effects(&[full(2)]));
+    let (leadership, says) = predicted(&three.with_effects(&[full(2)]));
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
     assert!(says.contains("sends are accepted"), "{says}");
     for both in [[1, 2], [2, 3]] {
-        let (leadership, says) = told(&three.with_effects(&both.map(full)));
+        let (leadership, says) = predicted(&three.with_effects(&both.map(full)));
         assert_eq!(leadership, Leadership::Stays { leader: 1 });
         assert!(
             says.contains("sends are refused within two seconds"),

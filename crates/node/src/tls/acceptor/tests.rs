@@ -87,9 +87,9 @@ async fn the_first_byte_distinguishes_tls_from_plain_http() {
     let (mut plain, accepted) = connect(&port);
     plain.write_all(b"GET /").await.expect("written");
     let (mut heard, transport) = accepted.await.expect("a client");
-    let mut said = [0; 5];
-    heard.read_exact(&mut said).await.expect("all of it");
-    assert_eq!((&said, transport), (b"GET /", Transport::Plain));
+    let mut received = [0; 5];
+    heard.read_exact(&mut received).await.expect("all of it");
+    assert_eq!((&received, transport), (b"GET /", Transport::Plain));
 
     let (client, accepted) = connect(&port);
     let (greeted, accepted) = tokio::join!(greet(client, &authority, "localhost"), accepted);
@@ -99,8 +99,8 @@ async fn the_first_byte_distinguishes_tls_from_plain_http() {
         .write_all(b"GET /")
         .await
         .expect("written");
-    heard.read_exact(&mut said).await.expect("all of it");
-    assert_eq!((&said, transport), (b"GET /", Transport::Tls));
+    heard.read_exact(&mut received).await.expect("all of it");
+    assert_eq!((&received, transport), (b"GET /", Transport::Tls));
 }
 
 #[tokio::test(start_paused = true)]

@@ -48,17 +48,17 @@ mod tests {
             reserve_bytes: 64 << 20,
             is_full: true,
         });
-        let told = status.disk_advice().join(" ");
+        let message = status.disk_advice().join(" ");
         let named = "The disk of n2 is full: 9 MiB are left, and 64 MiB are reserved";
         assert!(
-            told.starts_with(named) && told.contains("accepted"),
-            "{told}"
+            message.starts_with(named) && message.contains("accepted"),
+            "{message}"
         );
         status.nodes[0].refuses_sends = Some(true);
-        let told = status.disk_advice().join(" ");
+        let message = status.disk_advice().join(" ");
         assert!(
-            told.contains("Sends are rejected until there is space"),
-            "{told}"
+            message.contains("Sends are rejected until there is space"),
+            "{message}"
         );
     }
 }

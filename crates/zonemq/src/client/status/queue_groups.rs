@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use zonemq_node::prediction::{GroupPicture, names};
+use zonemq_node::prediction::{GroupView, names};
 use zonemq_node::responses::QueueGroup;
 
 /// What is happening to the group, and why.
@@ -36,8 +36,8 @@ pub(crate) fn members(group: &QueueGroup) -> Vec<u64> {
     }
 }
 
-pub(crate) fn picture(group: &QueueGroup) -> GroupPicture {
-    GroupPicture {
+pub(crate) fn cluster_view(group: &QueueGroup) -> GroupView {
+    GroupView {
         group: group.group,
         leader: group.leader,
         voters: members(group),

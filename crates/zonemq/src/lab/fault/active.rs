@@ -29,10 +29,10 @@ struct Line {
 pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failure> {
     let target = TargetCluster::of(cluster).await?;
     let state = target.state().await?;
-    let told = state.active.into_values().map(|active| Line {
+    let injected = state.active.into_values().map(|active| Line {
         number: active.fault.number,
         fault: active.fault.words,
-        nodes: active.told,
+        nodes: active.nodes,
         left_millis: active.fault.left_millis,
     });
     let stopped = target.stopped().into_iter();
@@ -44,7 +44,7 @@ pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failur
         fault: stopped.words,
         nodes: stopped.nodes,
     });
-    let mut faults: Vec<Line> = told.chain(stopped).collect();
+    let mut faults: Vec<Line> = injected.chain(stopped).collect();
     faults.sort_by_key(|line| line.number);
     if json {
         let text = serde_json::to_string_pretty(&Listed { faults }).map_err(anyhow::Error::from)?;

@@ -123,7 +123,7 @@ pub(crate) enum FaultCommand {
     Restart {
         target: Target,
         #[command(flatten)]
-        about: About,
+        about: GroupArgs,
         #[command(flatten)]
         flags: ChangeFlags,
     },
@@ -159,14 +159,14 @@ pub(crate) struct FaultOptions {
     #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
     pub(crate) lasts: Option<DurationArg>,
     #[command(flatten)]
-    pub(crate) about: About,
+    pub(crate) about: GroupArgs,
     #[command(flatten)]
     pub(crate) flags: ChangeFlags,
 }
 
 /// The Raft group that a command is about. By default, it is the cluster's own.
 #[derive(Args, Clone, Debug, Default)]
-pub(crate) struct About {
+pub(crate) struct GroupArgs {
     /// In a cluster with queue groups: roles such as `leader`, and the prediction, are about the group of this queue
     #[arg(long, value_name = "NAME", value_parser = queue_name)]
     pub(crate) queue: Option<String>,

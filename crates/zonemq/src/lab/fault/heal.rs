@@ -158,9 +158,9 @@ async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
         }
         stopped_nodes::change(folder, |record| record.stopped.clear()).await?;
         // In parallel: a node that is slow to start may need the running ones without their faults.
-        let (restarted, mended) =
+        let (restarted, undone) =
             tokio::join!(processes.start_dead(nodes, &[]), undo_all_faults(target));
-        mended?;
+        undone?;
         restarted?
     } else {
         // Nodes that reject these requests would keep their faults.

@@ -17,7 +17,9 @@ use serde::Serialize;
 use zonemq_node::Fault;
 use zonemq_node::prediction::{Prediction, describe_groups, names, predict};
 
-pub(crate) use self::args::{About, ChangeFlags, FaultArgs, FaultCommand, FaultOptions, Slowdown};
+pub(crate) use self::args::{
+    ChangeFlags, FaultArgs, FaultCommand, FaultOptions, GroupArgs, Slowdown,
+};
 pub(crate) use self::heal::{heal_quietly, undo_quietly};
 use self::observe::{Observation, Watch};
 use self::plan::{Action, Plan, plan};
@@ -64,7 +66,7 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
             ..
         } => change(&args.command, about, flags).await,
         FaultCommand::Resume { ref flags, .. } => {
-            change(&args.command, &About::default(), flags).await
+            change(&args.command, &GroupArgs::default(), flags).await
         }
     }
 }
@@ -79,7 +81,8 @@ struct ChangeOutput<'t> {
     #[serde(skip)]
     lasts: Option<DurationArg>,
     /// Nodes that did not respond, and do not have the fault.
-    untold: Vec<u64>,
+    #[serde(rename = "untold")]
+    unreached: Vec<u64>,
     prediction: &'t Prediction,
     observation: Option<Observation>,
 }
@@ -88,7 +91,7 @@ struct ChangeOutput<'t> {
 #[derive(Debug, Default)]
 struct Outcome {
     number: Option<u64>,
-    untold: Vec<u64>,
+    unreached: Vec<u64>,
 }
 
 /// A fault that was injected.
@@ -108,7 +111,7 @@ pub(crate) async fn inject(
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
-    let (before, plan) = planned(&target, command, &About::default()).await?;
+    let (before, plan) = planned(&target, command, &GroupArgs::default()).await?;
     let outcome = act(&target, &before, &plan).await?;
     Ok(InjectedFault {
         number: outcome.number,
@@ -121,23 +124,25 @@ pub(crate) async fn inject(
 pub(crate) async fn active(data: &DataArgs) -> Result<Vec<String>, Failure> {
     let target = TargetCluster::local(data)?;
     let state = target.state().await?;
-    let told = state.active.into_values().map(|active| active.fault.words);
+    let injected = state.active.into_values().map(|active| active.fault.words);
     let stopped = target.stopped().into_iter();
-    Ok(told.chain(stopped.map(|stopped| stopped.words)).collect())
+    Ok(injected
+        .chain(stopped.map(|stopped| stopped.words))
+        .collect())
 }
 
 /// Reads the state of the cluster, and plans the command for it.
 async fn planned(
     target: &TargetCluster,
     command: &FaultCommand,
-    about: &About,
+    about: &GroupArgs,
 ) -> Result<(ClusterState, Plan), Failure> {
     let group = match &about.queue {
         Some(queue) => target.group_of(queue).await?,
         None => 0,
     };
     let before = target.state().await?.about(group);
-    let plan = plan(command, &before.picture)?;
+    let plan = plan(command, &before.cluster_view)?;
     if !matches!(plan.action, Action::Resume(_) | Action::Restart(_)) {
         before.allows_faults()?;
     }
@@ -145,17 +150,21 @@ async fn planned(
 }
 
 /// Predicts the effect, injects the fault, and watches what happens.
-async fn change(command: &FaultCommand, about: &About, flags: &ChangeFlags) -> Result<(), Failure> {
+async fn change(
+    command: &FaultCommand,
+    about: &GroupArgs,
+    flags: &ChangeFlags,
+) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
     let (before, plan) = planned(&target, command, about).await?;
-    let after = plan.action.after(&before.picture);
+    let after = plan.action.after(&before.cluster_view);
     let lasts = plan.lasts.map(|lasts| lasts.0);
     let restarted = plan.action.restarted();
     let mut prediction = predict(&after, restarted, target.request_timeout(), lasts);
     let groups: Vec<_> = before
         .queue_groups
         .iter()
-        .map(queue_groups::picture)
+        .map(queue_groups::cluster_view)
         .collect();
     prediction
         .says
@@ -174,20 +183,20 @@ async fn change(command: &FaultCommand, about: &About, flags: &ChangeFlags) -> R
         let (done, observation) = watched.await?;
         (done, Some(observation))
     };
-    let told = ChangeOutput {
+    let output = ChangeOutput {
         fault: &plan.words,
         number: done.number,
         for_millis: plan.lasts.map(plan::millis),
         lasts: plan.lasts,
-        untold: done.untold,
+        unreached: done.unreached,
         prediction: &prediction,
         observation,
     };
     if flags.json {
-        let text = serde_json::to_string_pretty(&told).map_err(anyhow::Error::from)?;
+        let text = serde_json::to_string_pretty(&output).map_err(anyhow::Error::from)?;
         print_line!("{text}");
     } else {
-        print_done(&told, flags);
+        print_done(&output, flags);
     }
     Ok(())
 }
@@ -200,13 +209,13 @@ fn print_expected(words: &str, prediction: &Prediction) {
     }
 }
 
-fn print_done(told: &ChangeOutput<'_>, flags: &ChangeFlags) {
+fn print_done(output: &ChangeOutput<'_>, flags: &ChangeFlags) {
     if flags.dry_run {
         print_line!("No fault was injected.");
         return;
     }
-    if let Some(number) = told.number {
-        let lasts = told.lasts.map(|lasts| format!(" for {lasts}"));
+    if let Some(number) = output.number {
+        let lasts = output.lasts.map(|lasts| format!(" for {lasts}"));
         let done = format!(
             "fault {number}{}; `zonemq fault undo {number}` undoes it, `zonemq fault heal` undoes all.",
             lasts.unwrap_or_default()
@@ -215,14 +224,14 @@ fn print_done(told: &ChangeOutput<'_>, flags: &ChangeFlags) {
     } else {
         print_line!("Done.");
     }
-    if !told.untold.is_empty() {
-        let untold = format!(
+    if !output.unreached.is_empty() {
+        let unreached = format!(
             "{} did not respond; `zonemq fault resume` or `restart` applies the fault there, too.",
-            names(&told.untold)
+            names(&output.unreached)
         );
-        print_line!("{}", labelled("", &untold));
+        print_line!("{}", labelled("", &unreached));
     }
-    if let Some(observation) = &told.observation {
+    if let Some(observation) = &output.observation {
         print_line!("{}", labelled("Seen:", &observation.description()));
     }
 }
@@ -243,12 +252,12 @@ async fn act(
                 effects: effects.clone(),
                 left_millis: plan.lasts.map(plan::millis),
             };
-            let mut untold = target.tell(&fault, &running).await?;
-            untold.extend(before.picture.ids().filter(|id| !running.contains(id)));
-            untold.sort_unstable();
+            let mut unreached = target.inject(&fault, &running).await?;
+            unreached.extend(before.cluster_view.ids().filter(|id| !running.contains(id)));
+            unreached.sort_unstable();
             Ok(Outcome {
                 number: Some(number),
-                untold,
+                unreached,
             })
         }
         Action::Pause(ids) => stop(target, before, plan, StopKind::Paused, ids).await,
@@ -304,6 +313,6 @@ async fn stop(
     }
     Ok(Outcome {
         number: Some(number),
-        untold: Vec::new(),
+        unreached: Vec::new(),
     })
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use tokio::task::JoinSet;
-use zonemq_node::prediction::{Leadership, Picture};
+use zonemq_node::prediction::{ClusterView, Leadership};
 use zonemq_node::responses::Status;
 
 use super::target_cluster::{ClusterState, TargetCluster};
@@ -18,7 +18,7 @@ const FRESH: Duration = Duration::from_millis(250);
 /// A leader that has led for this time is stable.
 const SETTLED: Duration = Duration::from_millis(700);
 /// Several election timeouts.
-const NOBODY_CAME: Duration = Duration::from_millis(1500);
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Silent connections are closed after 3 s, which causes an election.
 const MAX_DURATION: Duration = Duration::from_secs(7);
 
@@ -92,12 +92,13 @@ impl Watch {
     }
 
     /// The current leader: the one in the latest term that reaches a majority. Some nodes cannot lead during the fault.
-    fn current_leader(&self, during: Option<&Picture>) -> Leader {
+    fn current_leader(&self, during: Option<&ClusterView>) -> Leader {
         let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         let leads = answers
             .iter()
             .filter(|(id, (asked, _))| {
-                asked.elapsed() < FRESH && during.is_none_or(|picture| picture.can_lead(**id))
+                asked.elapsed() < FRESH
+                    && during.is_none_or(|cluster_view| cluster_view.can_lead(**id))
             })
             .filter_map(|(id, (_, term))| Some(((*term)?, *id)));
         let (term, leader) = leads.max().unzip();
@@ -109,7 +110,7 @@ impl Watch {
     pub(super) async fn watch_during<T>(
         self,
         before: &ClusterState,
-        after: &Picture,
+        after: &ClusterView,
         expected: &Leadership,
         lasts: Option<Duration>,
         acting: impl Future<Output = Result<T, crate::failure::Failure>>,
@@ -119,12 +120,12 @@ impl Watch {
         let mut acted = None;
         let mut leaderless = Duration::ZERO;
         let first = Leader {
-            leader: before.picture.leader,
+            leader: before.cluster_view.leader,
             term: before.term,
         };
         let mut now = first;
         let mut since = self.began;
-        let mut last_look = self.began;
+        let mut last_poll = self.began;
         loop {
             tokio::select! {
                 result = &mut acting, if acted.is_none() => {
@@ -137,24 +138,24 @@ impl Watch {
             let is_over = acted
                 .is_some_and(|acted: Instant| lasts.is_some_and(|lasts| acted.elapsed() > lasts));
             let led = self.current_leader((!is_over).then_some(after));
-            let looked = Instant::now();
+            let polled = Instant::now();
             if now.leader.is_none() {
-                leaderless += looked - last_look;
+                leaderless += polled - last_poll;
             }
-            last_look = looked;
+            last_poll = polled;
             if led != now {
                 now = led;
-                since = looked;
+                since = polled;
             }
             let Some(acted) = acted else { continue };
-            let steady = looked - since.max(acted);
+            let steady = polled - since.max(acted);
             // A leader notices its full disk after a moment, and hands leadership over.
             let is_to_go = |leader: u64| matches!(expected, Leadership::Changes { candidates } if !candidates.contains(&leader));
             let is_clear = match now.leader {
                 Some(leader) => steady > SETTLED && (is_over || !is_to_go(leader)),
-                None => steady > NOBODY_CAME && *expected == Leadership::Nobody,
+                None => steady > ELECTION_TIMEOUT && *expected == Leadership::Nobody,
             };
-            if is_clear || looked - acted > MAX_DURATION {
+            if is_clear || polled - acted > MAX_DURATION {
                 break;
             }
         }
@@ -200,7 +201,7 @@ impl Observation {
             (Some(_), millis) => format!("; nobody led for {}", seconds(millis)),
             (None, millis) => format!("; nobody has led for {}", seconds(millis)),
         };
-        let told = if self.before.leader.is_none() && self.after.leader.is_none() {
+        let outcome = if self.before.leader.is_none() && self.after.leader.is_none() {
             format!("nobody led before, and nobody does now{gap}.")
         } else if self.before == self.after {
             format!("{}, and still does{gap}.", led(self.before, "led"))
@@ -215,6 +216,6 @@ impl Observation {
         } else {
             "Not as expected: something else is at work, such as another fault."
         };
-        format!("{told} {judged}")
+        format!("{outcome} {judged}")
     }
 }

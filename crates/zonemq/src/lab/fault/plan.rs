@@ -1,7 +1,7 @@
 //! Plans a fault: which nodes a command means, and what happens to them.
 
 use zonemq_node::Effect;
-use zonemq_node::prediction::{Picture, ProcessState, names};
+use zonemq_node::prediction::{ClusterView, ProcessState, names};
 use zonemq_scenario::{Member, Members, Target};
 use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
 
@@ -33,7 +33,7 @@ pub(super) enum Action {
 
 impl Action {
     /// The state of the cluster afterwards.
-    pub(super) fn after(&self, before: &Picture) -> Picture {
+    pub(super) fn after(&self, before: &ClusterView) -> ClusterView {
         match self {
             Action::Inject(effects) => before.with_effects(effects),
             Action::Pause(nodes) => before.with_state(nodes, ProcessState::Paused),
@@ -75,8 +75,8 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
 }
 
 /// Plans a command that changes the cluster, according to its current state.
-pub(super) fn plan(command: &FaultCommand, picture: &Picture) -> Result<Plan, Failure> {
-    let members = &members(picture);
+pub(super) fn plan(command: &FaultCommand, cluster_view: &ClusterView) -> Result<Plan, Failure> {
+    let members = &members(cluster_view);
     let (words, action, lasts) = match command {
         FaultCommand::Pause { target, options } => {
             let nodes = target.resolve(members)?;
@@ -123,16 +123,16 @@ pub(super) fn plan(command: &FaultCommand, picture: &Picture) -> Result<Plan, Fa
 }
 
 /// The cluster in the form that targets are resolved in.
-pub(super) fn members(picture: &Picture) -> Members {
-    let nodes = picture.nodes.iter().map(|node| Member {
+pub(super) fn members(cluster_view: &ClusterView) -> Members {
+    let nodes = cluster_view.nodes.iter().map(|node| Member {
         id: node.id,
         zone: node.zone.clone(),
-        runs: picture.runs(node.id),
+        runs: cluster_view.runs(node.id),
     });
-    let without_vote = picture.nodes.iter().filter(|node| !node.votes);
+    let without_vote = cluster_view.nodes.iter().filter(|node| !node.votes);
     Members {
         nodes: nodes.collect(),
-        leader: picture.leader,
+        leader: cluster_view.leader,
         without_vote: without_vote.map(|node| node.id).collect(),
     }
 }

@@ -82,14 +82,14 @@ impl fmt::Display for Sides {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_node::prediction::Picture;
+    use zonemq_node::prediction::ClusterView;
 
     use super::super::plan::members;
     use super::*;
 
     #[test]
     fn sides_are_zones_or_nodes_and_a_node_is_on_one() {
-        let five = Picture::of_zones(["a", "b", "c", "a", "b"], Some(2));
+        let five = ClusterView::of_zones(["a", "b", "c", "a", "b"], Some(2));
         let sides = |text: &str| {
             let sides: Sides = text.parse().expect("well formed");
             sides.resolve(&members(&five))

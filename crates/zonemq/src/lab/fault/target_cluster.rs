@@ -7,7 +7,7 @@ use ::http::{Method, StatusCode};
 use anyhow::anyhow;
 use serde::Deserialize;
 use tokio::task::JoinSet;
-use zonemq_node::prediction::{Picture, PictureNode, ProcessState, names};
+use zonemq_node::prediction::{ClusterView, ClusterViewNode, ProcessState, names};
 use zonemq_node::responses::QueueGroup;
 use zonemq_node::{Effect, Fault};
 
@@ -37,7 +37,7 @@ pub(super) enum TargetCluster {
 /// The state of the cluster at one moment.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterState {
-    pub(super) picture: Picture,
+    pub(super) cluster_view: ClusterView,
     /// The Raft group whose voters, leader and term are shown.
     pub(super) group: u32,
     pub(super) term: Option<u64>,
@@ -52,7 +52,7 @@ pub(super) struct ClusterState {
 #[derive(Clone, Debug)]
 pub(super) struct ActiveFault {
     pub(super) fault: Fault,
-    pub(super) told: Vec<u64>,
+    pub(super) nodes: Vec<u64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -165,9 +165,9 @@ impl TargetCluster {
                     for fault in faults {
                         let known = active.entry(fault.number).or_insert_with(|| ActiveFault {
                             fault,
-                            told: Vec::new(),
+                            nodes: Vec::new(),
                         });
-                        known.told.push(id);
+                        known.nodes.push(id);
                     }
                 }
                 Err(NotApplied::Refused(sentence)) => refusal = Some(format!("n{id}: {sentence}")),
@@ -175,7 +175,7 @@ impl TargetCluster {
             }
         }
         let leader = status.leader();
-        let nodes = status.nodes.iter().map(|node| PictureNode {
+        let nodes = status.nodes.iter().map(|node| ClusterViewNode {
             id: node.id,
             zone: node.zone.clone(),
             state: match (node.alive, &node.role) {
@@ -189,7 +189,7 @@ impl TargetCluster {
         Ok(ClusterState {
             group: 0,
             term: led.and_then(|node| node.term),
-            picture: Picture {
+            cluster_view: ClusterView {
                 nodes: nodes.collect(),
                 leader,
                 effects: effects(&active),
@@ -224,7 +224,7 @@ impl TargetCluster {
 
     /// Sends a fault to nodes in parallel. Returns those that did not respond. If one rejects the fault, it is undone
     /// everywhere.
-    pub(super) async fn tell(&self, fault: &Fault, ids: &[u64]) -> Result<Vec<u64>, Failure> {
+    pub(super) async fn inject(&self, fault: &Fault, ids: &[u64]) -> Result<Vec<u64>, Failure> {
         let json = serde_json::to_string(fault).map_err(anyhow::Error::from)?;
         let done = self.on_each_node(ids, Method::POST, FAULTS, &json).await?;
         if let Some((id, sentence)) = done.iter().find_map(|(id, done)| match done {
@@ -290,18 +290,18 @@ impl TargetCluster {
         let state = self.state().await?;
         let present = |id: &u64| !away.contains(id);
         let somebody_was_there = state
-            .picture
+            .cluster_view
             .ids()
-            .any(|id| present(&id) && state.picture.runs(id));
+            .any(|id| present(&id) && state.cluster_view.runs(id));
         for (number, active) in &state.active {
             let lack: Vec<u64> = away
                 .iter()
                 .copied()
-                .filter(|id| !active.told.contains(id))
+                .filter(|id| !active.nodes.contains(id))
                 .collect();
-            if active.told.iter().any(present) {
+            if active.nodes.iter().any(present) {
                 if !lack.is_empty() {
-                    self.tell(&active.fault, &lack).await?;
+                    self.inject(&active.fault, &lack).await?;
                 }
             } else if somebody_was_there {
                 // It was undone while they were away.
@@ -316,7 +316,8 @@ impl ClusterState {
     /// The same for a queue group. Group 0 is the cluster's own, and changes nothing.
     pub(super) fn about(mut self, group: u32) -> ClusterState {
         if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
-            self.picture = status::queue_groups::picture(found).seen_in(&self.picture);
+            self.cluster_view =
+                status::queue_groups::cluster_view(found).seen_in(&self.cluster_view);
             (self.group, self.term) = (group, found.leader.map(|_| found.term));
         }
         self
@@ -332,8 +333,11 @@ impl ClusterState {
 
     /// The nodes that respond.
     pub(super) fn running(&self) -> Result<Vec<u64>, Failure> {
-        let picture = &self.picture;
-        let running: Vec<u64> = picture.ids().filter(|id| picture.runs(*id)).collect();
+        let cluster_view = &self.cluster_view;
+        let running: Vec<u64> = cluster_view
+            .ids()
+            .filter(|id| cluster_view.runs(*id))
+            .collect();
         if running.is_empty() {
             return Err(anyhow!(
                 "no node responds; `zonemq fault heal` resumes and restarts all nodes"

@@ -1,12 +1,12 @@
 //! `zonemq learn`: lessons in the terminal, on the learner's own cluster.
 //!
 //! A [`Lesson`] is data: what to read, what to do, what must come of it, and why. The learner presses
-//! Enter to have each step done ([`acts`]), or does it in another terminal; then the lesson looks at the
+//! Enter to have each step done ([`actions`]), or does it in another terminal; then the lesson looks at the
 //! cluster, and says what it saw.
 
-mod acts;
+mod actions;
 mod args;
-mod classroom;
+mod runner;
 
 use std::io::{self, BufRead, IsTerminal};
 use std::path::Path;
@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use zonemq_lessons::{COURSE, Lesson, Step};
 
 pub(crate) use self::args::LearnArgs;
-use self::classroom::Classroom;
+use self::runner::LessonRunner;
 use crate::failure::Failure;
 use crate::terminal::output::{self, print_line};
 use crate::terminal::paragraph::labelled;
@@ -65,17 +65,17 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
         ));
     };
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
-    let mut room = Classroom::enter(&args.data, lesson).await?;
+    let mut runner = LessonRunner::enter(&args.data, lesson).await?;
     let given = tokio::select! {
-        given = run_lesson(lesson, mode, &mut room) => given,
+        given = run_lesson(lesson, mode, &mut runner) => given,
         () = stop.received() => Err(anyhow!("the lesson was interrupted").into()),
     };
     // The learner's cluster must be left without faults, however the lesson ended.
-    let left = room.leave().await;
+    let left = runner.leave().await;
     given.and(left)
 }
 
-fn list(said: &str) {
+fn list(data_option: &str) {
     for lesson in COURSE.lessons {
         print_line!(
             "{}: {}\n{}",
@@ -85,7 +85,7 @@ fn list(said: &str) {
         );
     }
     print_line!(
-        "Start a lesson with `zonemq learn LESSON{said}` while the cluster of `zonemq up` is running. The \
+        "Start a lesson with `zonemq learn LESSON{data_option}` while the cluster of `zonemq up` is running. The \
          first one is `{}`.",
         COURSE.lessons[0].name
     );
@@ -99,7 +99,11 @@ fn write_lecture(path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn run_lesson(lesson: &Lesson, mut mode: Mode, room: &mut Classroom) -> Result<(), Failure> {
+async fn run_lesson(
+    lesson: &Lesson,
+    mut mode: Mode,
+    runner: &mut LessonRunner,
+) -> Result<(), Failure> {
     print_line!("{}\n{}\n", lesson.title, labelled("Goal:", lesson.goal));
     for (number, step) in lesson.steps.iter().enumerate() {
         let margin = format!("{} of {}", number + 1, lesson.steps.len());
@@ -113,8 +117,8 @@ async fn run_lesson(lesson: &Lesson, mut mode: Mode, room: &mut Classroom) -> Re
             );
         }
         mode.pause_to_read(step.says).await;
-        acts::prepare(&step.act, room).await?;
-        while !is_done(step, &mut mode, room).await? {
+        actions::prepare(&step.act, runner).await?;
+        while !is_done(step, &mut mode, runner).await? {
             print_line!("{}", labelled("", "Not yet."));
         }
         if let Some(question) = lesson.question(number + 1) {
@@ -131,7 +135,7 @@ async fn run_lesson(lesson: &Lesson, mut mode: Mode, room: &mut Classroom) -> Re
         print_line!(
             "Next: `zonemq learn {}{}`.",
             next.name,
-            room.data.as_option()
+            runner.data.as_option()
         );
     }
     Ok(())
@@ -139,14 +143,14 @@ async fn run_lesson(lesson: &Lesson, mut mode: Mode, room: &mut Classroom) -> Re
 
 /// Carries out a step, or lets the learner do it, and checks the result. Returns `false` if the learner has not
 /// finished it.
-async fn is_done(step: &Step, mode: &mut Mode, room: &mut Classroom) -> Result<bool, Failure> {
-    let is_ours = mode.learner_declines(step, room).await?;
+async fn is_done(step: &Step, mode: &mut Mode, runner: &mut LessonRunner) -> Result<bool, Failure> {
+    let is_ours = mode.user_declines(step, runner).await?;
     if is_ours {
-        acts::perform(&step.act, room).await?;
+        actions::perform(&step.act, runner).await?;
     }
-    let seen = room.look(&step.check).await?;
-    let (Ok(told) | Err(told)) = &seen;
-    print_line!("{}", labelled("Seen:", told));
+    let seen = runner.evaluate(&step.check).await?;
+    let (Ok(message) | Err(message)) = &seen;
+    print_line!("{}", labelled("Seen:", message));
     if seen.is_err() && is_ours {
         return Err(anyhow!(
             "the lesson expected something else, and ends here; all faults are undone"
@@ -158,11 +162,11 @@ async fn is_done(step: &Step, mode: &mut Mode, room: &mut Classroom) -> Result<b
 
 /// The lines that the learner types.
 fn typed_lines() -> mpsc::Receiver<String> {
-    let (tell, lines) = mpsc::channel(1);
+    let (sender, lines) = mpsc::channel(1);
     // In its own thread, because reading from a terminal cannot be cancelled, and Ctrl-C must not wait for it.
     std::thread::spawn(move || {
         for line in io::stdin().lock().lines().map_while(Result::ok) {
-            if tell.blocking_send(line).is_err() {
+            if sender.blocking_send(line).is_err() {
                 return;
             }
         }
@@ -179,15 +183,15 @@ impl Mode {
     }
 
     /// Asks the learner who carries out the step. Returns `true` if the lesson does.
-    async fn learner_declines(&mut self, step: &Step, room: &Classroom) -> Result<bool, Failure> {
-        for command in acts::commands(&step.act, room) {
+    async fn user_declines(&mut self, step: &Step, runner: &LessonRunner) -> Result<bool, Failure> {
+        for command in actions::commands(&step.act, runner) {
             // In one line, so that it can be copied.
             print_line!("Command:  {command}");
         }
         let Mode::Learner(lines) = self else {
             return Ok(true);
         };
-        let is_for_anybody = acts::works_elsewhere(&step.act);
+        let is_for_anybody = actions::works_elsewhere(&step.act);
         let mut question = if is_for_anybody {
             format!(
                 "Press Enter to run it; or run it in another terminal, and then type `{DONE}` here: "
@@ -219,7 +223,7 @@ mod tests {
         for lesson in COURSE.lessons {
             let steps = lesson.steps.iter();
             let words: Vec<String> = steps
-                .flat_map(|step| acts::fault_commands(&step.act, None))
+                .flat_map(|step| actions::fault_commands(&step.act, None))
                 .collect();
             for words in &words {
                 FaultArgs::parse_words(words)

@@ -32,14 +32,14 @@ pub(super) struct ExecutedStep {
     pub(super) done: Result<InjectedFault, String>,
 }
 
-/// Executes all commands that begin before the end, each at its time. Calls `tell` for each one, and returns all of
+/// Executes all commands that begin before the end, each at its time. Calls `announce` for each one, and returns all of
 /// them.
 pub(super) async fn run_steps(
     schedule: Vec<ScheduledStep>,
     end: Duration,
     test_cluster: &TestCluster,
     recorder: &Recorder,
-    tell: impl Fn(&ExecutedStep),
+    announce: impl Fn(&ExecutedStep),
 ) -> Vec<ExecutedStep> {
     let mut all = Vec::new();
     for scheduled in schedule
@@ -63,7 +63,7 @@ pub(super) async fn run_steps(
                 text: set.words.clone(),
             });
         }
-        tell(&step);
+        announce(&step);
         all.push(step);
     }
     all

@@ -21,7 +21,7 @@ pub(super) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow
         http::url(asked.api, "/console/recording"),
     );
     let recording: Recording = client.get(&url).await?.json()?;
-    let places: Vec<Option<usize>> = recording
+    let indexes: Vec<Option<usize>> = recording
         .nodes
         .iter()
         .map(|node| nodes.iter().position(|known| known.name() == node.name))
@@ -30,8 +30,8 @@ pub(super) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow
     let time = |at: u64| (at + now).checked_sub(recording.end);
     let rpcs = recording.rpcs.into_iter().filter_map(|rpc| {
         Some(Rpc {
-            from: places[rpc.from]?,
-            to: places[rpc.to]?,
+            from: indexes[rpc.from]?,
+            to: indexes[rpc.to]?,
             sent: time(rpc.sent)?,
             received: rpc.received.and_then(time),
             ..rpc

@@ -68,7 +68,7 @@ async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
     }
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let (timeline, all) = on_processes(args, &mut stop).await?;
-    Ok(results::tell(args, &timeline, &all)?)
+    Ok(results::print_results(args, &timeline, &all)?)
 }
 
 /// Runs a scenario, writes its report, and returns what happened.
@@ -181,7 +181,7 @@ async fn play(
 ) -> Result<(Timeline, Vec<ExecutedStep>), Failure> {
     let began = Instant::now();
     let recorder = Recorder::new(Stopwatch::new(move || began.elapsed()));
-    let tell = |what: &str| {
+    let announce = |what: &str| {
         if !args.json {
             results::happened(recorder.elapsed(), what);
         }
@@ -191,10 +191,10 @@ async fn play(
     let load = &scenario.workload;
     let mut clients = Clients::start(load, test_cluster, seed, names, recorder.clone())?;
     let (many, of) = (clients.zones.len(), nodes.len());
-    tell(&format!("{many} clients are working on {of} nodes"));
+    announce(&format!("{many} clients are working on {of} nodes"));
 
     let end = scenario.run.seconds;
-    let log_step = |step: &ExecutedStep| tell(&results::describe(step));
+    let log_step = |step: &ExecutedStep| announce(&results::describe(step));
     let all = fault_driver::run_steps(
         schedule(scenario, seed, test_cluster),
         end,
@@ -208,7 +208,7 @@ async fn play(
     let mut violations = crashed_nodes(test_cluster)?;
     match fault::heal_quietly(&test_cluster.data).await {
         Ok(_) => {
-            tell("all faults are undone, and clients receive the remaining messages");
+            announce("all faults are undone, and clients receive the remaining messages");
             if !clients.drain().await {
                 violations.push(liveness("the queues were not drained in time".to_owned()));
             }

@@ -18,7 +18,7 @@ const MAX_PROGRESS: usize = 60_000;
 
 /// The recorded data.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct Observations {
     /// By time.
     pub(super) roles: Vec<RoleChange>,
     /// By time.
@@ -33,57 +33,57 @@ pub(super) struct Seen {
 /// Polls all nodes until it is dropped.
 #[derive(Debug)]
 pub(super) struct Observer {
-    seen: Arc<Mutex<Seen>>,
+    observations: Arc<Mutex<Observations>>,
     _asking: JoinSet<()>,
 }
 
 impl Observer {
     pub(super) fn begin(folder: &DataFolder, nodes: &[LocalNode], recorder: &Recorder) -> Observer {
-        let seen: Arc<Mutex<Seen>> = Arc::default();
+        let observations: Arc<Mutex<Observations>> = Arc::default();
         let mut asking = JoinSet::new();
-        for (place, node) in nodes.iter().enumerate() {
-            let look = Look {
-                place,
+        for (index, node) in nodes.iter().enumerate() {
+            let poller = Poller {
+                index,
                 node: node.clone(),
                 folder: folder.clone(),
                 recorder: recorder.clone(),
-                seen: seen.clone(),
+                observations: observations.clone(),
                 last: None,
             };
-            asking.spawn(look.poll());
+            asking.spawn(poller.poll());
         }
         Observer {
-            seen,
+            observations,
             _asking: asking,
         }
     }
 
     /// Stops the observer, and returns its data.
-    pub(super) fn end(self) -> Seen {
-        let mut seen = std::mem::take(&mut *locked(&self.seen));
+    pub(super) fn end(self) -> Observations {
+        let mut observations = std::mem::take(&mut *locked(&self.observations));
         // Nodes are polled in parallel.
-        seen.roles.sort_by_key(|change| change.at);
-        seen.progress.sort_by_key(|progress| progress.at);
-        seen
+        observations.roles.sort_by_key(|change| change.at);
+        observations.progress.sort_by_key(|progress| progress.at);
+        observations
     }
 }
 
-fn locked(seen: &Mutex<Seen>) -> MutexGuard<'_, Seen> {
-    seen.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(observations: &Mutex<Observations>) -> MutexGuard<'_, Observations> {
+    observations.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Polls one node.
-struct Look {
-    place: usize,
+struct Poller {
+    index: usize,
     node: LocalNode,
     folder: DataFolder,
     recorder: Recorder,
-    seen: Arc<Mutex<Seen>>,
+    observations: Arc<Mutex<Observations>>,
     /// Its last role and term.
     last: Option<(Role, u64)>,
 }
 
-impl Look {
+impl Poller {
     async fn poll(mut self) {
         loop {
             let at = u64::try_from(self.recorder.elapsed().as_micros()).unwrap_or(u64::MAX);
@@ -112,35 +112,35 @@ impl Look {
             _ => Role::Follower,
         };
         self.is_now(at, role, status.term);
-        let mut seen = locked(&self.seen);
-        if let Some(number) = status.rules.filter(|rules| *rules > seen.rules) {
-            seen.rules = number;
+        let mut observations = locked(&self.observations);
+        if let Some(number) = status.rules.filter(|rules| *rules > observations.rules) {
+            observations.rules = number;
             self.recorder.note(EventKind::Rules { number });
         }
-        if !status.queue_groups.is_empty() && !seen.has_queue_groups {
-            seen.has_queue_groups = true;
+        if !status.queue_groups.is_empty() && !observations.has_queue_groups {
+            observations.has_queue_groups = true;
             self.recorder.note(EventKind::QueueGroups);
         }
-        if seen.progress.len() < MAX_PROGRESS {
-            seen.progress.push(Progress {
+        if observations.progress.len() < MAX_PROGRESS {
+            observations.progress.push(Progress {
                 at,
-                node: self.place,
+                node: self.index,
                 last: status.last_log_index,
                 durable: None,
                 committed: status.committed_index,
                 applied: status.applied_index,
             });
         } else {
-            seen.left_out += 1;
+            observations.left_out += 1;
         }
     }
 
     fn is_now(&mut self, at: u64, role: Role, term: u64) {
         if self.last != Some((role, term)) {
             self.last = Some((role, term));
-            locked(&self.seen).roles.push(RoleChange {
+            locked(&self.observations).roles.push(RoleChange {
                 at,
-                node: self.place,
+                node: self.index,
                 role,
                 term,
             });

@@ -102,13 +102,13 @@ pub(super) fn timeline(
 /// An executed command as a time span in the report.
 fn shown(step: &ExecutedStep, ids: &[u64], healed: u64) -> Option<Fault> {
     let set = step.done.as_ref().ok()?;
-    let places = set.nodes.iter();
-    let places = places.filter_map(|id| ids.iter().position(|known| known == id));
+    let indexes = set.nodes.iter();
+    let indexes = indexes.filter_map(|id| ids.iter().position(|known| known == id));
     Some(Fault {
         number: step.number,
         kind: step.kind.to_string(),
         words: format!("{} for {:.2} s", set.words, step.lasts.as_secs_f64()),
-        nodes: places.collect(),
+        nodes: indexes.collect(),
         from: micros(step.at),
         to: micros(step.at + step.lasts).min(healed),
     })

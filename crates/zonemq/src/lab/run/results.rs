@@ -63,7 +63,7 @@ pub(super) fn describe(step: &ExecutedStep) -> String {
 }
 
 /// Prints the verdict and the figures. Returns the exit code.
-pub(super) fn tell(
+pub(super) fn print_results(
     args: &RunArgs,
     timeline: &Timeline,
     all: &[ExecutedStep],

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use zonemq_scenario::{Kind, Links, Member, Planned, RandomSource, Target};
 
-use crate::lab::fault::{About, ChangeFlags, FaultCommand, FaultOptions, Slowdown};
+use crate::lab::fault::{ChangeFlags, FaultCommand, FaultOptions, GroupArgs, Slowdown};
 use crate::options::{DataArgs, DurationArg};
 
 /// Minimum duration of a fault.
@@ -39,7 +39,7 @@ pub(super) fn steps(
     };
     let options = FaultOptions {
         lasts: Some(DurationArg(lasts)),
-        about: About::default(),
+        about: GroupArgs::default(),
         flags: ChangeFlags::quiet(data),
     };
     let killed = |target: Target, lasts: Duration| FaultCommand::Kill {

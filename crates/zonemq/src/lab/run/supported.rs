@@ -86,14 +86,17 @@ mod tests {
     fn what_only_the_simulator_can_do_is_named() {
         let fault = |kind| format!("[[fault]]\nkind = \"{kind}\"\ntarget = \"n1\"\nat = 1.0");
         assert_eq!(checked(&fault("kill")), Ok(()));
-        let told = checked(&fault("bit-flip")).unwrap_err();
-        assert!(told.contains("cannot have the faults bit-flip"), "{told}");
-        assert!(told.contains("--engine sim"), "{told}");
-        let random = "[random]\npause_millis = [1, 2]\nlasts_millis = [1, 2]\n";
-        let told = checked(random).unwrap_err();
+        let message = checked(&fault("bit-flip")).unwrap_err();
         assert!(
-            told.contains("power-loss") && told.contains("clock-drift"),
-            "{told}"
+            message.contains("cannot have the faults bit-flip"),
+            "{message}"
+        );
+        assert!(message.contains("--engine sim"), "{message}");
+        let random = "[random]\npause_millis = [1, 2]\nlasts_millis = [1, 2]\n";
+        let message = checked(random).unwrap_err();
+        assert!(
+            message.contains("power-loss") && message.contains("clock-drift"),
+            "{message}"
         );
         let some = format!("{random}[random.weights]\nkill = 1\nclock-jump = 0\n");
         assert_eq!(checked(&some), Ok(()));

@@ -31,15 +31,15 @@ pub(super) fn find(profile: Option<&str>) -> Result<AccessKey, Failure> {
     };
     let text = text_file::read(&file);
     let text = text.with_context(|| format!("cannot read {}", file.display()))?;
-    let place = format!("the profile {profile:?} of {}", file.display());
-    key(|name| value(&text, profile, name), &place).map_err(Failure::Usage)
+    let location = format!("the profile {profile:?} of {}", file.display());
+    key(|name| value(&text, profile, name), &location).map_err(Failure::Usage)
 }
 
-fn key(value: impl Fn(&str) -> Option<String>, place: &str) -> Result<AccessKey, String> {
+fn key(value: impl Fn(&str) -> Option<String>, location: &str) -> Result<AccessKey, String> {
     let value = |name| value(name).filter(|value| !value.is_empty());
     if value(SESSION).is_some() {
         return Err(format!(
-            "{place} has a session token: temporary credentials cannot be imported"
+            "{location} has a session token: temporary credentials cannot be imported"
         ));
     }
     match (value(ID), value(SECRET)) {
@@ -48,7 +48,7 @@ fn key(value: impl Fn(&str) -> Option<String>, place: &str) -> Result<AccessKey,
             secret: Secret::new(secret),
         }),
         _ => Err(format!(
-            "{place} has no access key: set {ID} and {SECRET}, or name a profile of ~/.aws/credentials with --profile"
+            "{location} has no access key: set {ID} and {SECRET}, or name a profile of ~/.aws/credentials with --profile"
         )),
     }
 }

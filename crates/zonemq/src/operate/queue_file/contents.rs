@@ -84,18 +84,18 @@ pub(super) struct Subscriber {
 
 /// A mistake in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Mistake {
+pub(super) struct FileError {
     /// Counted from 1; `None` if it is unknown.
     pub(super) line: Option<usize>,
     pub(super) what: String,
 }
 
 impl Contents {
-    pub(super) fn from_toml(text: &str) -> Result<Contents, Mistake> {
+    pub(super) fn from_toml(text: &str) -> Result<Contents, FileError> {
         toml::from_str(text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
             let before = text.as_bytes().iter().take(start);
-            Mistake {
+            FileError {
                 line: Some(before.filter(|byte| **byte == b'\n').count() + 1),
                 what: error.message().to_owned(),
             }

@@ -85,17 +85,17 @@ fn entries(queues: Option<Value>) -> Result<Vec<(String, Value)>, Note> {
         return Ok(queues.object(QUEUES)?.into_iter().collect());
     };
     let entry = |item: &Value| {
-        let place = item.place.clone();
+        let location = item.location.clone();
         let (name, settings) = if let Content::Text(name) = &item.content {
             (name.clone(), Object::new())
         } else {
             let mut settings = item.object("a queue")?;
             let name = settings.remove("name");
-            let name = name.ok_or_else(|| place.note("a queue in a list needs a name"))?;
+            let name = name.ok_or_else(|| location.note("a queue in a list needs a name"))?;
             (name.text("name")?.to_owned(), settings)
         };
         let content = Content::Object(settings);
-        Ok((name, Value { place, content }))
+        Ok((name, Value { location, content }))
     };
     items.iter().map(entry).collect()
 }
@@ -154,14 +154,14 @@ fn template(section: &Value, warnings: &mut Vec<Note>) -> Result<Option<Definiti
     server::warn_of_unknown(AUTO_CREATE, &settings, warnings);
     let Some(enabled) = enabled else {
         let what = "auto-create-queues has no effect without enabled = true";
-        warnings.push(section.place.note(what));
+        warnings.push(section.location.note(what));
         return Ok(None);
     };
     if !enabled.boolean("auto-create-queues.enabled")? {
         return Ok(None);
     }
     let template = template.unwrap_or(Value {
-        place: section.place.clone(),
+        location: section.location.clone(),
         content: Content::Object(Object::new()),
     });
     let subject = format!("the template of {AUTO_CREATE}");
@@ -177,7 +177,7 @@ fn region_and_account(section: &Value, warnings: &mut Vec<Note>) -> Result<Elast
             found.region = Some(region.to_owned());
         } else {
             let what = format!("aws.region is ignored, because \"{region}\" cannot be in an ARN");
-            warnings.push(value.place.note(what));
+            warnings.push(value.location.note(what));
         }
     }
     if let Some((key, value)) = take(&mut aws, ["accountId", "account-id"], warnings) {
@@ -186,7 +186,7 @@ fn region_and_account(section: &Value, warnings: &mut Vec<Note>) -> Result<Elast
             Ok(account) => found.account = Some(account),
             Err(why) => {
                 let what = format!("aws.{key} = \"{account}\" is ignored, because {why}");
-                warnings.push(value.place.note(what));
+                warnings.push(value.location.note(what));
             }
         }
     }

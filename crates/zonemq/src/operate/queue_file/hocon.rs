@@ -14,5 +14,5 @@ mod tree;
 mod value;
 
 pub(super) use document::{Document, Surroundings};
-pub(super) use tree::{Note, Place};
+pub(super) use tree::{Location, Note};
 pub(super) use value::{Content, Object, Value};

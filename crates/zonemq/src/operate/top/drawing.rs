@@ -4,24 +4,29 @@ use std::fmt::Write;
 
 use comfy_table::Table;
 
-use super::events::{Fault, Picture, Seen};
+use super::events::{ClusterView, Fault, Seen};
 use super::queues::QueuePage;
 use crate::terminal::style::{WITHOUT_MAJORITY, one_line};
 use crate::terminal::table;
 
-pub(super) fn drawn(picture: &Picture, queues: &QueuePage) -> String {
+pub(super) fn drawn(cluster_view: &ClusterView, queues: &QueuePage) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
-    let _ = draw(&mut out, picture, queues);
+    let _ = draw(&mut out, cluster_view, queues);
     out
 }
 
-fn draw(out: &mut String, picture: &Picture, shown: &QueuePage) -> std::fmt::Result {
-    let seen = || picture.nodes.iter().filter_map(|node| node.seen.as_ref());
-    let leader = picture.leader().map(|(_, seen)| seen);
-    writeln!(out, "{}", nodes(picture, leader))?;
-    if picture.best().is_none() {
-        return writeln!(out, "No node responds to n{}.", picture.from);
+fn draw(out: &mut String, cluster_view: &ClusterView, shown: &QueuePage) -> std::fmt::Result {
+    let seen = || {
+        cluster_view
+            .nodes
+            .iter()
+            .filter_map(|node| node.seen.as_ref())
+    };
+    let leader = cluster_view.leader().map(|(_, seen)| seen);
+    writeln!(out, "{}", nodes(cluster_view, leader))?;
+    if cluster_view.best().is_none() {
+        return writeln!(out, "No node responds to n{}.", cluster_view.from);
     }
     writeln!(out, "{}", queues(shown))?;
     let others = shown.all.saturating_sub(shown.queues.len());
@@ -54,7 +59,7 @@ fn draw(out: &mut String, picture: &Picture, shown: &QueuePage) -> std::fmt::Res
     Ok(())
 }
 
-fn nodes(picture: &Picture, leader: Option<&Seen>) -> Table {
+fn nodes(cluster_view: &ClusterView, leader: Option<&Seen>) -> Table {
     let mut table = table::with_header([
         "node",
         "zone",
@@ -66,7 +71,7 @@ fn nodes(picture: &Picture, leader: Option<&Seen>) -> Table {
         "applied",
         "behind",
     ]);
-    for node in &picture.nodes {
+    for node in &cluster_view.nodes {
         let mut row = vec![format!("n{}", node.id), node.zone.clone()];
         let Some(seen) = &node.seen else {
             let why = node.why.as_deref().unwrap_or_default();
@@ -140,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_picture_is_drawn_with_its_nodes_queues_and_faults() {
-        let picture: Picture = serde_json::from_str(
+        let cluster_view: ClusterView = serde_json::from_str(
             r#"{"from":1,"nodes":[
                 {"id":1,"zone":"a","why":null,"seen":{"role":"leader","term":4,"last_log_index":12,
                  "durable_index":12,"committed_index":11,"applied_index":10,
@@ -154,7 +159,7 @@ mod tests {
                 "deleted_per_second":0,"reason":"nobody has received for 26 min"}]}"#,
         )
         .unwrap();
-        let drawn = drawn(&picture, &queues);
+        let drawn = drawn(&cluster_view, &queues);
         for part in [
             "leader",
             "no answer",

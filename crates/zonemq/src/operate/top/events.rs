@@ -18,7 +18,7 @@ const MAX_BYTES: usize = 32 << 20;
 
 /// The state of the cluster, as one node sees it.
 #[derive(Debug, Deserialize)]
-pub(super) struct Picture {
+pub(super) struct ClusterView {
     pub(super) from: u64,
     pub(super) nodes: Vec<Node>,
 }
@@ -51,7 +51,7 @@ pub(super) struct Fault {
     pub(super) left_millis: Option<u64>,
 }
 
-impl Picture {
+impl ClusterView {
     /// The leader of the latest term.
     pub(super) fn leader(&self) -> Option<(u64, &Seen)> {
         let leaders = self.seen().filter(|(_, seen)| seen.role == "leader");
@@ -109,7 +109,7 @@ impl Events {
     }
 
     /// The next state; `None` if the node stops responding.
-    pub(super) async fn next(&mut self) -> Option<Picture> {
+    pub(super) async fn next(&mut self) -> Option<ClusterView> {
         loop {
             if let Some(end) = self.part.windows(2).position(|two| two == b"\n\n") {
                 let event: Vec<u8> = self.part.drain(..end + 2).collect();

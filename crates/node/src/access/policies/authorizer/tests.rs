@@ -258,11 +258,11 @@ fn a_policy_can_deny_requests_over_plain_http() {
 #[test]
 fn the_deciding_statement_is_explained() {
     let authorizer = Authorizer::default();
-    let told = |policy: Option<&str>, account: &str, action: &str| {
+    let explanation = |policy: Option<&str>, account: &str, action: &str| {
         let state = state(policy);
         let by = by(account, user());
-        let told = authorizer.explain(&state, &by, action, &queue(), Millis(1));
-        told.expect("the queue is there")
+        let explanation = authorizer.explain(&state, &by, action, &queue(), Millis(1));
+        explanation.expect("the queue is there")
     };
     let open = r#"{"Statement": [
         {"Sid": "all", "Effect": "Allow", "Principal": "*", "Action": "*"},
@@ -307,8 +307,8 @@ fn the_deciding_statement_is_explained() {
             "the element Statement is missing",
         ),
     ] {
-        let told = told(policy, account, action);
-        assert!(told.contains(part), "{told}");
+        let explanation = explanation(policy, account, action);
+        assert!(explanation.contains(part), "{explanation}");
     }
 }
 
@@ -325,10 +325,10 @@ fn decisions_are_explained_for_each_access_key_of_a_user() {
     };
     apply(&mut state, [Command::AccessKey(Box::new(second))]);
     let (by, action) = (by(OWNER, user()), "sqs:SendMessage");
-    let told = Authorizer::default().explain(&state, &by, action, &queue(), Millis(1));
+    let explanation = Authorizer::default().explain(&state, &by, action, &queue(), Millis(1));
     let wanted = "key: allowed: the queue is of the same account, and no statement denies it\n\
                   second: denied: the statement \"no\" of the access key's policy denies it";
-    assert_eq!(told.as_deref(), Some(wanted));
+    assert_eq!(explanation.as_deref(), Some(wanted));
 }
 
 const ALLOW: &str =

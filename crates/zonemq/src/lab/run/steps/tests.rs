@@ -73,7 +73,7 @@ fn a_link_is_cut_where_a_node_is_isolated() {
 #[test]
 fn nodes_are_restarted_one_after_the_other_as_long_as_it_lasts() {
     let steps = done(Kind::RollingRestart, "all", 1000.0);
-    let told: Vec<(u64, String)> = steps
+    let actual: Vec<(u64, String)> = steps
         .iter()
         .map(|step| match &step.command {
             FaultCommand::Kill { target, .. } => (step.at.as_secs(), target.to_string()),
@@ -81,7 +81,7 @@ fn nodes_are_restarted_one_after_the_other_as_long_as_it_lasts() {
         })
         .collect();
     let expected = [(2, "n1"), (3, "n2"), (4, "n3")];
-    assert_eq!(told, expected.map(|(at, name)| (at, name.to_owned())));
+    assert_eq!(actual, expected.map(|(at, name)| (at, name.to_owned())));
 }
 
 #[test]

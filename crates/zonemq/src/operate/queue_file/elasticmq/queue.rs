@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::is_queue_name;
 use crate::operate::queue_file::contents::{DeadLetters, Queue, is_fifo};
-use crate::operate::queue_file::hocon::{Content, Note, Object, Place, Value};
+use crate::operate::queue_file::hocon::{Content, Location, Note, Object, Value};
 
 /// The names of a setting: up to version 1 of `ElasticMQ`, and since version 2. The first wins.
 type Keys = [&'static str; 2];
@@ -82,7 +82,7 @@ const FORWARDS: [(Keys, &str); 2] = [
     ),
 ];
 /// Words in keys that `ElasticMQ` does not know, with the setting that is probably meant.
-const MEANT: [(&str, &str); 9] = [
+const SUGGESTIONS: [(&str, &str); 9] = [
     ("visibility", "defaultVisibilityTimeout"),
     ("delay", "delay"),
     ("wait", "receiveMessageWait"),
@@ -101,12 +101,12 @@ const MAX_TAG_VALUE_CHARS: usize = 256;
 pub(super) struct Definition {
     /// Begins its messages.
     subject: String,
-    place: Place,
+    location: Location,
     queue: Queue,
     /// The lines of these settings, if they are on.
-    fifo: Option<Place>,
-    deduplication: Option<Place>,
-    dead_letters: Option<Place>,
+    fifo: Option<Location>,
+    deduplication: Option<Location>,
+    dead_letters: Option<Location>,
 }
 
 /// Removes a setting, and returns it with the name under which it was found.
@@ -118,7 +118,7 @@ pub(super) fn take(
     match (settings.remove(first), settings.remove(second)) {
         (Some(value), loser) => {
             let what = format!("{second} is ignored, because {first} is set as well");
-            warnings.extend(loser.map(|loser| loser.place.note(what)));
+            warnings.extend(loser.map(|loser| loser.location.note(what)));
             Some((first, value))
         }
         (None, value) => Some((second, value?)),
@@ -135,25 +135,25 @@ impl Definition {
         // Version 1 does not know the keys with hyphens, and so starts with any value in them.
         settings.retain(|key, setting| {
             let alone = Object::from([(key.clone(), setting.clone())]);
-            let read = || Definition::of(subject, &value.place, alone, &mut Vec::new());
+            let read = || Definition::of(subject, &value.location, alone, &mut Vec::new());
             let Some(Err(mistake)) = key.contains('-').then(read) else {
                 return true;
             };
             warnings.push(mistake.ignoring(key));
             false
         });
-        Definition::of(subject, &value.place, settings, warnings)
+        Definition::of(subject, &value.location, settings, warnings)
     }
 
     fn of(
         subject: &str,
-        place: &Place,
+        location: &Location,
         mut settings: Object,
         warnings: &mut Vec<Note>,
     ) -> Result<Definition, Note> {
         let mut definition = Definition {
             subject: subject.to_owned(),
-            place: place.clone(),
+            location: location.clone(),
             queue: Queue::default(),
             fifo: None,
             deduplication: None,
@@ -175,7 +175,7 @@ impl Definition {
                 && !target.is_empty()
             {
                 let what = format!("{key} = \"{target}\" is ignored, because {why}");
-                warnings.push(definition.note_at(&value.place, &what));
+                warnings.push(definition.note_at(&value.location, &what));
             }
         }
         if let Some(tags) = settings.remove("tags") {
@@ -186,23 +186,23 @@ impl Definition {
     }
 
     pub(super) fn note(&self, what: &str) -> Note {
-        self.note_at(&self.place, what)
+        self.note_at(&self.location, what)
     }
 
-    fn note_at(&self, place: &Place, what: &str) -> Note {
-        place.note(format!("{}: {what}", self.subject))
+    fn note_at(&self, location: &Location, what: &str) -> Note {
+        location.note(format!("{}: {what}", self.subject))
     }
 
     fn read_type(&mut self, settings: &mut Object, warnings: &mut Vec<Note>) -> Result<(), Note> {
         if let Some(fifo) = settings.remove("fifo") {
             if let Content::Object(_) = fifo.content {
                 let what = "a name with a dot needs quotes, as in \"orders.fifo\" { fifo = true }";
-                return Err(self.note_at(&fifo.place, what));
+                return Err(self.note_at(&fifo.location, what));
             }
-            self.fifo = fifo.boolean("fifo")?.then_some(fifo.place);
+            self.fifo = fifo.boolean("fifo")?.then_some(fifo.location);
         }
         if let Some((key, value)) = take(settings, DEDUPLICATION, warnings) {
-            self.deduplication = value.boolean(key)?.then_some(value.place);
+            self.deduplication = value.boolean(key)?.then_some(value.location);
         }
         Ok(())
     }
@@ -240,7 +240,7 @@ impl Definition {
             "fractions are cut off".to_owned()
         };
         let what = format!("{key} = {written} becomes {used}{unit}, because {why}");
-        warnings.push(self.note_at(&value.place, &what));
+        warnings.push(self.note_at(&value.location, &what));
         Ok(Some(used))
     }
 
@@ -254,11 +254,11 @@ impl Definition {
         let after = self.amount(&RECEIVES, &mut settings, warnings)?;
         let (Some(name), Some(after)) = (settings.remove("name"), after) else {
             let what = format!("{key} needs both name and maxReceiveCount");
-            return Err(self.note_at(&value.place, &what));
+            return Err(self.note_at(&value.location, &what));
         };
         let queue = name.text("name")?.to_owned();
         self.queue.dead_letters = Some(DeadLetters { queue, after });
-        self.dead_letters = Some(name.place);
+        self.dead_letters = Some(name.location);
         self.warn_of_unknown(&format!("{key}."), &settings, warnings);
         Ok(())
     }
@@ -273,7 +273,7 @@ impl Definition {
         for (key, value) in tags.object("tags")? {
             if let Content::Object(_) = value.content {
                 let what = format!("the tag {key} must be a text: a key with a dot needs quotes");
-                return Err(self.note_at(&value.place, &what));
+                return Err(self.note_at(&value.location, &what));
             }
             let text = value.text(&format!("the tag {key}"))?;
             let why = if self.queue.tags.len() == MAX_TAGS {
@@ -291,7 +291,7 @@ impl Definition {
                 continue;
             };
             let what = format!("the tag {key} is left out, because {why}");
-            warnings.push(self.note_at(&value.place, &what));
+            warnings.push(self.note_at(&value.location, &what));
         }
         Ok(())
     }
@@ -299,7 +299,7 @@ impl Definition {
     fn warn_of_unknown(&self, prefix: &str, settings: &Object, warnings: &mut Vec<Note>) {
         for (key, value) in settings {
             let plain = key.to_lowercase().replace(['-', '_'], "");
-            let meant = MEANT.iter().find(|(word, _)| plain.contains(word));
+            let meant = SUGGESTIONS.iter().find(|(word, _)| plain.contains(word));
             let advice = match (meant, &value.content) {
                 _ if !prefix.is_empty() => String::new(),
                 (Some((_, meant)), _) => format!(": the setting is {meant}"),
@@ -309,7 +309,7 @@ impl Definition {
                 (None, _) => String::new(),
             };
             let what = format!("{prefix}{key} is ignored, as in ElasticMQ{advice}");
-            warnings.push(self.note_at(&value.place, &what));
+            warnings.push(self.note_at(&value.location, &what));
         }
     }
 
@@ -329,7 +329,7 @@ impl Definition {
         full_names: &BTreeMap<String, String>,
         warnings: &mut Vec<Note>,
     ) {
-        let (Some(letters), Some(place)) = (self.queue.dead_letters.take(), &self.dead_letters)
+        let (Some(letters), Some(location)) = (self.queue.dead_letters.take(), &self.dead_letters)
         else {
             return;
         };
@@ -346,26 +346,26 @@ impl Definition {
             return;
         };
         let what = format!("the dead-letter queue \"{target}\" is not used, because {why}");
-        warnings.push(self.note_at(place, &what));
+        warnings.push(self.note_at(location, &what));
     }
 
     pub(super) fn into_queue(self, name: &str, warnings: &mut Vec<Note>) -> Queue {
         if is_fifo(name) && self.fifo.is_none() {
             warnings.push(self.note("it is a FIFO queue because of its name: add fifo = true"));
         }
-        if let Some(place) = &self.deduplication
+        if let Some(location) = &self.deduplication
             && !is_fifo(name)
         {
             let what = "contentBasedDeduplication is ignored, because only FIFO queues have it";
-            warnings.push(self.note_at(place, what));
+            warnings.push(self.note_at(location, what));
         }
         self.finished()
     }
 
     pub(super) fn into_template(self, warnings: &mut Vec<Note>) -> Queue {
-        if let Some(place) = &self.fifo {
+        if let Some(location) = &self.fifo {
             let what = "fifo is ignored, because only a name that ends in .fifo makes a FIFO queue";
-            warnings.push(self.note_at(place, what));
+            warnings.push(self.note_at(location, what));
         }
         self.finished()
     }

@@ -66,25 +66,25 @@ const SETTINGS: [Setting; 16] = [
 /// Adds a warning for each setting outside of the sections that are `used`.
 pub(super) fn warn_of_unused(document: &mut Document<'_>, used: &[&str], warnings: &mut Vec<Note>) {
     let mut unknown = Vec::new();
-    for (key, place) in document.keys() {
+    for (key, location) in document.keys() {
         if used.contains(&key.as_str()) {
             continue;
         }
         let is_known = |it: &Setting| it.key.split('.').next() == Some(key.as_str());
         if !SETTINGS.iter().any(is_known) {
-            unknown.push((key, place));
+            unknown.push((key, location));
             continue;
         }
         match document.get(&key) {
             Ok(Some(value)) => check(&key, &value, warnings),
             Ok(None) => {}
             // It may refer to a default of ElasticMQ, or to a property of Java.
-            Err(_) => warnings.push(place.note(format!("{key} is ignored"))),
+            Err(_) => warnings.push(location.note(format!("{key} is ignored"))),
         }
     }
-    for (key, place) in unknown {
+    for (key, location) in unknown {
         if !document.is_substituted(&key) {
-            warnings.push(place.note(match key.as_str() {
+            warnings.push(location.note(match key.as_str() {
                 "akka" | "pekko" => format!("{key} is ignored: it configures ElasticMQ's runtime"),
                 _ => format!("{key} is ignored: queues belong in the section queues"),
             }));
@@ -99,7 +99,7 @@ fn check(key: &str, value: &Value, warnings: &mut Vec<Note>) {
             // The other settings of a feature only say how it works.
             let is_feature = key != "rest-sqs" && known(&format!("{key}.enabled")).is_some();
             if is_feature && !settings.contains_key("enabled") && !settings.is_empty() {
-                warnings.push(value.place.note(format!("{key} is ignored")));
+                warnings.push(value.location.note(format!("{key} is ignored")));
             }
             for (inner, value) in settings {
                 let is_detail = is_feature && matches!(value.content, Content::Text(_));
@@ -115,7 +115,7 @@ fn check(key: &str, value: &Value, warnings: &mut Vec<Note>) {
                 .any(|it| it.eq_ignore_ascii_case(text))
             {
                 let what = format!("{key} = \"{text}\" is ignored: {}", setting.instead);
-                warnings.push(value.place.note(what));
+                warnings.push(value.location.note(what));
             }
         }
         _ => warnings.push(unknown(key, value)),
@@ -129,5 +129,5 @@ pub(super) fn warn_of_unknown(section: &str, settings: &Object, warnings: &mut V
 }
 
 fn unknown(key: &str, value: &Value) -> Note {
-    value.place.note(format!("{key} is ignored"))
+    value.location.note(format!("{key} is ignored"))
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use super::parser;
-use super::tree::{Fields, Form, Layers, MAX_DEPTH, Node, Note, Place, Substitution, extend};
+use super::tree::{Fields, Form, Layers, Location, MAX_DEPTH, Node, Note, Substitution, extend};
 use super::value::{Content, Object, Value};
 
 /// Substitutions can double the size of a file with each line. This limits the bytes that are copied and visited.
@@ -56,10 +56,11 @@ impl<'s> Document<'s> {
     }
 
     /// The keys at the top level, each with its first line.
-    pub(crate) fn keys(&self) -> Vec<(String, Place)> {
-        let with_place =
-            |(key, layers): (&String, &Layers)| Some((key.clone(), layers.first()?.place.clone()));
-        self.root.iter().filter_map(with_place).collect()
+    pub(crate) fn keys(&self) -> Vec<(String, Location)> {
+        let with_location = |(key, layers): (&String, &Layers)| {
+            Some((key.clone(), layers.first()?.location.clone()))
+        };
+        self.root.iter().filter_map(with_location).collect()
     }
 
     /// Whether a value that was asked for has used this key of the top level in a substitution.
@@ -79,30 +80,30 @@ impl<'s> Document<'s> {
             return Ok(None);
         };
         if depth > MAX_DEPTH {
-            return Err(first.place.note(format!(
+            return Err(first.location.note(format!(
                 "a substitution contains itself, or is nested more than {MAX_DEPTH} levels deep"
             )));
         }
-        let (place, content) = match &literal.form {
+        let (location, content) = match &literal.form {
             Form::Text(text) => {
-                self.spend(text.len(), &literal.place)?;
-                (&literal.place, Content::Text(text.clone()))
+                self.spend(text.len(), &literal.location)?;
+                (&literal.location, Content::Text(text.clone()))
             }
             Form::List(items) => {
                 let mut values = Vec::new();
                 for item in items {
                     values.extend(self.value(std::slice::from_ref(item), depth + 1)?);
                 }
-                (&literal.place, Content::List(values))
+                (&literal.location, Content::List(values))
             }
             Form::Object(_) => (
-                &first.place,
+                &first.location,
                 Content::Object(self.object(&literals, depth)?),
             ),
             _ => return Ok(None),
         };
-        let place = place.clone();
-        Ok(Some(Value { place, content }))
+        let location = location.clone();
+        Ok(Some(Value { location, content }))
     }
 
     fn object(&mut self, literals: &[Rc<Node>], depth: usize) -> Result<Object, Note> {
@@ -112,7 +113,7 @@ impl<'s> Document<'s> {
                 let work = |(key, layers): (&String, &Layers)| {
                     key.len() + WORK_OF_A_VALUE + size_of_val(layers.as_slice())
                 };
-                self.spend(fields.iter().map(work).sum(), &literal.place)?;
+                self.spend(fields.iter().map(work).sum(), &literal.location)?;
                 extend(&mut merged, fields);
             }
         }
@@ -126,7 +127,7 @@ impl<'s> Document<'s> {
     /// The values of a key that are not overridden, without substitutions: none, a single one, or objects to merge.
     fn in_effect(&mut self, layers: &[Rc<Node>]) -> Result<Layers, Note> {
         if let Some(first) = layers.first() {
-            self.spend(size_of_val(layers), &first.place)?;
+            self.spend(size_of_val(layers), &first.location)?;
         }
         let is_waiting = |layer: &Rc<Node>| self.waiting.iter().any(|it| Rc::ptr_eq(it, layer));
         let visible = layers.iter().position(is_waiting).unwrap_or(layers.len());
@@ -146,22 +147,26 @@ impl<'s> Document<'s> {
 
     /// What a single value stands for, in the form of [`Self::in_effect`].
     fn replaced(&mut self, node: &Rc<Node>) -> Result<Layers, Note> {
-        let place = &node.place;
-        self.spend(WORK_OF_A_VALUE, place)?;
+        let location = &node.location;
+        self.spend(WORK_OF_A_VALUE, location)?;
         if self.waiting.len() > MAX_WAITING {
-            return Err(place.note("too many substitutions depend on each other"));
+            return Err(location.note("too many substitutions depend on each other"));
         }
         self.waiting.push(node.clone());
         let literals = match &node.form {
-            Form::Substitution(substitution) => self.substitute(substitution, place),
-            Form::Concatenation(parts) => self.concatenate(parts, place),
+            Form::Substitution(substitution) => self.substitute(substitution, location),
+            Form::Concatenation(parts) => self.concatenate(parts, location),
             _ => Ok(vec![node.clone()]),
         };
         self.waiting.pop();
         literals
     }
 
-    fn substitute(&mut self, substitution: &Substitution, place: &Place) -> Result<Layers, Note> {
+    fn substitute(
+        &mut self,
+        substitution: &Substitution,
+        location: &Location,
+    ) -> Result<Layers, Note> {
         let Substitution {
             path, included_at, ..
         } = substitution;
@@ -178,9 +183,9 @@ impl<'s> Document<'s> {
         }
         let name = path.join(".");
         match (self.variable)(&name) {
-            Some(text) => Ok(vec![Node::new(place, Form::Text(text))]),
+            Some(text) => Ok(vec![Node::new(location, Form::Text(text))]),
             None if substitution.is_optional => Ok(Layers::new()),
-            None => Err(place.note(format!(
+            None => Err(location.note(format!(
                 "${{{name}}} has no value: set the environment variable {name}, or define it in the file"
             ))),
         }
@@ -201,7 +206,7 @@ impl<'s> Document<'s> {
         Ok(found)
     }
 
-    fn concatenate(&mut self, parts: &[Rc<Node>], place: &Place) -> Result<Layers, Note> {
+    fn concatenate(&mut self, parts: &[Rc<Node>], location: &Location) -> Result<Layers, Note> {
         let mut literals = Layers::new();
         for part in parts {
             literals.extend(self.replaced(part)?);
@@ -212,12 +217,12 @@ impl<'s> Document<'s> {
             match &literal.form {
                 Form::Object(_) => objects.push(literal.clone()),
                 Form::List(more) => {
-                    self.spend(size_of_val(more.as_slice()), place)?;
+                    self.spend(size_of_val(more.as_slice()), location)?;
                     items.extend(more.iter().cloned());
                     has_list = true;
                 }
                 Form::Text(more) | Form::Space(more) => {
-                    self.spend(more.len(), place)?;
+                    self.spend(more.len(), location)?;
                     text.push_str(more);
                     has_text |= matches!(literal.form, Form::Text(_));
                 }
@@ -228,20 +233,20 @@ impl<'s> Document<'s> {
             }
         }
         match (has_text, has_list, !objects.is_empty()) {
-            (true, false, false) => Ok(vec![Node::new(place, Form::Text(text))]),
-            (false, true, false) => Ok(vec![Node::new(place, Form::List(items))]),
+            (true, false, false) => Ok(vec![Node::new(location, Form::Text(text))]),
+            (false, true, false) => Ok(vec![Node::new(location, Form::List(items))]),
             (false, false, _) => Ok(objects),
-            _ => Err(place.note(
+            _ => Err(location.note(
                 "a value cannot join a text, a list and braces: separate two settings with a comma or a new line",
             )),
         }
     }
 
-    fn spend(&mut self, work: usize, place: &Place) -> Result<(), Note> {
+    fn spend(&mut self, work: usize, location: &Location) -> Result<(), Note> {
         self.work += work;
         if self.work > MAX_WORK {
             let most = MAX_WORK >> 20;
-            return Err(place.note(format!("substitutions expand to more than {most} MiB")));
+            return Err(location.note(format!("substitutions expand to more than {most} MiB")));
         }
         Ok(())
     }

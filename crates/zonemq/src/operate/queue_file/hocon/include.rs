@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use percent_encoding::percent_decode_str;
 
 use super::scanner::Scanner;
-use super::tree::{Note, Place};
+use super::tree::{Location, Note};
 
 /// These are part of `ElasticMQ`. They contain its defaults, and no queues.
 const BUILT_IN: [&str; 4] = [
@@ -26,7 +26,7 @@ const SOURCES: [(&str, Source); 3] = [
 /// An `include` statement.
 #[derive(Debug)]
 pub(super) struct Include {
-    pub(super) place: Place,
+    pub(super) location: Location,
     pub(super) is_required: bool,
     source: Source,
     name: String,
@@ -52,7 +52,7 @@ pub(super) enum Included {
 impl Include {
     /// Takes an include, if one comes next.
     pub(super) fn take(scanner: &mut Scanner<'_>) -> Result<Option<Include>, Note> {
-        let place = scanner.place.clone();
+        let location = scanner.location.clone();
         let mut ahead = scanner.clone();
         if ahead.unquoted() != "include" {
             return Ok(None);
@@ -68,12 +68,12 @@ impl Include {
         for _ in 0..usize::from(is_required) + usize::from(source.is_some()) {
             ahead.skip_blank();
             if !ahead.eat(")") {
-                return Err(place.note("this include lacks a closing parenthesis"));
+                return Err(location.note("this include lacks a closing parenthesis"));
             }
         }
         *scanner = ahead;
         Ok(Some(Include {
-            place,
+            location,
             is_required,
             source: source.map_or(Source::Any, |(_, source)| *source),
             name,
@@ -108,7 +108,7 @@ impl Include {
                     Err(error) if is_absent(&error) => {}
                     Err(error) => {
                         let what = format!("{} cannot be included: {error}", path.display());
-                        return Err(self.place.note(what));
+                        return Err(self.location.note(what));
                     }
                 }
             }
@@ -132,7 +132,7 @@ impl Include {
         if self.source == Source::Url || name.contains("://") || name.starts_with("file:") {
             return Some(vec![file_url_path(name)?]);
         }
-        let folder = self.place.file.parent().unwrap_or(Path::new(""));
+        let folder = self.location.file.parent().unwrap_or(Path::new(""));
         Some(match self.source {
             Source::Classpath => vec![folder.join(name.trim_start_matches('/')), name.into()],
             // HOCON defines this form as relative to the working directory.

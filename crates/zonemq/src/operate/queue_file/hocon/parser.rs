@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::include::{Include, Included};
 use super::scanner::Scanner;
-use super::tree::{Fields, Form, MAX_DEPTH, Node, Note, Place, Substitution, assign, extend};
+use super::tree::{Fields, Form, Location, MAX_DEPTH, Node, Note, Substitution, assign, extend};
 
 /// Enough for 20,000 queues with all settings.
 const MAX_VALUES: usize = 500_000;
@@ -60,42 +60,42 @@ impl Shared<'_> {
     }
 
     fn include(&mut self, include: &Include, fields: &mut Fields) -> Result<(), Note> {
-        let place = &include.place;
+        let location = &include.location;
         self.includes += 1;
         if self.includes > MAX_INCLUDES || self.open_files.len() > MAX_INCLUDE_DEPTH {
-            return Err(place.note(format!(
+            return Err(location.note(format!(
                 "at most {MAX_INCLUDES} files can be included, and {MAX_INCLUDE_DEPTH} within each other"
             )));
         }
         let files = match include.read(self.read)? {
             Included::Files(files) => files,
-            Included::Skipped(why) if include.is_required => return Err(place.note(why)),
+            Included::Skipped(why) if include.is_required => return Err(location.note(why)),
             Included::Skipped(why) => {
-                self.warnings.push(place.note(why));
+                self.warnings.push(location.note(why));
                 return Ok(());
             }
         };
         for (file, text) in files {
             if self.open_files.contains(&file) {
-                return Err(place.note(format!("{} includes itself", file.display())));
+                return Err(location.note(format!("{} includes itself", file.display())));
             }
             self.included_bytes += text.len();
             if self.included_bytes > MAX_INCLUDED_BYTES {
                 let most = MAX_INCLUDED_BYTES >> 20;
                 let what = format!("the included files are longer than {most} MiB in all");
-                return Err(place.note(what));
+                return Err(location.note(what));
             }
             extend(fields, &self.file(&file, &text)?);
         }
         Ok(())
     }
 
-    fn node(&mut self, place: &Place, form: Form) -> Result<Rc<Node>, Note> {
+    fn node(&mut self, location: &Location, form: Form) -> Result<Rc<Node>, Note> {
         self.values += 1;
         if self.values > MAX_VALUES {
-            return Err(place.note(format!("a file has at most {MAX_VALUES} values")));
+            return Err(location.note(format!("a file has at most {MAX_VALUES} values")));
         }
-        Ok(Node::new(place, form))
+        Ok(Node::new(location, form))
     }
 }
 
@@ -109,7 +109,7 @@ struct Parser<'t, 's, 'r> {
 impl Parser<'_, '_, '_> {
     fn root(&mut self) -> Result<Fields, Note> {
         self.scanner.skip_blank();
-        let start = self.scanner.place.clone();
+        let start = self.scanner.location.clone();
         let has_braces = self.scanner.eat("{");
         let root = self.fields(has_braces.then_some(&start))?;
         self.scanner.skip_blank();
@@ -117,14 +117,14 @@ impl Parser<'_, '_, '_> {
             None => Ok(root),
             Some('}') => {
                 let what = "this } closes nothing: remove it, or add the { that is missing above";
-                Err(self.scanner.place.note(what))
+                Err(self.scanner.location.note(what))
             }
             Some(_) => Err(self.scanner.unexpected("the end of the file")),
         }
     }
 
     /// The fields of an object whose brace was `opened` there, or of a file without braces.
-    fn fields(&mut self, opened: Option<&Place>) -> Result<Fields, Note> {
+    fn fields(&mut self, opened: Option<&Location>) -> Result<Fields, Note> {
         let mut fields = Fields::new();
         loop {
             self.scanner.skip_blank();
@@ -151,17 +151,17 @@ impl Parser<'_, '_, '_> {
 
     /// Takes a key and its value. Returns whether the value ends with a bracket.
     fn field(&mut self, fields: &mut Fields) -> Result<bool, Note> {
-        let place = self.scanner.place.clone();
+        let location = self.scanner.location.clone();
         let mut key = self.scanner.key()?;
         self.scanner.skip_blank();
         let appends = self.scanner.eat("+=");
         let is_assigned = appends || self.scanner.eat("=") || self.scanner.eat(":");
         if !is_assigned && self.scanner.peek() != Some('{') {
             let key = key.join(".");
-            if self.scanner.place.line == place.line && !self.scanner.is_at_line_end() {
+            if self.scanner.location.line == location.line && !self.scanner.is_at_line_end() {
                 return Err(self.scanner.unexpected(&format!("= or {{ after `{key}`")));
             }
-            return Err(place.note(format!(
+            return Err(location.note(format!(
                 "`{key}` has no value: add = and a value, or {{}}. A comment begins with # or //"
             )));
         }
@@ -174,9 +174,9 @@ impl Parser<'_, '_, '_> {
                 is_optional: true,
                 included_at: Rc::default(),
             });
-            let earlier = self.shared.node(&place, earlier)?;
-            let added = self.shared.node(&place, Form::List(vec![node]))?;
-            node = Node::new(&place, Form::Concatenation(vec![earlier, added]));
+            let earlier = self.shared.node(&location, earlier)?;
+            let added = self.shared.node(&location, Form::List(vec![node]))?;
+            node = Node::new(&location, Form::Concatenation(vec![earlier, added]));
         }
         self.shared.path.truncate(outside);
         while let Some(part) = key.pop() {
@@ -185,7 +185,7 @@ impl Parser<'_, '_, '_> {
                 break;
             }
             let inner = Fields::from([(part, vec![node])]);
-            node = self.shared.node(&place, Form::Object(inner))?;
+            node = self.shared.node(&location, Form::Object(inner))?;
         }
         Ok(ends_with_bracket)
     }
@@ -203,8 +203,8 @@ impl Parser<'_, '_, '_> {
     /// `ElasticMQ` ignores words after a closing bracket, even the name of the next queue. Returns whether another field
     /// follows on this line.
     fn skip_stray_text(&mut self) -> bool {
-        let place = self.scanner.place.clone();
-        let mut warn = |what: String| self.shared.warnings.push(place.note(what));
+        let location = self.scanner.location.clone();
+        let mut warn = |what: String| self.shared.warnings.push(location.note(what));
         if self.scanner.eat(";") {
             warn("`;` is ignored: a comma or a new line separates settings".to_owned());
             self.scanner.spaces();
@@ -236,7 +236,7 @@ impl Parser<'_, '_, '_> {
         Err(match self.scanner.peek() {
             Some('=') => {
                 let what = "found a second =: separate two settings with a comma, or put a text with = in quotes";
-                self.scanner.place.note(what)
+                self.scanner.location.note(what)
             }
             _ => self.scanner.unexpected("a comma or a new line"),
         })
@@ -244,7 +244,7 @@ impl Parser<'_, '_, '_> {
 
     /// Takes all parts of a value. Also returns whether the last one ends with a bracket.
     fn value(&mut self) -> Result<(Rc<Node>, bool), Note> {
-        let start = self.scanner.place.clone();
+        let start = self.scanner.location.clone();
         let mut parts = Vec::new();
         let mut space = "";
         let mut ends_with_bracket = false;
@@ -252,15 +252,15 @@ impl Parser<'_, '_, '_> {
             if ends_with_bracket && !matches!(self.scanner.peek(), Some('{' | '[' | '$')) {
                 break;
             }
-            let place = self.scanner.place.clone();
-            let Some(form) = self.part(&place)? else {
+            let location = self.scanner.location.clone();
+            let Some(form) = self.part(&location)? else {
                 break;
             };
             ends_with_bracket = matches!(form, Form::Object(_) | Form::List(_));
             if !space.is_empty() {
-                parts.push(Node::new(&place, Form::Space(space.to_owned())));
+                parts.push(Node::new(&location, Form::Space(space.to_owned())));
             }
-            parts.push(self.shared.node(&place, form)?);
+            parts.push(self.shared.node(&location, form)?);
             space = self.scanner.spaces();
         }
         let node = match parts.as_slice() {
@@ -271,13 +271,13 @@ impl Parser<'_, '_, '_> {
         Ok((node, ends_with_bracket))
     }
 
-    fn part(&mut self, place: &Place) -> Result<Option<Form>, Note> {
+    fn part(&mut self, location: &Location) -> Result<Option<Form>, Note> {
         Ok(Some(if self.scanner.eat("{") {
-            Form::Object(self.fields(Some(place))?)
+            Form::Object(self.fields(Some(location))?)
         } else if self.scanner.eat("[") {
-            Form::List(self.items(place)?)
+            Form::List(self.items(location)?)
         } else if self.scanner.eat("${") {
-            Form::Substitution(self.substitution(place)?)
+            Form::Substitution(self.substitution(location)?)
         } else if let Some(text) = self.scanner.quoted()? {
             Form::Text(text)
         } else {
@@ -289,7 +289,7 @@ impl Parser<'_, '_, '_> {
         }))
     }
 
-    fn items(&mut self, opened: &Place) -> Result<Vec<Rc<Node>>, Note> {
+    fn items(&mut self, opened: &Location) -> Result<Vec<Rc<Node>>, Note> {
         let outside = self.enter(&[String::new()])?;
         let mut items = Vec::new();
         loop {
@@ -307,13 +307,13 @@ impl Parser<'_, '_, '_> {
         }
     }
 
-    fn substitution(&mut self, place: &Place) -> Result<Substitution, Note> {
+    fn substitution(&mut self, location: &Location) -> Result<Substitution, Note> {
         let is_optional = self.scanner.eat("?");
         self.scanner.spaces();
         let path = self.scanner.key()?;
         if self.scanner.peek() == Some(':') {
             let name = path.join(".");
-            return Err(place.note(format!(
+            return Err(location.note(format!(
                 "a substitution has no default value: set the key to the default, and in the next line to ${{?{name}}}"
             )));
         }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::rc::Rc;
 
-use super::tree::{MAX_DEPTH, Note, Place};
+use super::tree::{Location, MAX_DEPTH, Note};
 
 /// Characters that end a text without quotes.
 const RESERVED: &str = "$\"{}[]:=,+#`^?!@*&\\";
@@ -13,7 +13,7 @@ const TRIPLE_QUOTE: &str = "\"\"\"";
 #[derive(Clone, Debug)]
 pub(super) struct Scanner<'t> {
     rest: &'t str,
-    pub(super) place: Place,
+    pub(super) location: Location,
 }
 
 fn is_space(character: char) -> bool {
@@ -22,11 +22,14 @@ fn is_space(character: char) -> bool {
 
 impl<'t> Scanner<'t> {
     pub(super) fn new(file: &Path, text: &'t str) -> Scanner<'t> {
-        let place = Place {
+        let location = Location {
             file: Rc::from(file),
             line: 1,
         };
-        Scanner { rest: text, place }
+        Scanner {
+            rest: text,
+            location,
+        }
     }
 
     pub(super) fn peek(&self) -> Option<char> {
@@ -35,7 +38,7 @@ impl<'t> Scanner<'t> {
 
     fn take(&mut self, bytes: usize) -> &'t str {
         let (taken, rest) = self.rest.split_at(bytes);
-        self.place.line += taken.matches('\n').count();
+        self.location.line += taken.matches('\n').count();
         self.rest = rest;
         taken
     }
@@ -97,7 +100,7 @@ impl<'t> Scanner<'t> {
 
     /// Takes a string in quotes, if one comes next.
     pub(super) fn quoted(&mut self) -> Result<Option<String>, Note> {
-        let start = self.place.clone();
+        let start = self.location.clone();
         if self.eat(TRIPLE_QUOTE) {
             let end = self.rest.find(TRIPLE_QUOTE);
             let end = end.ok_or_else(|| start.note("this \"\"\" is never closed"))?;
@@ -142,7 +145,10 @@ impl<'t> Scanner<'t> {
                 }
                 for (number, piece) in [space, word].concat().split('.').enumerate() {
                     if number > 0 {
-                        parts.push(part.take().ok_or_else(|| self.place.note(dangling_dot))?);
+                        parts.push(
+                            part.take()
+                                .ok_or_else(|| self.location.note(dangling_dot))?,
+                        );
                     }
                     if !piece.is_empty() {
                         part.get_or_insert_default().push_str(piece);
@@ -157,14 +163,14 @@ impl<'t> Scanner<'t> {
         match part {
             Some(part) => parts.push(part),
             None if parts.is_empty() => return Err(self.unexpected("a key")),
-            None => return Err(self.place.note(dangling_dot)),
+            None => return Err(self.location.note(dangling_dot)),
         }
         Ok(parts)
     }
 
     pub(super) fn too_deep(&self) -> Note {
         let what = format!("settings are nested more than {MAX_DEPTH} levels deep");
-        self.place.note(what)
+        self.location.note(what)
     }
 
     /// The mistake if the next character is not what is `expected`.
@@ -179,7 +185,7 @@ impl<'t> Scanner<'t> {
             }
             Some(next) => format!("`{}`", next.escape_debug()),
         };
-        self.place
+        self.location
             .note(format!("expected {expected}, but found {found}"))
     }
 }

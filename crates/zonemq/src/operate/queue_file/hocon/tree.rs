@@ -10,16 +10,16 @@ pub(super) const MAX_DEPTH: usize = 64;
 
 /// A line of a file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct Location {
     pub(super) file: Rc<Path>,
     /// Counted from 1.
     pub(super) line: usize,
 }
 
-impl Place {
+impl Location {
     pub(crate) fn note(&self, what: impl Into<String>) -> Note {
         Note {
-            place: self.clone(),
+            location: self.clone(),
             what: what.into(),
         }
     }
@@ -28,20 +28,21 @@ impl Place {
 /// A mistake or a warning.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Note {
-    place: Place,
+    location: Location,
     what: String,
 }
 
 impl Note {
     /// Turns a mistake in this setting into a warning.
     pub(crate) fn ignoring(self, key: &str) -> Note {
-        self.place.note(format!("{key} is ignored: {}", self.what))
+        self.location
+            .note(format!("{key} is ignored: {}", self.what))
     }
 }
 
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Place { file, line } = &self.place;
+        let Location { file, line } = &self.location;
         write!(f, "{}, line {line}: {}", file.display(), self.what)
     }
 }
@@ -52,7 +53,7 @@ pub(super) type Fields = BTreeMap<String, Layers>;
 
 #[derive(Debug)]
 pub(super) struct Node {
-    pub(super) place: Place,
+    pub(super) location: Location,
     pub(super) form: Form,
 }
 
@@ -80,9 +81,9 @@ pub(super) struct Substitution {
 }
 
 impl Node {
-    pub(super) fn new(place: &Place, form: Form) -> Rc<Node> {
-        let place = place.clone();
-        Rc::new(Node { place, form })
+    pub(super) fn new(location: &Location, form: Form) -> Rc<Node> {
+        let location = location.clone();
+        Rc::new(Node { location, form })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::tree::{Note, Place};
+use super::tree::{Location, Note};
 
 /// Names of units in the singular, with their nanoseconds. Only the long names have a plural.
 const TIME_UNITS: [(&[&str], f64); 7] = [
@@ -29,7 +29,7 @@ pub(crate) type Object = BTreeMap<String, Value>;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Value {
-    pub(crate) place: Place,
+    pub(crate) location: Location,
     pub(crate) content: Content,
 }
 
@@ -61,7 +61,7 @@ impl Value {
             Content::List(_) => "a list".to_owned(),
             Content::Object(_) => "a section".to_owned(),
         };
-        self.place
+        self.location
             .note(format!("{key} must be {expected}, not {found}"))
     }
 

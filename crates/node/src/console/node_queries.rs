@@ -78,15 +78,15 @@ pub(super) async fn answer_of_leader<W: World>(
         Some(leader) => query_node(node, leader, query).await.ok(),
         None => None,
     };
-    let told = match of_leader {
-        Some(told) => Some(told),
+    let json = match of_leader {
+        Some(json) => Some(json),
         None => answer(node, query).await,
     };
-    let told = told.ok_or_else(|| {
+    let json = json.ok_or_else(|| {
         let sentence = "not found on this node\n".to_owned();
         (StatusCode::NOT_FOUND, sentence)
     })?;
-    Ok(([(header::CONTENT_TYPE, "application/json")], told).into_response())
+    Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
 }
 
 /// The response of a node as one line of JSON, or the reason why there is none.

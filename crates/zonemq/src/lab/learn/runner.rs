@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The cluster of a lesson, with notes on its state.
-pub(super) struct Classroom {
+pub(super) struct LessonRunner {
     pub(super) data: DataArgs,
     folder: DataFolder,
     cluster: Cluster,
@@ -30,9 +30,9 @@ pub(super) struct Classroom {
     pub(super) first_fault: Option<u64>,
 }
 
-impl Classroom {
+impl LessonRunner {
     /// Uses the learner's cluster if all nodes run and no fault is active, and creates the queues of the lesson.
-    pub(super) async fn enter(data: &DataArgs, lesson: &Lesson) -> Result<Classroom, Failure> {
+    pub(super) async fn enter(data: &DataArgs, lesson: &Lesson) -> Result<LessonRunner, Failure> {
         let (folder, cluster) = DataFolder::existing(&data.data)?;
         let (world, began) = (RealWorld::new(), Instant::now());
         let names = Names {
@@ -42,7 +42,7 @@ impl Classroom {
         };
         let stopwatch = Stopwatch::new(move || began.elapsed());
         let credentials = cluster.credentials(&folder)?;
-        let mut room = Classroom {
+        let mut runner = LessonRunner {
             data: data.clone(),
             client: LessonClient::new(world.network().clone(), credentials, names, stopwatch),
             folder,
@@ -50,12 +50,14 @@ impl Classroom {
             notes: Notes::default(),
             first_fault: None,
         };
-        room.check(lesson).await?;
-        room.notes.note_leader(&room.views().await?);
-        let contacts = room.contacts().await?;
-        let created = room.client.create_queues(lesson.queues, contacts.former.1);
+        runner.check(lesson).await?;
+        runner.notes.note_leader(&runner.views().await?);
+        let contacts = runner.contacts().await?;
+        let created = runner
+            .client
+            .create_queues(lesson.queues, contacts.former.1);
         created.await.context("the queues cannot be created")?;
-        Ok(room)
+        Ok(runner)
     }
 
     /// Whether the cluster is ready for the lesson.
@@ -136,7 +138,7 @@ impl Classroom {
     }
 
     /// Checks the result of a step, and waits for it if necessary. The sentence says what was seen, in both cases.
-    pub(super) async fn look(&self, check: &Check) -> anyhow::Result<Result<String, String>> {
+    pub(super) async fn evaluate(&self, check: &Check) -> anyhow::Result<Result<String, String>> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             match self.notes.look(check, &self.views().await?) {

@@ -4,7 +4,7 @@ use anyhow::Context;
 use zonemq_lessons::{Action, COURSE, EntryNode, Fault, Message, Queue, Receive, Target};
 use zonemq_workload::deduplication_id;
 
-use super::classroom::Classroom;
+use super::runner::LessonRunner;
 use crate::failure::Failure;
 use crate::lab::fault::{self, FaultArgs, FaultCommand};
 use crate::operate::member;
@@ -13,15 +13,15 @@ use crate::operate::member;
 const NEW_ZONE: &str = "d";
 
 /// The commands with which the learner can carry out the step in another terminal.
-pub(super) fn commands(act: &Action, room: &Classroom) -> Vec<String> {
-    let data = room.data.as_option();
-    let mut commands: Vec<String> = fault_commands(act, room.first_fault)
+pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
+    let data = runner.data.as_option();
+    let mut commands: Vec<String> = fault_commands(act, runner.first_fault)
         .into_iter()
         .map(|words| format!("zonemq fault {words}{data}"))
         .collect();
-    let names = &room.client.names;
+    let names = &runner.client.names;
     let aws = |through: EntryNode| {
-        let api = room.api(through);
+        let api = runner.api(through);
         let endpoint = api.map(|api| format!(" --endpoint-url http://{api}"));
         format!("aws{} sqs", endpoint.unwrap_or_default())
     };
@@ -44,7 +44,7 @@ pub(super) fn commands(act: &Action, room: &Classroom) -> Vec<String> {
         Action::Fault { send: None, .. } | Action::Heal => {}
         Action::AddNode => commands.push(format!("zonemq member add --zone {NEW_ZONE}{data}")),
         Action::ReplaceNode => {
-            let node = room.notes.leaving.unwrap_or_default();
+            let node = runner.notes.leaving.unwrap_or_default();
             commands.push(format!("zonemq member replace n{node}{data}"));
         }
         Action::Send(message)
@@ -101,49 +101,49 @@ pub(super) fn works_elsewhere(act: &Action) -> bool {
 }
 
 /// Records the state before the step.
-pub(super) async fn prepare(act: &Action, room: &mut Classroom) -> Result<(), Failure> {
-    let views = room.views().await?;
+pub(super) async fn prepare(act: &Action, runner: &mut LessonRunner) -> Result<(), Failure> {
+    let views = runner.views().await?;
     if let Action::Fault { .. } = act {
-        room.notes.note_leader(&views);
+        runner.notes.note_leader(&views);
     }
     if let Action::ReplaceNode = act {
-        room.note_leaving().await?;
+        runner.note_leaving().await?;
     }
-    room.notes.note_committed(&views);
+    runner.notes.note_committed(&views);
     Ok(())
 }
 
 /// Carries out the step.
-pub(super) async fn perform(act: &Action, room: &mut Classroom) -> Result<(), Failure> {
-    for words in fault_commands(act, room.first_fault) {
+pub(super) async fn perform(act: &Action, runner: &mut LessonRunner) -> Result<(), Failure> {
+    for words in fault_commands(act, runner.first_fault) {
         match FaultArgs::parse_words(&words)? {
             FaultCommand::Heal { .. } => {
-                fault::heal_quietly(&room.data).await?;
+                fault::heal_quietly(&runner.data).await?;
             }
-            FaultCommand::Undo { number, .. } => fault::undo_quietly(number, &room.data).await?,
+            FaultCommand::Undo { number, .. } => fault::undo_quietly(number, &runner.data).await?,
             command => {
-                let injected = fault::inject(&command, &room.data).await?;
-                if room.first_fault.is_none() {
-                    room.first_fault = injected.number;
-                    room.notes.behind = injected.nodes.first().copied();
+                let injected = fault::inject(&command, &runner.data).await?;
+                if runner.first_fault.is_none() {
+                    runner.first_fault = injected.number;
+                    runner.notes.behind = injected.nodes.first().copied();
                 }
             }
         }
     }
     match act {
         Action::AddNode => {
-            member::start_another(NEW_ZONE.to_owned(), &room.data).await?;
+            member::start_another(NEW_ZONE.to_owned(), &runner.data).await?;
         }
         Action::ReplaceNode => {
-            let node = room.notes.leaving.context("no node can be replaced")?;
-            member::replace_here(node, &room.data).await?;
+            let node = runner.notes.leaving.context("no node can be replaced")?;
+            member::replace_here(node, &runner.data).await?;
         }
         _ => {}
     }
-    let contacts = room.contacts().await?;
-    let performed = room.client.perform(act, contacts).await;
+    let contacts = runner.contacts().await?;
+    let performed = runner.client.perform(act, contacts).await;
     performed.context("a request of the lesson failed")?;
-    room.notes.client = room.client.notes.clone();
+    runner.notes.client = runner.client.notes.clone();
     Ok(())
 }
 

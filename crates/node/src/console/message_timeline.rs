@@ -5,11 +5,11 @@ use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::backlog::duration;
-use crate::leader::message_events::{MessageEvent, MessageHistory, What};
+use crate::leader::message_events::{MessageEvent, MessageEventKind, MessageHistory};
 
 /// Something that happened to a message. Stable: tools read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct LifeEvent {
+pub(super) struct TimelineEvent {
     pub(super) at_millis: u64,
     /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`.
     pub(super) event: String,
@@ -22,9 +22,9 @@ pub(super) struct LifeEvent {
     pub(super) other_id: Option<String>,
 }
 
-impl LifeEvent {
-    fn new(at: Millis, event: &str, queue: &QueueKey, says: String) -> LifeEvent {
-        LifeEvent {
+impl TimelineEvent {
+    fn new(at: Millis, event: &str, queue: &QueueKey, says: String) -> TimelineEvent {
+        TimelineEvent {
             at_millis: at.0,
             event: event.to_owned(),
             queue: queue.name.clone(),
@@ -34,8 +34,8 @@ impl LifeEvent {
     }
 
     /// The beginning of a message that was sent before its events were recorded.
-    pub(super) fn sent(at_millis: u64, queue: &str) -> LifeEvent {
-        LifeEvent {
+    pub(super) fn sent(at_millis: u64, queue: &str) -> TimelineEvent {
+        TimelineEvent {
             at_millis,
             event: "sent".to_owned(),
             queue: queue.to_owned(),
@@ -46,32 +46,32 @@ impl LifeEvent {
 }
 
 /// The events of a message until now. `default_timeout` is the visibility timeout of a queue.
-pub(super) fn life_of(
+pub(super) fn timeline_of(
     id: MessageId,
     history: &MessageHistory,
     now: Millis,
     default_timeout: impl Fn(&QueueKey) -> Option<Seconds>,
-) -> Vec<LifeEvent> {
+) -> Vec<TimelineEvent> {
     let mut life = Vec::new();
     // Until when the message is hidden, if nothing else happens to it.
     let mut hidden: Option<(Millis, &MessageEvent)> = None;
     let mut was_sent = false;
     for event in &history.events {
-        let MessageEvent { at, queue, what } = event;
+        let MessageEvent { at, queue, kind } = event;
         if let Some((until, by)) = hidden.take_if(|(until, _)| *until <= *at) {
             life.push(returned(until, by));
         }
-        match what {
-            What::Sent(_) if was_sent => {
+        match kind {
+            MessageEventKind::Sent(_) if was_sent => {
                 let says = "sent again, and dropped as a duplicate".to_owned();
-                life.push(LifeEvent::new(*at, "sent", queue, says));
+                life.push(TimelineEvent::new(*at, "sent", queue, says));
             }
-            What::Sent(_) => {
+            MessageEventKind::Sent(_) => {
                 was_sent = true;
                 let says = format!("sent to {}, and committed", queue.name);
-                life.push(LifeEvent::new(*at, "sent", queue, says));
+                life.push(TimelineEvent::new(*at, "sent", queue, says));
             }
-            What::Received {
+            MessageEventKind::Received {
                 receive_count,
                 timeout,
                 ..
@@ -84,26 +84,31 @@ pub(super) fn life_of(
                     format!(", and hidden for {}", seconds(timeout))
                 });
                 let says = format!("received, delivery {receive_count}{until}");
-                life.push(LifeEvent::new(*at, "received", queue, says));
+                life.push(TimelineEvent::new(*at, "received", queue, says));
             }
-            What::Hidden { timeout, .. } if timeout.0 == 0 => {
+            MessageEventKind::Hidden { timeout, .. } if timeout.0 == 0 => {
                 hidden = None;
                 let says = "returned to the queue by its consumer".to_owned();
-                life.push(LifeEvent::new(*at, "returned", queue, says));
+                life.push(TimelineEvent::new(*at, "returned", queue, says));
             }
-            What::Hidden { timeout, .. } => {
+            MessageEventKind::Hidden { timeout, .. } => {
                 hidden = Some((*at + *timeout, event));
                 let says = format!("hidden for {} more", seconds(*timeout));
-                life.push(LifeEvent::new(*at, "hidden", queue, says));
+                life.push(TimelineEvent::new(*at, "hidden", queue, says));
             }
-            What::Deleted(_) => {
+            MessageEventKind::Deleted(_) => {
                 hidden = None;
-                life.push(LifeEvent::new(*at, "deleted", queue, "deleted".to_owned()));
+                life.push(TimelineEvent::new(
+                    *at,
+                    "deleted",
+                    queue,
+                    "deleted".to_owned(),
+                ));
             }
-            What::Moved(moved) => {
+            MessageEventKind::Moved(moved) => {
                 hidden = None;
                 let (from, to) = (&moved.from.name, &moved.to.name);
-                let mut event = LifeEvent::new(*at, "moved", queue, String::new());
+                let mut event = TimelineEvent::new(*at, "moved", queue, String::new());
                 event.says = if moved.message == moved.now {
                     format!(
                         "moved to {to} as a dead letter, since it reached the maxReceiveCount of {from}"
@@ -127,9 +132,9 @@ pub(super) fn life_of(
     life
 }
 
-fn returned(at: Millis, by: &MessageEvent) -> LifeEvent {
+fn returned(at: Millis, by: &MessageEvent) -> TimelineEvent {
     let says = "returned to the queue, since its visibility timeout ended".to_owned();
-    LifeEvent::new(at, "returned", &by.queue, says)
+    TimelineEvent::new(at, "returned", &by.queue, says)
 }
 
 fn seconds(time: Seconds) -> String {
@@ -156,22 +161,22 @@ mod tests {
         })
     }
 
-    fn life(events: Vec<(u64, What)>, now: u64) -> Vec<(u64, String)> {
-        let events = events.into_iter().map(|(at, what)| MessageEvent {
+    fn life(events: Vec<(u64, MessageEventKind)>, now: u64) -> Vec<(u64, String)> {
+        let events = events.into_iter().map(|(at, kind)| MessageEvent {
             at: Millis(at),
             queue: queue("orders"),
-            what,
+            kind,
         });
         let history = MessageHistory {
             events: events.collect(),
             since: None,
         };
-        let life = life_of(ID, &history, Millis(now), |_| Some(Seconds(30)));
+        let life = timeline_of(ID, &history, Millis(now), |_| Some(Seconds(30)));
         life.into_iter().map(|it| (it.at_millis, it.says)).collect()
     }
 
-    fn received(receive_count: u32, timeout: Option<Seconds>) -> What {
-        What::Received {
+    fn received(receive_count: u32, timeout: Option<Seconds>) -> MessageEventKind {
+        MessageEventKind::Received {
             message: ID,
             key: KEY,
             receive_count,
@@ -182,15 +187,18 @@ mod tests {
     #[test]
     fn a_message_that_was_not_deleted_returns_when_its_timeout_ends() {
         let events = vec![
-            (1, What::Sent(ID)),
+            (1, MessageEventKind::Sent(ID)),
             (10, received(1, Some(Seconds(2)))),
             (5_000, received(2, None)),
-            (6_000, What::Deleted(KEY)),
+            (6_000, MessageEventKind::Deleted(KEY)),
         ];
-        let told = life(events, 90_000);
-        let told: Vec<(u64, &str)> = told.iter().map(|(at, says)| (*at, says.as_str())).collect();
+        let actual = life(events, 90_000);
+        let actual: Vec<(u64, &str)> = actual
+            .iter()
+            .map(|(at, says)| (*at, says.as_str()))
+            .collect();
         assert_eq!(
-            told,
+            actual,
             [
                 (1, "sent to orders, and committed"),
                 (10, "received, delivery 1, and hidden for 2 s"),
@@ -222,12 +230,12 @@ mod tests {
             events: vec![MessageEvent {
                 at: Millis(1),
                 queue: queue("graves"),
-                what: What::Moved(Box::new(moved)),
+                kind: MessageEventKind::Moved(Box::new(moved)),
             }],
             since: None,
         };
         let of = |id| {
-            life_of(id, &history, Millis(2), |_| None)
+            timeline_of(id, &history, Millis(2), |_| None)
                 .remove(0)
                 .other_id
         };

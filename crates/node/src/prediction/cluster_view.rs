@@ -7,9 +7,9 @@ use crate::fault_injection::fault::Effect;
 
 /// Members, leader and faults at one point in time.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Picture {
+pub struct ClusterView {
     /// Sorted by id.
-    pub nodes: Vec<PictureNode>,
+    pub nodes: Vec<ClusterViewNode>,
     /// The current leader.
     pub leader: Option<u64>,
     /// Effects of active faults.
@@ -18,7 +18,7 @@ pub struct Picture {
 
 /// A node of the cluster.
 #[derive(Clone, Debug, Deserialize)]
-pub struct PictureNode {
+pub struct ClusterViewNode {
     /// The id.
     pub id: u64,
     /// The availability zone.
@@ -46,16 +46,19 @@ pub enum ProcessState {
     Down,
 }
 
-impl Picture {
+impl ClusterView {
     /// A healthy cluster: node 1 in the first zone, node 2 in the second, and so on.
-    pub fn of_zones<'z>(zones: impl IntoIterator<Item = &'z str>, leader: Option<u64>) -> Picture {
-        let nodes = (1..).zip(zones).map(|(id, zone)| PictureNode {
+    pub fn of_zones<'z>(
+        zones: impl IntoIterator<Item = &'z str>,
+        leader: Option<u64>,
+    ) -> ClusterView {
+        let nodes = (1..).zip(zones).map(|(id, zone)| ClusterViewNode {
             id,
             zone: zone.to_owned(),
             state: ProcessState::Running,
             votes: true,
         });
-        Picture {
+        ClusterView {
             nodes: nodes.collect(),
             leader,
             effects: Vec::new(),
@@ -68,7 +71,7 @@ impl Picture {
     }
 
     /// A node by its id.
-    pub fn node(&self, id: u64) -> Option<&PictureNode> {
+    pub fn node(&self, id: u64) -> Option<&ClusterViewNode> {
         self.nodes.iter().find(|node| node.id == id)
     }
 
@@ -91,7 +94,7 @@ impl Picture {
 
     /// The same cluster with more effects of faults.
     #[must_use]
-    pub fn with_effects(&self, more: &[Effect]) -> Picture {
+    pub fn with_effects(&self, more: &[Effect]) -> ClusterView {
         let mut after = self.clone();
         after.effects.extend_from_slice(more);
         after
@@ -99,7 +102,7 @@ impl Picture {
 
     /// The same cluster with these processes in another state.
     #[must_use]
-    pub fn with_state(&self, ids: &[u64], state: ProcessState) -> Picture {
+    pub fn with_state(&self, ids: &[u64], state: ProcessState) -> ClusterView {
         let mut after = self.clone();
         for node in &mut after.nodes {
             if ids.contains(&node.id) {
@@ -176,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_node_reaches_running_nodes_with_open_links() {
-        let three = Picture::of_zones(["a", "b", "c"], Some(1));
+        let three = ClusterView::of_zones(["a", "b", "c"], Some(1));
         assert_eq!(three.reach(1), 3);
         let one_is_down = three.with_state(&[3], ProcessState::Down);
         assert_eq!((one_is_down.reach(1), one_is_down.reach(3)), (2, 0));
@@ -185,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_node_without_a_vote_neither_leads_nor_counts() {
-        let mut four = Picture::of_zones(["a", "b", "c", "d"], Some(1));
+        let mut four = ClusterView::of_zones(["a", "b", "c", "d"], Some(1));
         assert_eq!(four.majority(), 3);
         four.nodes[3].votes = false;
         assert_eq!((four.majority(), four.reach(1), four.reach(4)), (2, 3, 3));
