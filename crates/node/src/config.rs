@@ -214,9 +214,9 @@ pub struct NodeConfig {
     pub topic_signatures: TopicSignatures,
     /// The host in SigningCertURL of topic messages; AWS's own if absent.
     pub sns_certificate_host: Option<String>,
-    /// Networks of web servers that may be subscribed to topics, besides the node's own machine.
+    /// Networks of HTTP endpoints that may be subscribed to topics, besides the node's own machine.
     pub webhooks_to: Vec<Subnet>,
-    /// Certificate authorities for web servers, besides those that the machine trusts.
+    /// Certificate authorities for HTTP endpoints, besides those that the machine trusts.
     pub webhooks_ca: Authorities,
     /// Additional host names of this node. Web pages of these hosts may call it.
     pub host_names: Vec<String>,

@@ -87,7 +87,7 @@ pub(crate) async fn adapt_to_rules(
             if !messages.iter().all(Publication::is_message)
                 && !router.supports_encryption().await =>
         {
-            // As in earlier releases, web servers get the same text as queues.
+            // As in earlier releases, HTTP endpoints get the same text as queues.
             messages.retain(Publication::is_message);
         }
         Command::Topic(about) if subscribes_https(about) && !router.supports_encryption().await => {

@@ -58,9 +58,9 @@ struct SubscriberInfo {
     /// Queue name or URL.
     endpoint: String,
     raw: bool,
-    /// A web server that has not confirmed the subscription yet.
+    /// An HTTP endpoint that has not confirmed the subscription yet.
     pending: bool,
-    /// Messages to be delivered to a web server.
+    /// Messages to be delivered to an HTTP endpoint.
     waiting: u64,
     filter: Option<String>,
     filter_scope: &'static str,

@@ -113,7 +113,7 @@ impl ActiveFaults {
         let Some(fault) = posted.remove(&number) else {
             return false;
         };
-        tracing::warn!(number, fault = fault.words, "mended");
+        tracing::warn!(number, fault = fault.words, "fault removed");
         self.record(EventKind::FaultEnded(number));
         self.apply_effects(&posted);
         true
@@ -123,7 +123,7 @@ impl ActiveFaults {
     pub(crate) fn heal(&self) {
         let mut posted = self.locked();
         if !posted.is_empty() {
-            tracing::warn!(faults = posted.len(), "all mended");
+            tracing::warn!(faults = posted.len(), "all faults removed");
         }
         for number in posted.keys() {
             self.record(EventKind::FaultEnded(*number));

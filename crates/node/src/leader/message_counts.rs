@@ -155,7 +155,7 @@ impl MessageCounters {
     pub(crate) fn count_applied(&self, events: &[Event], now: Millis) {
         for event in events {
             match event {
-                // Outboxes of web servers are internal.
+                // Outboxes of HTTP endpoints are internal.
                 Event::Published { queue, message } if !queue.is_outbox() => {
                     self.total.sent.fetch_add(1, Ordering::Relaxed);
                     if let Some(counters) = self.counters(queue) {

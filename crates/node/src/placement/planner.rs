@@ -1,5 +1,5 @@
-//! Follows the placement in the cluster's own group, and changes it: founds the queue groups, and moves them when nodes
-//! come and go.
+//! Follows the placement in the cluster's own group, and changes it: bootstraps the queue groups, and moves them when
+//! nodes come and go.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ async fn next<W: World>(
     Some(Command::Member(Box::new(command)))
 }
 
-/// The placement with which the queue groups are founded, if this node was told to, and all nodes can take part.
+/// The placement with which the queue groups are bootstrapped, if this node is configured for them, and all nodes can take part.
 async fn first_placement<W: World>(
     node: &NodeState<W>,
     members: &Members,
@@ -109,7 +109,7 @@ async fn first_placement<W: World>(
     let answers = join_all(asked).await;
     if let Some((silent, _)) = all.iter().zip(answers).find(|(_, responds)| !responds) {
         let why = format!(
-            "queue groups are founded once all nodes run: n{} does not answer",
+            "queue groups are bootstrapped once all nodes run: n{} does not answer",
             silent.id
         );
         if warnings.admits(&why) {

@@ -150,8 +150,8 @@ impl<W: World> ReplicaSupervisor<W> {
         })
     }
 
-    /// The voters, if this node is to found the group. Only a current copy of the cluster's own group can tell: a node
-    /// with an emptied disk passes through the time of the founding again.
+    /// The voters, if this node is to bootstrap the group. Only a current copy of the cluster's own group can tell: a node
+    /// with an emptied disk passes through the bootstrap again.
     async fn initial_voters(&self) -> Option<Vec<u64>> {
         let node = &self.node;
         let voters = |members: &Members| {

@@ -65,7 +65,7 @@ pub(crate) fn health_problem<W: World>(node: &NodeState<W>) -> Option<&'static s
     let knows_others = || node.member_list.current().len() == 1 || node.reports.hears_peers();
     let groups = node.groups.queue_groups();
     if node.router.awaits_queue_groups() {
-        Some("the queue groups of this new cluster are being founded")
+        Some("the queue groups of this new cluster are being bootstrapped")
     } else if node.groups.are_several() && (groups.is_empty() || !knows_others()) {
         Some("this node does not know the state of the queue groups yet")
     } else if groups.iter().any(is_behind) {

@@ -236,7 +236,7 @@ fn describe_leadership(
     let stay = format!("{connected} of {voters} {VOTERS} stay connected");
     let writes = service.in_words();
     let margin = if connected == majority {
-        ". None of these can be spared"
+        ". One more failure would stop writes"
     } else {
         ""
     };
@@ -434,7 +434,7 @@ fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String>
                 format!("; {} would serve them", either(&elsewhere))
             };
             says.push(format!(
-                "Clients of zone {name} are not served there, for {}{advice}.",
+                "Clients of zone {name} are not served there, because {}{advice}.",
                 why.join(" and ")
             ));
         }
@@ -467,7 +467,7 @@ fn why_not(after: &ClusterView, id: u64) -> String {
         ProcessState::Running if !after.takes_clients(id) => {
             format!("n{id} and its clients do not hear each other")
         }
-        ProcessState::Running => format!("n{id} does not reach the leader"),
+        ProcessState::Running => format!("n{id} cannot reach the leader"),
     }
 }
 

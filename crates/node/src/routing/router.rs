@@ -55,7 +55,7 @@ pub(crate) struct Router {
     pub(crate) me: u64,
     pub(crate) peers: Peers,
     pub(crate) groups: Arc<Groups>,
-    /// Whether this node was told to found queue groups.
+    /// Whether this node is configured to bootstrap queue groups.
     pub(crate) wants_queue_groups: bool,
     pub(crate) bootstrap_barrier: BootstrapBarrier,
     /// Time to find a leader with a majority.

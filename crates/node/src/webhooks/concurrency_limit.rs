@@ -1,4 +1,4 @@
-//! Limits concurrent requests to one web server. Like TCP's congestion control, the limit grows while responses are
+//! Limits concurrent requests to one HTTP endpoint. Like TCP's congestion control, the limit grows while responses are
 //! fast, and is halved when the server is overloaded.
 
 use std::time::Duration;

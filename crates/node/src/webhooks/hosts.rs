@@ -1,4 +1,4 @@
-//! Hosts of subscribed web servers. Subscriptions of one host share its connections and its limit of concurrent
+//! Hosts of subscribed HTTP endpoints. Subscriptions of one host share its connections and its limit of concurrent
 //! requests.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Webhooks: delivers messages to web servers that are subscribed to topics. The leader has a worker for each
+//! Webhooks: delivers messages to HTTP endpoints that are subscribed to topics. The leader has a worker for each
 //! subscription. Pending messages are part of the replicated state, so that the next leader continues.
 
 mod concurrency_limit;

@@ -1,4 +1,4 @@
-//! Resolves the URL of a web server, and checks whether this node may connect to it. Subscribers choose the URL, and
+//! Resolves the URL of an HTTP endpoint, and checks whether this node may connect to it. Subscribers choose the URL, and
 //! could otherwise make the node send requests to any address that it reaches.
 
 use axum::http::Uri;
@@ -20,7 +20,7 @@ use crate::node_state::NodeState;
 /// Why a server cannot be reached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AddressError {
-    #[error("{0} is not the URL of a web server")]
+    #[error("{0} is not the URL of an HTTP endpoint")]
     NoUrl(String),
     #[error("{host} cannot be resolved: {why}")]
     NoAddress { host: String, why: String },
@@ -28,7 +28,7 @@ pub(super) enum AddressError {
         "{host} is on another machine: to allow it, start each node with --webhooks-to and its address or network"
     )]
     NotAllowed { host: String },
-    #[error("{host} is a node of this cluster, not a web server")]
+    #[error("{host} is a node of this cluster, not an HTTP endpoint")]
     OwnNode { host: String },
 }
 

@@ -1,4 +1,4 @@
-//! TLS for connections to web servers.
+//! TLS for connections to HTTP endpoints.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 use zonemq_world::{Clock, World};
 
-/// Additional certificate authorities for web servers, besides those that the machine trusts.
+/// Additional certificate authorities for HTTP endpoints, besides those that the machine trusts.
 #[derive(Clone, Debug)]
 pub struct Authorities(RootCertStore);
 

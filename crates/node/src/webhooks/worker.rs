@@ -1,4 +1,4 @@
-//! Serves the subscription of one web server: requests its confirmation, then receives messages from its queue, posts
+//! Serves the subscription of one HTTP endpoint: requests its confirmation, then receives messages from its queue, posts
 //! them, and deletes the delivered ones. Messages are delivered concurrently. If the leader changes, a message in
 //! transit is delivered again.
 

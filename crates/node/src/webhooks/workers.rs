@@ -1,4 +1,4 @@
-//! Manages the workers of the web servers that are subscribed to topics of the groups that this node leads.
+//! Manages the workers of the HTTP endpoints that are subscribed to topics of the groups that this node leads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -60,7 +60,7 @@ pub(crate) struct UpArgs {
     /// Let other machines and containers connect. Clients must sign their requests then, unless you add --auth off
     #[arg(long)]
     pub(crate) listen: bool,
-    /// Who can connect, if it is not told by --listen
+    /// Who can connect, unless --listen decides that
     #[arg(skip)]
     pub(crate) audience: Audience,
     // Before `service`, which takes its values out of the parsed arguments.

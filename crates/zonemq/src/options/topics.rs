@@ -1,4 +1,4 @@
-//! Options for topics: allowed web servers, and signatures.
+//! Options for topics: allowed HTTP endpoints, and signatures.
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ use crate::options::heading::SNS;
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct TopicArgs {
-    /// Network or address of web servers that can subscribe to topics, in addition to this machine, for example
+    /// Network or address of HTTP endpoints that can subscribe to topics, in addition to this machine, for example
     /// `10.0.0.0/8`
     #[arg(
         help_heading = SNS,
@@ -26,7 +26,7 @@ pub(crate) struct TopicArgs {
         env = "ZONEMQ_WEBHOOKS_TO"
     )]
     webhooks_to: Vec<String>,
-    /// File with additional CA certificates for web servers that subscribe to topics, in PEM format
+    /// File with additional CA certificates for HTTP endpoints that subscribe to topics, in PEM format
     #[arg(help_heading = SNS, long, value_name = "FILE", value_parser = absolute, env = "ZONEMQ_WEBHOOKS_CA")]
     pub(crate) webhooks_ca: Option<PathBuf>,
     /// Sign messages of topics when they are delivered in their envelope. Each signature takes some milliseconds of
@@ -45,7 +45,7 @@ impl TopicArgs {
         networks.filter_map(|it| it.parse().ok()).collect()
     }
 
-    /// Additional CA certificates for web servers.
+    /// Additional CA certificates for HTTP endpoints.
     pub(crate) fn authorities(&self) -> Result<Authorities, Failure> {
         let Some(file) = &self.webhooks_ca else {
             return Ok(Authorities::default());

@@ -18,7 +18,7 @@ use crate::options::{DurationArg, zone};
 /// For service managers, which decide by them whether to start a node again.
 const NODE_EXIT_CODES: &str = "\
 Exit codes:
-   0  the node was told to stop
+   0  the node was asked to stop
    1  the node failed, and logged the reason; a restart may help
    2  the settings are invalid; a restart fails in the same way
   66  the data folder was removed while the node was running

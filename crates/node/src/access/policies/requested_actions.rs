@@ -176,7 +176,7 @@ impl<'r> RequestedAction<'r> {
     ) -> Option<RequestedAction<'r>> {
         let action = format!("sns:{}", command.name());
         match command {
-            // A web server confirms by the link that it received. The token in the link is the proof.
+            // An HTTP endpoint confirms by the link that it received. The token in the link is the proof.
             TopicCommand::ConfirmWith {
                 authenticated_by: None,
                 ..

@@ -46,9 +46,9 @@ fn a_leader_in_the_minority_is_replaced_and_its_zone_is_served_elsewhere() {
     assert_eq!(
         says,
         "2 of 3 voters (nodes whose votes count) stay connected: writes go on after an election, in \
-         about half a second. n2 or n3 leads. None of these can be spared. \
+         about half a second. n2 or n3 leads. One more failure would stop writes. \
          Clients of zones b, c are served through n2, n3. \
-         Clients of zone a are not served there, for n1 does not reach the leader; \
+         Clients of zone a are not served there, because n1 cannot reach the leader; \
          n2 or n3 would serve them."
     );
 }
@@ -63,7 +63,7 @@ fn the_loss_of_a_follower_only_reduces_the_margin() {
             "2 of 3 voters (nodes whose votes count) stay connected: n1 keeps leading"
         )
     );
-    assert!(says.contains("Clients of zone b are not served there, for n2 is down"));
+    assert!(says.contains("Clients of zone b are not served there, because n2 is down"));
     let after = cluster(5, Some(1)).with_state(&[2], ProcessState::Paused);
     let (_, says) = predicted(&after);
     assert!(!says.contains("spared"), "{says}");
@@ -96,7 +96,7 @@ fn a_link_between_leader_and_follower_leaves_the_follower_without_a_leader() {
         says.contains("2 of 3 voters (nodes whose votes count) stay connected"),
         "{says}"
     );
-    assert!(says.contains("zone c are not served there, for n3 does not reach the leader"));
+    assert!(says.contains("zone c are not served there, because n3 cannot reach the leader"));
     // n1 serves clients only if n1 or n2 leads.
     let bridge = cluster(3, None).with_effects(&both_ways(&[1], &[3]));
     let prediction = predict(&bridge, &[], TIMEOUT, None);
@@ -204,7 +204,7 @@ fn clients_of_an_unreachable_node_are_served_elsewhere_and_its_vote_stays() {
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
     assert!(
-        says.contains("zone a are not served there, for n1 and its clients do not hear each other; n2 or n3 would serve them"),
+        says.contains("zone a are not served there, because n1 and its clients do not hear each other; n2 or n3 would serve them"),
         "{says}"
     );
 }
