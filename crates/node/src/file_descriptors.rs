@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_get_the_files_that_log_and_peers_leave() {
+    fn clients_get_the_file_descriptors_not_reserved_for_log_and_peers() {
         assert_eq!(limits(NodeConfig::MIN_OPEN_FILES), (8, 16, 8));
         assert_eq!(limits(256), (128, 64, 32));
         assert_eq!(limits(1_024), (608, 256, 128));

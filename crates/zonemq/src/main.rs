@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_told_in_a_sentence_with_what_may_be_meant_and_the_page_that_helps() {
+    fn usage_error_is_one_line_with_a_suggestion_and_the_help_command() {
         for (words, message) in [
             ("zonemq upp", &["'upp'", "'up'", "`zonemq --help`"][..]),
             (
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pages_name_no_command_that_is_not_there() {
+    fn commands_named_in_the_docs_exist() {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let docs = std::fs::read_dir(root.join("docs")).expect("pages");
         let docs = docs.map(|page| page.expect("a page").path());

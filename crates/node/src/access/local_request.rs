@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn only_loopback_is_this_machine() {
+    fn only_loopback_addresses_count_as_local() {
         let host = [("host", "localhost")];
         for caller in [
             "127.0.0.1:5",

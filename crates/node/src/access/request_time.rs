@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timestamp_is_valid_by_either_clock() {
+    fn signature_timestamp_is_accepted_by_the_local_or_the_cluster_clock() {
         let now = Now {
             machine: UnixSeconds(90_000),
             queues: Some(UnixSeconds(3_600)),

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_names_what_it_wants_and_gets_at_most_a_page() {
+    fn queue_list_parameters_are_parsed_and_the_limit_is_capped() {
         let query = |uri: &str| QueueQuery::of(&uri.parse().unwrap());
         let found = query("/admin/queues?show=dead-letters&search=Or%20d&limit=9999").unwrap();
         assert_eq!(found.show, Show::DeadLetters);

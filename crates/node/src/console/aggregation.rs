@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_round_ends_when_all_nodes_have_responded() {
+    async fn polling_round_ends_when_all_nodes_have_responded() {
         let responses = Responses::default();
         let members = [member(1, "a"), member(2, "b")];
         responses.record(1, 7, Ok(String::new()));

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reason_says_what_to_look_for() {
+    fn backlog_reason_explains_why_messages_wait() {
         let busy = Backlog {
             idle_millis: Some(10),
             ..WAITING
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_whose_receivers_wait_needs_no_attention() {
+    fn queue_with_waiting_long_polls_is_not_flagged_as_a_backlog() {
         let waiting = Backlog {
             waiting_receivers: 1,
             oldest_age_millis: 10,

@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn the_life_of_a_message_consists_of_what_all_leaders_have_seen() {
+    fn message_timeline_merges_the_events_of_all_leaders() {
         let event = |at: u64, event: &str| json!({"at_millis": at, "event": event, "queue": "q", "says": event});
         let nodes = [
             node(
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_was_sent_before_anything_was_recorded_has_a_beginning() {
+    fn message_timeline_begins_with_the_send_even_if_it_was_not_recorded() {
         let trace = json!({"queue": "q", "message": {"sent_at_millis": 3}, "life": []});
         let (life, _) = merged_timeline(&[node(1, Some(trace))]);
         assert_eq!(life, [TimelineEvent::sent(3, "q")]);

@@ -65,13 +65,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn modules_become_one_script() {
+    fn javascript_modules_are_bundled_into_one_script() {
         let module = "import {\n  one,\n} from \"./one.js\";\nimport \"./two.js\";\n\nexport const two = one;\n";
         assert_eq!(joined(module), "\nconst two = one;\n");
     }
 
     #[test]
-    fn no_two_modules_define_the_same_name() {
+    fn no_two_bundled_modules_define_the_same_name() {
         let mut names = Vec::new();
         for line in MODULES.iter().flat_map(|module| module.lines()) {
             let line = line.strip_prefix("export ").unwrap_or(line);
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_has_all_lessons_and_needs_nothing_else() {
+    fn offline_lecture_page_has_all_lessons_and_is_self_contained() {
         let page = lecture_page();
         for lesson in COURSE.lessons {
             assert!(page.contains(lesson.title), "{}", lesson.name);

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_was_not_deleted_returns_when_its_timeout_ends() {
+    fn timeline_shows_a_message_as_visible_after_its_visibility_timeout() {
         let events = vec![
             (1, MessageEventKind::Sent(ID)),
             (10, received(1, Some(Seconds(2)))),
@@ -213,13 +213,13 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_is_still_hidden_has_not_returned() {
+    fn timeline_does_not_show_an_in_flight_message_as_visible() {
         assert_eq!(life(vec![(10, received(1, None))], 30_009).len(), 1);
         assert_eq!(life(vec![(10, received(1, None))], 30_010).len(), 2);
     }
 
     #[test]
-    fn a_message_that_was_moved_back_links_to_its_new_id() {
+    fn timeline_of_a_redriven_message_links_to_its_new_id() {
         let moved = Moved {
             message: ID,
             now: MessageId(8),

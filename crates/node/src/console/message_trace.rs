@@ -269,7 +269,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_is_parsed_in_its_printed_form() {
+    fn message_id_is_parsed_in_its_printed_form() {
         let id = MessageId(0x123e_4567_e89b_42d3_a456_4266_1417_4000);
         assert_eq!(message_id(&id.to_string()), Ok(id));
         for wrong in ["", "123", "123e4567-e89b-42d3-a456-42661417400g", "é"] {

@@ -208,7 +208,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_of_an_older_release_has_no_disks() {
+    fn status_of_an_older_release_is_parsed_without_disk_fields() {
         let old = r#"{"cluster":"c","id":2,"role":"leader","hears_majority":true,"rules":7}"#;
         let report: Report = serde_json::from_str(old).unwrap();
         let expected = Report {

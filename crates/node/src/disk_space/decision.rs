@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn sends_are_accepted_as_long_as_a_majority_has_its_reserve() {
+    fn sends_are_accepted_while_a_majority_has_free_disk_space() {
         for (free_space, decision) in [
             ([Ample, Ample, Ample], Decision::AcceptSends),
             ([Low, Low, Low], Decision::AcceptSends),
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn free_space_is_classified_by_the_reserve() {
+    fn free_disk_space_is_classified_relative_to_the_reserve() {
         let space_of = |free_bytes, is_full| {
             FreeSpace::from(DiskSpace {
                 free_bytes,

@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_has_space_again_when_there_is_a_segment_more_than_the_reserve() {
+    fn disk_counts_as_full_until_one_segment_more_than_the_reserve_is_free() {
         let space = DiskMonitor::new(Arc::default());
         let is_full = |free_bytes| {
             space.record(free_bytes, 64);

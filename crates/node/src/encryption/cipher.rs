@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_key_is_replaced_disabled_and_lost() {
+    async fn encryption_handles_rotated_disabled_and_lost_keys() {
         let (new, old) = ("ab".repeat(32), "cd".repeat(32));
         let before = cipher(Some(&format!("alias/k {old}")));
         let content = encrypted(&before, "alias/k").expect("encrypted");
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn bodies_that_provide_deduplication_ids_have_the_digests_that_the_rules_require() {
+    async fn encrypted_bodies_carry_the_deduplication_digests_of_the_rules_version() {
         let digests = |by, id| {
             let mut two = [content("text", id), content("text", id)];
             let (key, all) = (of_cluster(), two.iter_mut());

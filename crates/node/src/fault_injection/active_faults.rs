@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_fault_ends_by_itself_and_leaves_the_others() {
+    async fn expired_fault_is_removed_and_other_faults_stay() {
         let (active_faults, shared_rules) = active_faults();
         let running = tokio::spawn(active_faults.clone().run());
         assert_eq!(active_faults.post(cut(0, 1, 2, Some(10_000))), Ok(1));

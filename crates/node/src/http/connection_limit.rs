@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn connections_should_close_while_a_client_waits() {
+    async fn connections_are_asked_to_close_while_a_client_waits_at_the_limit() {
         let mut connections = ConnectionLimit::new(1);
         let (clients_waiting, usage) = (connections.clients_waiting(), connections.usage());
         assert_eq!((usage.open(), usage.limit()), (0, 1));

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_a_few_tasks_continue_before_all_ready_tasks_are_polled() {
+    async fn admission_control_releases_a_burst_of_tasks_in_small_batches() {
         const CROWD: usize = 1000;
         let admission = Admission::default();
         let continued = Arc::new(AtomicUsize::new(0));

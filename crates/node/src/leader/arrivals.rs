@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reply_waits_until_its_items_have_arrived_in_all_groups() {
+    async fn reply_waits_until_its_messages_have_reached_all_queue_groups() {
         let arrivals = Arrivals::new([ONE, TWO].into_iter());
         let step = Duration::from_millis(10);
         let deliveries = async {
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reply_waits_a_second_at_most_and_not_at_all_for_a_stalled_channel() {
+    async fn reply_waits_at_most_a_second_for_other_groups_and_never_for_a_stalled_one() {
         let arrivals = Arrivals::new([ONE, TWO].into_iter());
         assert_eq!(
             wait_time(&arrivals, &[(ONE, 1), (TWO, 1)]).await,

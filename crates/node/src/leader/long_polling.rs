@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_receiver_that_was_woken_in_vain_keeps_its_position() {
+    async fn long_poll_that_is_woken_without_a_message_keeps_its_position() {
         let waiters = Waiters::default();
         let mut first = waiters.join(&queue("a"));
         let mut second = waiters.join(&queue("a"));
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alarm_wakes_one_receiver_when_its_time_has_come() {
+    fn timer_wakes_one_long_poll_when_it_is_due() {
         let waiters = Waiters::default();
         let mut first = waiters.join(&queue("a"));
         let mut second = waiters.join(&queue("a"));

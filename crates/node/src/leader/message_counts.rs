@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_of_deleted_queues_make_room_for_others() {
+    fn counters_of_deleted_queues_are_evicted() {
         let message_counters = MessageCounters::default();
         let one = Ok(Outcome::Each(vec![Ok(())]));
         for number in 0..MAX_QUEUES {

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn old_events_make_room_and_the_history_says_how_far_back_it_reaches() {
+    fn old_message_events_are_evicted_and_the_history_reports_its_start() {
         let mut buffer = Buffer::default();
         let event = |at| MessageEvent {
             at: Millis(at),

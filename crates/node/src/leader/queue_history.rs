@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn curves_show_what_a_queue_held_and_what_passed_through_it() {
+    fn queue_history_shows_depth_and_throughput() {
         let history = history(
             &[
                 &[reading("a", 0, 0), reading("b", 5, 5)],
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_that_has_not_changed_lately_keeps_its_curve_when_old_steps_make_room() {
+    fn idle_queue_keeps_its_history_when_old_samples_are_evicted() {
         let busy = |number| [reading("busy", number, number), reading("old", 7, 7)];
         let readings: Vec<_> = (1..=9).map(busy).collect();
         let readings: Vec<&[QueueReading]> = readings.iter().map(<[_; 2]>::as_slice).collect();
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_that_was_created_again_starts_anew() {
+    fn recreated_queue_starts_with_an_empty_history() {
         let history = history(
             &[&[reading("a", 9, 9)], &[], &[reading("a", 1, 1)]],
             MAX_POINTS,
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn the_window_reaches_back_as_far_as_the_history() {
+    fn default_time_window_covers_the_recorded_history() {
         let queue_history = QueueHistory::default();
         queue_history.record(step(100), &[]);
         let window = queue_history.window(Millis(step(103).0 + 7), 4);

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn new_rules_wait_for_a_possible_downgrade_except_in_a_new_cluster() {
+    fn rules_version_upgrade_is_delayed_for_rollback_except_in_a_new_cluster() {
         let upgrade = |raise_after| RulesUpgrade {
             me: 1,
             build: cluster([2, 2, 2]).nodes[&1].build.clone(),

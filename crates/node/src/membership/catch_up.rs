@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_falls_behind_has_to_keep_up_for_the_whole_time_again() {
+    fn catch_up_period_restarts_when_a_learner_falls_behind() {
         let start = Instant::now();
         let mut catch_up = CatchUp::default();
         let mut record = |second: u64, length, has| {

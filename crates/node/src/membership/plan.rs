@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn without_another_node_a_voter_stays_and_the_error_says_what_to_start() {
+    fn voter_cannot_leave_without_a_replacement_and_the_error_says_what_to_start() {
         for change in [Change::Replace(2), Change::Remove(2), Change::Drain(2)] {
             let refused = voters("1a 2b! 3c", change).unwrap_err();
             assert!(refused.to_string().contains("--zone b"), "{refused}");

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn three_zones_with_as_many_nodes_each_have_no_risk() {
+    fn three_equally_sized_zones_cause_no_warning() {
         for counts in [&[1, 1, 1][..], &[3, 3, 3], &[1; 4], &[1; 5], &[2, 2, 1]] {
             assert_eq!(risk(counts), None, "{counts:?}");
         }
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn with_too_few_zones_the_indispensable_ones_are_reported() {
+    fn zones_whose_loss_would_stop_the_cluster_are_reported() {
         assert_eq!(risk(&[1]), Some(needed(&["a"])));
         assert_eq!(risk(&[3]), Some(needed(&["a"])));
         assert_eq!(risk(&[2, 2]), Some(needed(&["a", "b"])));

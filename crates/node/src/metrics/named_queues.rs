@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn queues_are_named_completely_or_by_the_beginning_of_their_names() {
+    fn metrics_select_queues_by_name_or_prefix() {
         // Prometheus encodes the `*`.
         let query = "queue=orders&format=text&queue=billing-%2A&queue=b*";
         let named = NamedQueues::in_query(query).expect("valid");

@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn queues_with_messages_have_their_own_series_up_to_20000_and_the_others_sums() {
+    fn up_to_20000_nonempty_queues_have_their_own_series_and_the_rest_are_summed() {
         let with_messages = (1..=20_002).map(|number| queue(number, number, 0));
         let all = with_messages.chain([queue(0, 0, 1_000_000)]).collect();
         let series = text(all, "", MAX_SERIES_BYTES);

@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn callers_that_arrive_during_rendering_share_the_next_text() {
+    async fn scrapes_that_arrive_during_rendering_share_the_next_response() {
         let (limiter, made) = (ScrapeLimiter::default(), Made::default());
         let all = join_all((0..MAX_WAITING).map(|_| made.render(&limiter))).await;
         // The first rendering may have begun before the others asked.
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn callers_that_name_other_queues_get_a_text_of_their_own() {
+    async fn scrapes_for_different_queues_get_separate_responses() {
         let (limiter, made) = (ScrapeLimiter::default(), Made::default());
         let queries = ["queue=a", "queue=b", "queue=a*"];
         let all = join_all(queries.map(|query| made.render_with(&limiter, query))).await;
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn callers_above_the_limit_are_told_to_retry() {
+    async fn scrapes_above_the_limit_are_asked_to_retry() {
         let (limiter, made) = (ScrapeLimiter::default(), Made::default());
         // While a text is rendered, no caller can finish and make room.
         let rendering = limiter.last.lock().await;

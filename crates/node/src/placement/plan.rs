@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn voters_change_one_at_a_time_within_their_zone_and_a_silent_one_first() {
+    fn voters_are_replaced_one_at_a_time_within_their_zone_unresponsive_ones_first() {
         let next = |now: &[u64], wanted: &[u64]| {
             let [now, wanted] = [now, wanted].map(|it| it.iter().copied().collect());
             Vec::from_iter(next_voters(

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_grows_while_responses_are_fast() {
+    fn webhook_concurrency_grows_while_responses_are_fast() {
         let mut limiter = ConcurrencyLimit::default();
         let first = limiter.free();
         let mut begun = limiter.begin(first);
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_does_not_grow_for_slow_or_idle_servers() {
+    fn webhook_concurrency_does_not_grow_for_slow_or_idle_endpoints() {
         let mut limiter = ConcurrencyLimit::default();
         let mut begun = limiter.begin(10);
         let slow = Load::Answered(QUICK);

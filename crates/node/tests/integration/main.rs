@@ -86,7 +86,7 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T, String>, words: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn published_dead_and_moved_messages_reach_the_queues_of_other_groups() {
+async fn published_dead_lettered_and_redriven_messages_reach_other_queue_groups() {
     let cluster = Cluster::start(&[("news", "fruit"), ("fruit", "dead"), ("dead", "basket")]).await;
     for queue in ["dead", "basket"] {
         cluster.create(queue, json!({})).await.unwrap();
@@ -118,7 +118,7 @@ async fn published_dead_and_moved_messages_reach_the_queues_of_other_groups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_group_of_a_mentioned_queue_checks_it_and_its_policy() {
+async fn referenced_queue_and_its_policy_are_checked_by_its_own_queue_group() {
     let cluster =
         Cluster::start(&[("news", "locked"), ("fruit", "dead"), ("dead", "locked")]).await;
     let missing = "Dead letter target does not exist";
@@ -218,7 +218,7 @@ async fn lists_metrics_the_clock_and_a_reset_cover_all_groups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_group_without_a_leader_holds_up_no_other_and_makes_lists_fail() {
+async fn leaderless_queue_group_fails_list_requests_but_blocks_no_other_group() {
     let cluster =
         Cluster::start(&[("news", "fruit"), ("news", "basket"), ("fruit", "basket")]).await;
     for queue in ["fruit", "basket"] {
@@ -236,7 +236,7 @@ async fn a_group_without_a_leader_holds_up_no_other_and_makes_lists_fail() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operators_see_the_messages_that_wait_in_channels() {
+async fn peek_shows_messages_in_transit_between_queue_groups() {
     let apart = [("news", "fruit"), ("news", "basket"), ("fruit", "basket")];
     let cluster = Cluster::start(&apart).await;
     cluster.create("fruit", json!({})).await.unwrap();
@@ -288,14 +288,14 @@ async fn operators_see_the_messages_that_wait_in_channels() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_that_asks_for_signatures_still_does_once_it_has_queue_groups() {
+async fn new_cluster_still_requires_signatures_after_queue_groups_are_bootstrapped() {
     let cluster = Cluster::start(&[]).await;
     assert_eq!(cluster.unsigned().await, 403);
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_confirms_with_the_arn_of_a_topic_in_another_group() {
+async fn subscription_token_is_accepted_with_a_topic_arn_of_another_queue_group() {
     let (topic, missing) = ("news", "fruit");
     let cluster = Cluster::start(&[(topic, missing)]).await;
     cluster

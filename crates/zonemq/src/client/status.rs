@@ -325,7 +325,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_voter_that_is_away_is_told_of_with_the_command_that_replaces_it() {
+    fn advice_for_an_unresponsive_voter_names_the_replace_command() {
         let mut status = ClusterStatus {
             nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
             ..ClusterStatus::default()
@@ -345,7 +345,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_node_without_a_vote_is_filled_while_it_runs_and_nobody_needs_to_recover_it() {
+    fn learner_without_data_is_reported_as_copying_and_needs_no_recovery() {
         let learner = |copy: Option<&str>| NodeStatus {
             standing: Some("learner".to_owned()),
             copy: copy.map(str::to_owned),
@@ -385,7 +385,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn who_keeps_the_cluster_from_new_rules_is_named() {
+    fn advice_names_the_nodes_that_block_a_rules_version_upgrade() {
         let message = |knows: [u16; 3]| {
             let nodes = (1..).zip(knows).map(|(id, knows)| NodeStatus {
                 knows_rules: Some(knows),
@@ -403,7 +403,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn where_nobody_founds_a_cluster_the_flag_for_it_is_named() {
+    fn status_suggests_bootstrap_if_all_nodes_are_empty() {
         let status = ClusterStatus {
             nodes: vec![node(1, "empty", 0), node(2, "empty", 0)],
             ..ClusterStatus::default()
@@ -415,7 +415,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_node_that_is_behind_or_is_filled_has_not_failed() {
+    fn node_that_is_catching_up_is_reported_as_a_temporary_problem() {
         let status = ClusterStatus {
             nodes: vec![
                 node(1, "whole", 90),

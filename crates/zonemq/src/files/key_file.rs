@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_advice_on_a_mode_never_locks_the_node_out_of_its_key() {
+    fn suggested_file_mode_keeps_the_key_readable_for_the_node() {
         let advice = |mode, can_change| remedy(Path::new("k"), mode, can_change);
         assert_eq!(advice(0o440, false), None);
         assert!(advice(0o644, false).is_some_and(|it| it.contains("mode 0440")));
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn several_files_are_named_at_once_and_one_that_has_commas_is_one() {
+    fn key_file_list_is_split_at_commas_unless_such_a_file_exists() {
         let files = files_in(Path::new("new.key,old.key,none"));
         assert_eq!(files, ["new.key", "old.key", "none"].map(PathBuf::from));
         let folder = tempfile::tempdir().expect("a folder");

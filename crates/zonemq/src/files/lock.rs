@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_holder_leaves_a_free_lock() {
+    fn lock_is_released_when_its_process_dies() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("node.pid");
         std::fs::write(&path, "").expect("writable");
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_waited_for_an_end_is_no_holder() {
+    fn process_that_waits_for_a_lock_is_not_reported_as_its_holder() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("up.pid");
         std::fs::write(&path, "").expect("writable");

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_cannot_be_read_is_not_taken_for_the_end() {
+    fn invalid_utf8_line_is_an_error_and_not_the_end_of_the_file() {
         let file = file_with(b"a\n\xe4\nb");
         let counted = with_lines(file.path(), MAX_BYTES, |lines| lines.map(drop).count());
         let refused = counted.expect_err("Latin-1").to_string();
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn each_block_of_a_pem_file_begins_its_line() {
+    fn byte_order_marks_and_indentation_are_removed_from_pem_files() {
         let file = file_with("\u{feff}-----A\r\n  b\r\n\u{feff}-----C".as_bytes());
         let pem = read_pem(file.path(), MAX_BYTES).expect("a text");
         assert_eq!(pem, b"-----A\nb\n-----C\n");

@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_that_has_no_number_here_is_not_signalled() {
+    fn process_in_another_pid_namespace_is_not_signaled() {
         // Nothing would come of this signal if it were sent.
         let refused = signal(Pid::from_raw(0), Signal::SIGCONT).expect_err("refused");
         assert!(refused.to_string().contains("another container"));

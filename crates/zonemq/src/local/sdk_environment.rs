@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_proxy_stands_between_a_command_and_its_cluster() {
+    fn child_command_bypasses_http_proxies_for_the_local_cluster() {
         let variables = without_proxy(|name| (name == "NO_PROXY").then(|| ".corp".to_owned()));
         assert_eq!(
             variables[0],

@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_settings_for_data_keys_authentication_tls_or_membership_make_a_node() {
+    fn container_runs_a_test_server_unless_production_settings_are_set() {
         let with = |name: &str| {
             let all = image::SETTINGS.into_iter().chain([(name, "x")]);
             node_setting(

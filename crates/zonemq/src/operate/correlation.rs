@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_story_is_told_in_its_order() {
+    fn correlated_events_are_printed_in_order() {
         let event = |at_millis, id: &str, causationid: Option<&str>, held_by: &[&str]| Event {
             at_millis,
             sent_to: "topic".to_owned(),

@@ -436,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_over_when_raft_has_what_is_wanted() {
+    fn membership_change_is_complete_when_raft_has_the_desired_role() {
         for (now, wanted, settled) in [
             (Some("voter"), "voter", true),
             (Some("learner"), "voter", false),
@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_has_not_heard_of_a_change_does_not_say_that_it_is_over() {
+    fn stale_member_list_does_not_count_as_a_completed_change() {
         let stays = member(Some("voter"), "voter", None);
         let other = Listed {
             id: 1,
@@ -471,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_answer_is_told_of_with_the_command_that_replaces_it() {
+    fn member_table_suggests_a_command_for_unresponsive_nodes() {
         let well = render_table(&[member(Some("voter"), "voter", Some(100))]);
         assert!(well.contains("50 %") && !well.contains("replace"), "{well}");
         let dead = render_table(&[member(Some("voter"), "voter", None)]);

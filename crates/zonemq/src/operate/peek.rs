@@ -237,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_message_says_is_told_on_one_line() {
+    fn peeked_message_is_printed_on_one_line() {
         let peeked = Peeked {
             node: 2,
             now_millis: 10_000,

@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn the_life_of_a_message_is_told_node_by_node() {
+    fn trace_shows_the_state_of_a_message_on_each_node() {
         let message = Message {
             state: "in_flight".to_owned(),
             until_millis: Some(31_000),

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_reads_back_as_it_was_written() {
+    fn member_option_survives_a_round_trip() {
         for text in [
             "1=a@127.0.0.1:9324/127.0.0.1:9424",
             "2=b@zonemq-2:9324/zonemq-2:9424",

@@ -274,7 +274,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_written_as_people_say_it() {
+    fn duration_is_printed_in_its_largest_exact_unit() {
         for text in ["500ms", "1500ms", "10s", "90s", "2m", "24h"] {
             let time: DurationArg = text.parse().expect("well formed");
             assert_eq!(time.to_string(), text);

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_in_the_last_fifth_of_a_certificates_life_and_the_last_14_days_at_most() {
+    fn expiry_warning_starts_in_the_last_fifth_of_validity_and_at_most_14_days_ahead() {
         for (life, quiet) in [(90, 76), (365, 351), (10, 8)] {
             let of = valid_for(days(life));
             let quiet = ISSUED + days(quiet);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_once_a_day_and_at_once_when_it_is_over_or_about_another_certificate() {
+    fn expiry_warning_repeats_daily_and_at_once_on_expiry_or_a_new_certificate() {
         let mut reminder = ExpiryReminder::default();
         let (old, new) = (valid_for(days(90)), valid_for(days(91)));
         let first = ISSUED + days(88) + HOUR;

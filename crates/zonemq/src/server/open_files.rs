@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_is_raised_to_a_finite_number_that_the_system_grants() {
+    fn open_file_limit_is_raised_to_a_finite_allowed_value() {
         assert_eq!(raised(1024, 524_288, |_| true), 524_288);
         assert_eq!(raised(1024, 4096, |_| false), 1024);
         let like_macos = |limit| limit <= 24_576;

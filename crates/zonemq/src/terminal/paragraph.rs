@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_sentence_goes_on_below_its_beginning() {
+    fn wrapped_lines_are_indented_below_the_label() {
         let says = "word ".repeat(30);
         let shown = labelled("Expected:", &says);
         let lines: Vec<&str> = shown.lines().collect();

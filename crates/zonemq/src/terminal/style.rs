@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_coloured_only_where_they_stand_alone() {
+    fn only_whole_words_are_colored() {
         assert_eq!(
             coloured("│ leader │ leaders │"),
             "│ \u{1b}[32mleader\u{1b}[0m │ leaders │"
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_cannot_steer_the_terminal() {
+    fn message_body_cannot_inject_terminal_escape_sequences() {
         assert_eq!(one_line("a\u{1b}[2Jb\nc\u{202e}d", 20), "a·[2Jb⏎c·d");
         assert_eq!(one_line("abcdef", 3), "abc…");
         assert_eq!(one_line("abc", 3), "abc");

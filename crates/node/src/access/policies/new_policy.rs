@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_policies_that_earlier_releases_cannot_apply_wait_for_the_next_rules() {
+    fn only_policies_that_earlier_releases_cannot_apply_need_a_newer_rules_version() {
         for (resource, waits) in [
             ("arn:aws:sqs:us-iso-east-1:*:${aws:username}", false),
             ("arn:aws:sqs:*:*:${aws:PrincipalTag/team}", true),

@@ -54,7 +54,7 @@ fn a_leader_in_the_minority_is_replaced_and_its_zone_is_served_elsewhere() {
 }
 
 #[test]
-fn the_loss_of_a_follower_only_reduces_the_margin() {
+fn loss_of_a_follower_only_reduces_fault_tolerance() {
     let after = cluster(3, Some(1)).with_state(&[2], ProcessState::Down);
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
@@ -88,7 +88,7 @@ fn without_a_majority_there_is_no_leader_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_link_between_leader_and_follower_leaves_the_follower_without_a_leader() {
+fn cut_link_between_leader_and_follower_affects_only_that_follower() {
     let after = cluster(3, Some(1)).with_effects(&cut(&[(1, 3)]));
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
@@ -106,7 +106,7 @@ fn a_link_between_leader_and_follower_leaves_the_follower_without_a_leader() {
 }
 
 #[test]
-fn a_leader_that_receives_nothing_is_replaced_late() {
+fn leader_with_cut_inbound_links_is_replaced_after_a_delay() {
     let after = cluster(3, Some(1)).with_effects(&cut(&[(2, 1), (3, 1)]));
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, changes(&[2, 3]));

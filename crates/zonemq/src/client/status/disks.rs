@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_is_named_with_what_follows_from_it() {
+    fn advice_names_full_disks_and_whether_sends_are_rejected() {
         let mut status = ClusterStatus {
             nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
             ..ClusterStatus::default()

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_of_a_group_says_what_happens_and_why() {
+    fn queue_group_state_explains_moves_and_a_missing_leader() {
         let mut group = on([1, 2, 3]);
         assert_eq!(state(&group), "as placed");
         group.leader = Some(2);

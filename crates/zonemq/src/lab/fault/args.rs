@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_has_a_time_that_somebody_watches() {
+    fn fault_duration_is_positive_and_at_most_24_hours() {
         assert_eq!(lasts("24h"), Ok(DurationArg(Duration::from_hours(24))));
         for wrong in ["25h", "0s", "10", "s"] {
             assert!(lasts(wrong).is_err(), "{wrong}");
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_a_percentage() {
+    fn fault_probability_is_parsed_as_a_percentage() {
         assert_eq!(share("5%"), Ok(0.05));
         for wrong in ["5", "0%", "101%", "%", "-1%"] {
             assert!(share(wrong).is_err(), "{wrong}");

@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sides_are_zones_or_nodes_and_a_node_is_on_one() {
+    fn partition_sides_are_zones_or_nodes_and_cannot_overlap() {
         let five = ClusterView::of_zones(["a", "b", "c", "a", "b"], Some(2));
         let sides = |text: &str| {
             let sides: Sides = text.parse().expect("well formed");

@@ -219,7 +219,7 @@ mod tests {
     use crate::lab::fault::FaultArgs;
 
     #[test]
-    fn every_fault_of_a_lesson_is_one_that_zonemq_fault_takes_and_is_healed() {
+    fn every_lesson_fault_is_a_valid_command_and_is_healed() {
         for lesson in COURSE.lessons {
             let steps = lesson.steps.iter();
             let words: Vec<String> = steps

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_without_a_fault_of_its_scenario_shows_nothing() {
+    fn scenario_fault_that_could_not_be_injected_is_reported() {
         let scenario = |faults: &str| {
             parse("mine.toml", &format!("teaches = \"\"\n{faults}")).expect("a scenario")
         };

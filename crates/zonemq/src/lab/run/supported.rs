@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_the_simulator_can_do_is_named() {
+    fn error_names_the_faults_that_need_the_simulator() {
         let fault = |kind| format!("[[fault]]\nkind = \"{kind}\"\ntarget = \"n1\"\nat = 1.0");
         assert_eq!(checked(&fault("kill")), Ok(()));
         let message = checked(&fault("bit-flip")).unwrap_err();
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_of_its_own_and_a_large_cluster_are_the_simulators() {
+    fn store_settings_and_large_clusters_need_the_simulator() {
         assert!(checked("[store]\nsegment_bytes = 4096").is_err());
         assert!(checked("[cluster]\nzones = 3\nnodes_per_zone = 4").is_err());
         assert!(checked("[workload]\nsenders = 1000").is_err());

@@ -30,7 +30,7 @@ fn refusal<T: std::fmt::Debug>(result: Result<T, Failure>) -> String {
 }
 
 #[test]
-fn the_first_nodes_lie_in_different_zones_on_ports_that_follow_each_other() {
+fn first_nodes_are_in_different_zones_on_consecutive_ports() {
     let cluster = plan("--zones a,b --nodes-per-zone 2 --port 9324").expect("a plan");
     let layout: Vec<String> = cluster
         .nodes
@@ -49,7 +49,7 @@ fn the_first_nodes_lie_in_different_zones_on_ports_that_follow_each_other() {
 }
 
 #[test]
-fn a_shape_that_makes_no_sense_is_refused() {
+fn invalid_cluster_layout_is_rejected() {
     for line in [
         "--zones a,a",
         "--nodes-per-zone 0",
@@ -61,7 +61,7 @@ fn a_shape_that_makes_no_sense_is_refused() {
 }
 
 #[test]
-fn a_cluster_goes_on_as_it_was_and_refuses_another_shape() {
+fn existing_cluster_keeps_its_layout_and_rejects_another() {
     let home = tempfile::tempdir().expect("a folder");
     let folder = DataFolder::at(home.path()).expect("a path");
     let cluster = plan("--port 9500").expect("a plan");
@@ -101,7 +101,7 @@ fn a_cluster_moves_to_other_ports_with_all_its_nodes() {
 }
 
 #[test]
-fn the_file_reads_back_as_it_was_written() {
+fn cluster_file_survives_a_round_trip() {
     let home = tempfile::tempdir().expect("a folder");
     let folder = DataFolder::at(home.path()).expect("a path");
     let cluster = plan("--port 0").expect("a plan");
@@ -110,7 +110,7 @@ fn the_file_reads_back_as_it_was_written() {
 }
 
 #[test]
-fn a_folder_that_is_not_ours_is_neither_used_nor_cleared() {
+fn folder_with_unrelated_files_is_neither_used_nor_cleared() {
     let home = tempfile::tempdir().expect("a folder");
     let theirs = home.path().join("thesis.txt");
     fs::write(&theirs, "years of work").expect("written");

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_profile_is_read_as_the_tools_of_aws_do() {
+    fn credentials_profile_is_read_as_the_aws_cli_reads_it() {
         assert_eq!(of("shop"), Ok(("b".to_owned(), "c/d=".to_owned())));
     }
 

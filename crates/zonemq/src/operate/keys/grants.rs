@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_a_policy_and_a_policy_is_told_in_words() {
+    fn grant_options_convert_to_an_iam_policy_and_back() {
         for (words, expected) in [
             ("", "everything"),
             ("--may send", "send: queues *"),
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn words_that_do_not_fit_are_refused() {
+    fn invalid_grant_options_are_rejected() {
         for words in [
             "--queue orders",
             "--may send --topic events",
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_words_is_told_as_it_is_written() {
+    fn policy_without_matching_grant_options_is_summarized_literally() {
         let summary = |statement: &str| summary(Some(&format!(r#"{{"Statement": {statement}}}"#)));
         let deny = r#"{"Action":"*","Effect":"Deny","Resource":"*"}"#;
         assert_eq!(summary(deny), deny);

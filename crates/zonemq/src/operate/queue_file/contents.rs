@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn queues_and_subscriptions_have_their_attributes_as_texts() {
+    fn queue_file_attributes_are_converted_to_strings() {
         let text = "[queues.orders]\n\
              attributes = { VisibilityTimeout = 30, RedriveAllowPolicy = { redrivePermission = 'denyAll' } }\n\
              dead_letters = { queue = 'failed', after = 3 }\n\
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_told_with_its_line() {
+    fn queue_file_error_names_its_line() {
         let wrong = Contents::from_toml("[queues.orders]\nvisibility = 30\n");
         let mistake = wrong.expect_err("no such word");
         assert_eq!(mistake.line, Some(2));

@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_described_in_the_terms_of_its_format() {
+    fn syntax_error_is_reported_for_the_detected_file_format() {
         let goaws = "Local:\n  Host: localhost\n  Queues:\n    - Name: orders\n";
         for (name, text, expected) in [
             ("a.yaml", goaws, "a.yaml is YAML, such as GoAWS uses"),

@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_picture_is_drawn_with_its_nodes_queues_and_faults() {
+    fn top_shows_nodes_queues_and_faults() {
         let cluster_view: ClusterView = serde_json::from_str(
             r#"{"from":1,"nodes":[
                 {"id":1,"zone":"a","why":null,"seen":{"role":"leader","term":4,"last_log_index":12,

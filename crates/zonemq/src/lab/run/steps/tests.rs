@@ -38,7 +38,7 @@ fn done(kind: Kind, target: &str, amount: f64) -> Vec<Step> {
 }
 
 #[test]
-fn every_kind_that_is_not_the_simulators_alone_has_a_word() {
+fn every_fault_kind_for_real_processes_maps_to_a_command() {
     for kind in Kind::ALL {
         let (least, most) = kind.amounts();
         let steps = done(kind, "leader", least.midpoint(most));
@@ -61,7 +61,7 @@ fn a_fault_begins_at_its_time_and_ends_by_itself() {
 }
 
 #[test]
-fn a_link_is_cut_where_a_node_is_isolated() {
+fn isolate_fault_with_a_link_as_target_cuts_that_link() {
     let words = |target| done(Kind::Isolate, target, 0.0).remove(0).command;
     assert!(matches!(words("n2"), FaultCommand::Isolate { .. }));
     let FaultCommand::Cut { links, .. } = words("n1->n3") else {
@@ -71,7 +71,7 @@ fn a_link_is_cut_where_a_node_is_isolated() {
 }
 
 #[test]
-fn nodes_are_restarted_one_after_the_other_as_long_as_it_lasts() {
+fn rolling_restart_cycles_through_the_nodes_until_the_fault_ends() {
     let steps = done(Kind::RollingRestart, "all", 1000.0);
     let actual: Vec<(u64, String)> = steps
         .iter()
@@ -85,7 +85,7 @@ fn nodes_are_restarted_one_after_the_other_as_long_as_it_lasts() {
 }
 
 #[test]
-fn a_cluster_falls_into_halves_by_chance_and_the_same_from_the_same_seed() {
+fn random_partition_into_halves_is_determined_by_the_seed() {
     let sides = || match done(Kind::Halves, "all", 0.0).remove(0).command {
         FaultCommand::Partition { sides, .. } => sides,
         other => panic!("{other:?}"),
@@ -96,7 +96,7 @@ fn a_cluster_falls_into_halves_by_chance_and_the_same_from_the_same_seed() {
 }
 
 #[test]
-fn neighbours_on_a_ring_hear_each_other() {
+fn ring_partition_keeps_neighbors_connected() {
     assert_eq!(non_neighbours(&[3, 1, 2]), [(3, 1)]);
     assert_eq!(non_neighbours(&[1, 2, 3, 4]), [(1, 3), (2, 4)]);
     assert_eq!(non_neighbours(&[1, 2]), []);

@@ -25,7 +25,7 @@ fn queue_with(settings: &str) -> (String, String) {
 }
 
 #[test]
-fn settings_become_attributes_in_all_of_their_spellings() {
+fn elasticmq_settings_become_sqs_attributes_in_every_spelling() {
     for (settings, expected) in [
         (
             "defaultVisibilityTimeout = 2 hours",
@@ -75,7 +75,7 @@ fn settings_become_attributes_in_all_of_their_spellings() {
 }
 
 #[test]
-fn what_sqs_cannot_do_is_adjusted_with_a_warning_that_names_it() {
+fn elasticmq_settings_that_sqs_rejects_are_adjusted_with_a_warning() {
     for (settings, expected, warning) in [
         (
             "receiveMessageWait = 30 s",
@@ -141,7 +141,7 @@ fn what_sqs_cannot_do_is_adjusted_with_a_warning_that_names_it() {
 }
 
 #[test]
-fn a_dead_letter_queue_is_found_with_and_without_its_suffix() {
+fn dead_letter_queue_is_found_with_and_without_the_fifo_suffix() {
     for name in ["b", "\"b.fifo\""] {
         let letters = format!("deadLettersQueue {{ name = {name}, maxReceiveCount = 1 }}");
         let text = format!("queues {{ a {{ fifo = true, {letters} }}, b {{ fifo = true }} }}");
@@ -152,14 +152,14 @@ fn a_dead_letter_queue_is_found_with_and_without_its_suffix() {
 }
 
 #[test]
-fn queues_can_be_a_list() {
+fn elasticmq_queues_can_be_given_as_a_list() {
     let contents = parsed("queues = [a, { name = b, fifo = true }]").expect("a list");
     let names: Vec<&String> = contents.queues.keys().collect();
     assert_eq!(names, ["a", "b.fifo"]);
 }
 
 #[test]
-fn the_region_the_account_and_the_template_are_read() {
+fn elasticmq_region_account_and_queue_template_are_read() {
     let text = "aws { region = eu-west-1, accountId = 000000000012 }\n\
         auto-create-queues { enabled = true, template { delay = 1s, contentBasedDeduplication = true } }";
     let found = parsed(text).expect(text).elasticmq.expect("of ElasticMQ");
@@ -175,7 +175,7 @@ fn the_region_the_account_and_the_template_are_read() {
 }
 
 #[test]
-fn other_settings_get_a_warning_unless_zonemq_does_the_same() {
+fn unsupported_elasticmq_server_settings_cause_a_warning() {
     let usual = "include classpath(\"application.conf\")\n\
         node-address { protocol = http, host = \"*\", port = 9324, context-path = \"\" }\n\
         rest-sqs { enabled = true, bind-hostname = \"0.0.0.0\", sqs-limits = strict }\n\
@@ -217,7 +217,7 @@ fn other_settings_get_a_warning_unless_zonemq_does_the_same() {
 }
 
 #[test]
-fn a_wrong_value_is_refused_with_its_line_and_the_remedy() {
+fn invalid_value_is_rejected_with_its_line_and_a_suggested_fix() {
     for (queue, expected) in [
         (
             "a { delay = soon }",

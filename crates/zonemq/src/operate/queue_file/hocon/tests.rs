@@ -59,7 +59,7 @@ fn assert_refused(text: &str, expected: &str) {
 }
 
 #[test]
-fn all_ways_to_write_keys_and_values_are_read() {
+fn every_hocon_syntax_for_keys_and_values_is_parsed() {
     assert_values(&[
         ("a = 10  seconds // why", json!("10  seconds")),
         ("{ \"a\" : \"x\\u0041\\\"#\", }", json!("xA\"#")),
@@ -136,7 +136,7 @@ fn includes_are_found_beside_the_including_file_and_in_the_working_directory() {
 }
 
 #[test]
-fn whatever_is_skipped_gets_a_warning() {
+fn skipped_hocon_input_causes_a_warning() {
     for (text, expected) in [
         (
             "include \"absent.conf\"",
@@ -161,7 +161,7 @@ fn whatever_is_skipped_gets_a_warning() {
 }
 
 #[test]
-fn a_mistake_is_refused_with_its_file_line_and_cause() {
+fn hocon_error_names_file_line_and_cause() {
     for (text, expected) in [
         (
             "\na {\n b {}\n",

@@ -196,7 +196,7 @@ fn a_key_with_an_empty_policy_may_perform_no_operation() {
 }
 
 #[test]
-fn anonymous_callers_can_only_confirm_and_end_subscriptions_of_web_servers() {
+fn anonymous_callers_can_only_confirm_and_end_http_subscriptions() {
     let mut state = state(None);
     let http_endpoint = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
     let of_queue = subscribe(&mut state, Endpoint::Queue(queue()));
@@ -229,7 +229,7 @@ fn anonymous_callers_can_only_confirm_and_end_subscriptions_of_web_servers() {
 }
 
 #[test]
-fn keys_with_an_earlier_policy_can_unsubscribe_if_they_can_subscribe() {
+fn key_policy_from_an_earlier_release_allows_unsubscribe_if_it_allows_subscribe() {
     let policy = r#"{"Statement": {"Effect": "Allow", "Resource": "*",
         "Action": ["sns:Subscribe", "sqs:CreateQueue"]}}"#;
     for (rules, is_allowed) in [(RulesVersion(7), true), (RulesVersion::NEWEST, false)] {

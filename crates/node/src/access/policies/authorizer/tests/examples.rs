@@ -382,7 +382,7 @@ fn policies_of_queues_have_conditions_on_time_address_and_transport() {
 /// These refer to organisations, private networks and sessions, which do not exist here. AWS decides the same for
 /// requests from outside of them.
 #[test]
-fn condition_keys_that_requests_never_have_are_absent_and_explained() {
+fn unsupported_condition_keys_count_as_absent_and_are_explained() {
     let from_outside = || vec![denies(send()), denies(send()).of_newcomer()];
     for (effect, condition, key, requests) in [
         (
