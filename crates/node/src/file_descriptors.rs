@@ -18,7 +18,6 @@ const MAX_CLIENTS: usize = 20_000;
 pub(crate) struct FileDescriptors {
     /// Client connections. Further ones wait in the system's queue.
     pub(crate) clients: usize,
-    /// Peer connections.
     pub(crate) peers: usize,
     /// Full log segments.
     pub(crate) segments: usize,

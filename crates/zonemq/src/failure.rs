@@ -26,7 +26,6 @@ impl Failure {
     /// Exit code of a node whose data was removed.
     pub(crate) const REMOVED: u8 = 66;
 
-    /// The exit code of the process.
     pub(crate) fn exit_code(&self) -> ExitCode {
         match self {
             Failure::Usage(_) => Self::USAGE.into(),

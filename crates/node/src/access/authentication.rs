@@ -80,7 +80,6 @@ pub(crate) struct VerifiableClaim {
     now: Now,
 }
 
-/// A valid access key.
 struct ValidKey {
     account: String,
     /// Creation time: an earlier key may have had the same id.
@@ -296,7 +295,6 @@ impl Authenticator {
         }
     }
 
-    /// A valid access key.
     async fn valid_key(&self, id: &str, router: &Router) -> Result<ValidKey, Denied> {
         if self.is_root(id) {
             return Ok(ValidKey {

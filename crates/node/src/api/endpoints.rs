@@ -25,7 +25,7 @@ use crate::fault_injection::client_requests::{apply_request_faults, apply_respon
 use crate::metrics::endpoint;
 use crate::node_state::NodeState;
 use crate::sns_signatures::certificate_endpoint;
-use crate::sns_signatures::certificate_path::PATH_PREFIX;
+use crate::sns_signatures::key::PATH_PREFIX;
 use crate::tls::certificate_authority;
 use crate::tls::plain_http::PLAIN_HTTP_PATHS;
 use crate::{event_catalog, fault_injection, membership, setup};

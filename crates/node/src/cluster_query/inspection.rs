@@ -36,9 +36,7 @@ pub(crate) enum Inspection {
         /// The length of the recording.
         millis: u64,
     },
-    /// A page of queues.
     Queues(QueueQuery),
-    /// The state of one queue.
     Queue(QueueKey),
     /// How a queue has changed.
     QueueHistory(QueueKey, Window),

@@ -70,7 +70,6 @@ impl QueueQuery {
         })
     }
 
-    /// The parameters of the request.
     pub(crate) fn parameters(&self) -> [(&'static str, String); 4] {
         let named = SHOWN.iter().find(|(_, show)| *show == self.show);
         [

@@ -68,7 +68,6 @@ struct QueueOverview {
     #[serde(flatten)]
     counts: Counts,
     noisy_groups: u64,
-    /// The dead-letter queue of this queue.
     dead_letter_queue: Option<String>,
     /// The queues that use this one as their dead-letter queue.
     dead_letter_sources: Vec<String>,

@@ -35,7 +35,6 @@ pub(super) struct QueueReport {
     waiting_receivers: usize,
     #[serde(flatten)]
     rates: Rates,
-    /// The dead-letter queue of this queue.
     dead_letter_queue: Option<String>,
     /// The queues that use this one as their dead-letter queue.
     dead_letter_sources: Vec<String>,

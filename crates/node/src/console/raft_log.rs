@@ -57,7 +57,6 @@ pub(super) async fn log<W: World>(
     Ok(Json(log_of(&node, last.min(MAX_RECENT_ENTRIES)).await))
 }
 
-/// The end of this node's log.
 pub(super) async fn log_of<W: World>(node: &NodeState<W>, entries: u64) -> Log {
     let group = node.cluster();
     let (entries, problem) = match group.last_entries(entries).await {

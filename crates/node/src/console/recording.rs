@@ -19,7 +19,6 @@ use crate::config::Member;
 use crate::http::url_query::number_in;
 use crate::node_state::NodeState;
 
-/// The recording of one node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct OwnRecording {
     recorded: Recorded,

@@ -37,7 +37,6 @@ const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 pub(super) struct Call {
     /// SQS operation: `SendMessage`.
     operation: String,
-    /// Its parameters.
     input: Value,
 }
 
@@ -118,7 +117,6 @@ fn local_member(members: &[Member], id: u64) -> Result<&Member, ProxyError> {
     }
 }
 
-/// The call as an SQS request.
 fn request(member: &Member, call: Call) -> Result<Request<Bytes>, ProxyError> {
     let Call { operation, input } = call;
     if operation.is_empty() || !operation.bytes().all(|byte| byte.is_ascii_alphabetic()) {

@@ -44,7 +44,6 @@ impl Detail {
         Duration::from_millis(bytes as u64 / bytes_per_milli)
     }
 
-    /// The detail with this name.
     pub(super) fn named(name: &str) -> Option<Detail> {
         match name {
             "nodes" => Some(Detail::Nodes),
@@ -56,7 +55,6 @@ impl Detail {
     }
 }
 
-/// The views of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterViews([PublishedView; 4]);
 
@@ -110,7 +108,6 @@ impl PublishedView {
         })
     }
 
-    /// Publishes a view to all viewers.
     pub(super) fn publish(&self, view: Bytes) {
         self.views.send_replace(view);
     }

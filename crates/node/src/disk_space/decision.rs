@@ -10,7 +10,6 @@ use super::monitor::DiskSpace;
 /// again and again.
 const SPACE_TO_LEAD: u64 = 2;
 
-/// Free space of a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FreeSpace {
     /// Less than its reserve.
@@ -33,7 +32,6 @@ impl From<DiskSpace> for FreeSpace {
     }
 }
 
-/// The leader's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Decision {
     AcceptSends,

@@ -54,11 +54,9 @@ impl DiskSpace {
     }
 }
 
-/// The leader's latest decision.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LeaderDecision {
     pub(super) refuses_sends: bool,
-    /// Nodes with full disks.
     pub(super) full_disks: Vec<u64>,
     /// Whether the leader has a majority, if this node follows and was told.
     pub(super) leader_hears_majority: Option<bool>,

@@ -187,7 +187,6 @@ impl Cipher {
         (number, key)
     }
 
-    /// Decrypts a body.
     pub(super) fn decrypt(
         &self,
         of_cluster: &MasterKey,

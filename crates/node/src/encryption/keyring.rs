@@ -43,7 +43,6 @@ impl Keyring {
         self.sealer().is_some()
     }
 
-    /// Decrypts a text with this name.
     pub(crate) fn decrypt_text(&self, name: &str, sealed: &[u8]) -> Option<Secret<String>> {
         let secret = self.decrypt(name, sealed)?;
         String::from_utf8(secret.expose().clone())
@@ -63,12 +62,10 @@ impl Keyring {
         self.encrypt(name, secret.expose(), random)
     }
 
-    /// The master key for message bodies.
     pub(crate) fn bodies(&self) -> Option<&MasterKey> {
         Some(&self.unwrapped()?.bodies)
     }
 
-    /// Decrypts a shared secret.
     pub(crate) fn decrypt(&self, name: &str, sealed: &[u8]) -> Option<Secret<Vec<u8>>> {
         self.sealer()?.open(name, sealed).ok()
     }

@@ -25,7 +25,6 @@ pub(super) struct System<'s> {
     pub(super) queues: &'s [(QueueKey, QueueDescription)],
 }
 
-/// The document.
 pub(super) fn document(system: &System<'_>) -> Value {
     let mut channels = Map::new();
     let mut operations = Map::new();

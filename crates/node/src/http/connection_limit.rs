@@ -32,7 +32,6 @@ impl ConnectionUsage {
         self.limit.saturating_sub(self.free.available_permits())
     }
 
-    /// The limit.
     pub(crate) fn limit(&self) -> usize {
         self.limit
     }

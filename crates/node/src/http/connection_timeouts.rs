@@ -43,7 +43,6 @@ pub(crate) struct TimeoutStream<S> {
     timer: Pin<Box<Sleep>>,
 }
 
-/// Requests of one connection.
 #[derive(Default)]
 pub(crate) struct ConnectionRequests {
     begun: AtomicU64,

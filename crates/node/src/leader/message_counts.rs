@@ -125,7 +125,6 @@ impl MessageCounters {
         Some(CountedRequest { queue, handles })
     }
 
-    /// Counts the messages in a reply.
     pub(crate) fn count(&self, request: CountedRequest, reply: &Reply, now: Millis) {
         let Ok(outcome) = reply else { return };
         let counters = match request.queue {
@@ -207,14 +206,12 @@ impl MessageCounters {
         (last > 0).then_some(Millis(last))
     }
 
-    /// The counts of a queue.
     pub(crate) fn counts(&self, queue: &QueueKey) -> Counts {
         let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
         let counters = queues.get(queue);
         counters.map_or(Counts::default(), |it| it.counters.counts())
     }
 
-    /// The total of all queues.
     pub(crate) fn total(&self) -> Counts {
         self.total.counts()
     }

@@ -61,7 +61,6 @@ pub(crate) enum MessageEventKind {
     Moved(Box<Moved>),
 }
 
-/// The events of one message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MessageHistory {
     /// In order.

@@ -26,10 +26,8 @@ pub(crate) enum LeaderRequest {
     ExecutePart(Option<Box<Requester>>, Box<Request>),
 }
 
-/// A waiting receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WaitingReceiver {
-    /// The queue to receive from.
     pub(crate) queue: QueueKey,
     /// Total wait time; the default of the queue if absent.
     pub(crate) wait_time: Option<Seconds>,
@@ -37,7 +35,6 @@ pub(crate) struct WaitingReceiver {
     pub(crate) waited_millis: u64,
 }
 
-/// The leader's reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum LeaderReply {
     /// The command was executed, or a receiver's wait time has passed without a message.

@@ -21,7 +21,6 @@ use crate::node_state::NodeState;
 /// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
-/// Settings for the upgrade of rules.
 #[derive(Clone, Debug)]
 pub(crate) struct RulesUpgrade {
     pub(crate) me: u64,

@@ -51,7 +51,6 @@ impl fmt::Debug for Threads {
     }
 }
 
-/// Violations of the contract of one topic.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct TopicViolations {
     /// Violations that were delivered anyway.

@@ -24,7 +24,6 @@ pub(super) struct MemberStatus {
     pub(super) answers: bool,
 }
 
-/// A change of members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
     /// Let new nodes vote if this makes the cluster safer.

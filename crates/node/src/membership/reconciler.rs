@@ -139,7 +139,6 @@ impl Reconciler {
         Round::Changed
     }
 
-    /// Takes the next step towards the desired members.
     async fn take_next_step<W: World>(&mut self, node: &NodeState<W>, desired: &Members) -> Round {
         let (group, wanted) = (node.cluster(), &desired_members(desired));
         let now = Instant::now();

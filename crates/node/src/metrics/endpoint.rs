@@ -15,7 +15,6 @@ use super::named_queues::NamedQueues;
 use super::scrapes::ScrapeError;
 use crate::node_state::NodeState;
 
-/// The caller may not read the metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0} may not read the metrics of this node: to allow it, start the node with --metrics-from {0}"

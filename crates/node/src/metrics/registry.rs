@@ -51,7 +51,6 @@ struct GroupLabels {
 
 type RequestHistogram = Family<OperationLabels, Histogram, fn() -> Histogram>;
 
-/// The node's metrics.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     registry: Registry,

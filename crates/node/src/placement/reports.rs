@@ -53,7 +53,6 @@ impl Reports {
         }
     }
 
-    /// The current report of this node.
     pub(crate) fn own(&self) -> NodeReport {
         let members = self.groups.placed.borrow().clone();
         let (mut complete, mut led) = (BTreeSet::new(), Vec::new());

@@ -14,7 +14,6 @@ use crate::placement::reports::{REPORTS, Reports};
 /// The response of the other node. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum ForwardReply {
-    /// The leader's reply.
     Served(LeaderReply),
     /// There is no reply. The router retries, with the same id for a command.
     TryAgain {

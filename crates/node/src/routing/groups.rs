@@ -13,7 +13,6 @@ use zonemq_raft::{Group, GroupId, Leadership};
 use super::route::Route;
 use crate::leader::service::LeaderService;
 
-/// The groups of the cluster.
 #[derive(Debug)]
 pub(crate) struct Groups {
     cluster: Arc<LeaderService>,

@@ -59,7 +59,6 @@ impl Route {
         }
     }
 
-    /// The replica on this node.
     pub(crate) fn replica(&self) -> Option<Arc<LeaderService>> {
         let replica = self.replica.read();
         replica.unwrap_or_else(PoisonError::into_inner).clone()

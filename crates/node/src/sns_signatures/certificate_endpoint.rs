@@ -11,7 +11,7 @@ use axum::routing::get;
 use zonemq_sqs::shared::CERTIFICATE;
 use zonemq_world::World;
 
-use super::certificate_path::{PATH_PREFIX, path_of};
+use super::key::{PATH_PREFIX, path_of};
 use crate::node_state::NodeState;
 
 pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {

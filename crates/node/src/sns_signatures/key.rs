@@ -105,3 +105,10 @@ impl<C: Random> TryRng for WorldRng<'_, C> {
 }
 
 impl<C: Random> TryCryptoRng for WorldRng<'_, C> {}
+
+/// Common prefix of all paths of the certificate.
+pub(crate) const PATH_PREFIX: &str = "/SimpleNotificationService";
+
+pub(super) fn path_of(key: &SigningKey) -> String {
+    format!("{PATH_PREFIX}-{}.pem", key.fingerprint)
+}

@@ -13,8 +13,7 @@ use zonemq_queue::topics::command::{TopicCommand, TopicOutcome};
 use zonemq_sqs::shared::{Signature, SignatureVersion, Signatures, notification_to_sign};
 use zonemq_world::World;
 
-use super::certificate_path::path_of;
-use super::key::{KeyError, SigningKey};
+use super::key::{KeyError, SigningKey, path_of};
 use crate::config::TopicSignatures;
 use crate::encryption::cluster_secrets;
 use crate::node_state::NodeState;
@@ -25,7 +24,6 @@ const KEY_NAME: &str = "the key that signs messages of topics";
 const VERSION_LASTS: Duration = Duration::from_secs(1);
 
 impl<W: World> NodeState<W> {
-    /// Signatures of received messages.
     pub(crate) async fn sign_received(&self, messages: &[Notified]) -> Signatures {
         let each = messages.iter().map(async |received| {
             let signature = self.sign_notification(received).await?;

@@ -5,8 +5,7 @@
 //! does, so it runs outside of the threads that serve requests, with limited concurrency.
 
 pub(crate) mod certificate_endpoint;
-pub(crate) mod certificate_path;
-mod key;
+pub(crate) mod key;
 mod messages;
 mod signature_cache;
 pub(crate) mod signer;

@@ -27,7 +27,6 @@ struct Entries {
 }
 
 impl SignatureCache {
-    /// The entry for the signature of a text.
     pub(super) fn entry(&self, version: SignatureVersion, text: &str) -> Entry {
         let signed = (version, Sha256::digest(text).into());
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -36,7 +36,6 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// All hosts with subscriptions.
 pub(super) struct Hosts {
     by_origin: Mutex<BTreeMap<String, Weak<Host>>>,
     open: Arc<Open>,
@@ -63,7 +62,6 @@ impl Hosts {
         }
     }
 
-    /// The host of a URL.
     pub(super) fn of(&self, url: &str) -> Arc<Host> {
         let origin = WebUrl::parse(url).map(|WebUrl { scheme, host, port }| {
             format!("{}://{}:{port}", scheme.as_str(), host.to_lowercase())
@@ -108,7 +106,6 @@ pub(super) struct Host {
     tls: Arc<Tls>,
 }
 
-/// An idle connection.
 struct IdleConnection {
     connection: Connection<Box<dyn Stream>>,
     server: Server,

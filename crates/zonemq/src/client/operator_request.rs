@@ -43,7 +43,6 @@ impl ClusterArgs {
         key_file::read_file(&file)
     }
 
-    /// The endpoints of all known nodes.
     pub(crate) fn nodes(&self) -> Result<Vec<Endpoint>, Failure> {
         let urls: Vec<String> = if let Some(endpoint) = &self.at.endpoint {
             vec![endpoint.trim_end_matches('/').to_owned()]

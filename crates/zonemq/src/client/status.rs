@@ -42,7 +42,6 @@ pub(crate) struct NodeStatus {
     pub(crate) last_log_index: Option<u64>,
     pub(crate) committed_index: Option<u64>,
     pub(crate) applied_index: Option<u64>,
-    /// The release that it runs.
     pub(crate) release: Option<String>,
     /// The newest rules version that this release supports.
     pub(crate) knows_rules: Option<u16>,
@@ -64,7 +63,6 @@ pub(crate) async fn collect(
     ask_all(&View::local(folder, cluster)?).await
 }
 
-/// Asks all nodes.
 pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
     let mut requests = Vec::new();
     for node in view.nodes.iter().cloned() {
@@ -212,7 +210,6 @@ impl ClusterStatus {
         self.leading().map(|node| node.id)
     }
 
-    /// The status of the leader.
     pub(crate) fn leading(&self) -> Option<&NodeStatus> {
         let leaders = self.nodes.iter().filter(|node| node.has_role("leader"));
         leaders.max_by_key(|node| node.term)
@@ -255,7 +252,6 @@ impl NodeStatus {
         }
     }
 
-    /// Describes missing data.
     pub(crate) fn missing_data(&self) -> Option<String> {
         let id = self.id;
         match (self.copy.as_deref()?, self.filled_at_index) {
@@ -279,7 +275,6 @@ impl NodeStatus {
         }
     }
 
-    /// Whether it is a voter.
     pub(crate) fn votes(&self) -> bool {
         self.standing.as_deref() != Some("learner")
     }

@@ -23,7 +23,6 @@ pub(crate) struct View {
     pub(crate) client: Client,
 }
 
-/// A node of the cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct ViewedNode {
     pub(crate) id: u64,

@@ -47,7 +47,6 @@ pub(crate) fn read_first(named: &Path) -> Result<Option<ClusterKey>, Failure> {
     file.map(|file| read_file(&file)).transpose()
 }
 
-/// Reads a key file.
 pub(crate) fn read_file(path: &Path) -> Result<ClusterKey, Failure> {
     let shown = path.display();
     let refused = |reason: &dyn std::fmt::Display| {

@@ -6,12 +6,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Audience {
-    /// Programs on this machine.
     #[default]
     ThisMachine,
     /// Everybody who reaches this machine.
     Network,
-    /// Tests on this machine.
     LocalTests,
     /// Everybody, and callers from private networks may do what only test servers allow.
     Tests,

@@ -21,7 +21,6 @@ use crate::options::{Auth, Tls, zone};
 const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub(crate) const DEFAULT_PORT: u16 = 9324;
 const DEFAULT_ZONES: [&str; 3] = ["a", "b", "c"];
-/// Offset of the peer port from the API port.
 pub(crate) const PEER_PORT_OFFSET: u16 = 100;
 /// More voters make writes slower, but not safer.
 pub(crate) const MAX_NODES: usize = 9;
@@ -64,12 +63,10 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Vec<LocalNode>,
 }
 
-/// A node of a local cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LocalNode {
     /// Starts at 1.
     pub(crate) id: u64,
-    /// Availability zone.
     pub(crate) zone: String,
     /// Address for clients.
     pub(crate) api: SocketAddr,
@@ -95,7 +92,6 @@ impl LocalNode {
 }
 
 impl Cluster {
-    /// Plans a new cluster.
     pub(crate) fn plan(shape: &ShapeArgs, service: &ServiceArgs) -> Result<Cluster, Failure> {
         let zones: Vec<String> = match &shape.zones {
             Some(zones) => zones.clone(),

@@ -143,7 +143,6 @@ fn threads_per_node() -> NonZero<usize> {
     NonZero::new(cores / 2).unwrap_or(NonZero::<usize>::MIN)
 }
 
-/// The log file of a node.
 pub(crate) fn log_file(folder: &DataFolder, node: &LocalNode) -> PathBuf {
     folder.node_folder(node).join("node.log")
 }

@@ -73,7 +73,6 @@ impl TemporaryCluster {
         Ok((own, cluster))
     }
 
-    /// The data folder.
     pub(crate) fn data(&self) -> &Path {
         &self.data
     }

@@ -40,7 +40,6 @@ pub(crate) async fn run(args: CheckStoreArgs) -> Result<ExitCode, Failure> {
     Ok(exit_code(is_whole))
 }
 
-/// The exit code of the command.
 pub(crate) fn exit_code(is_whole: bool) -> ExitCode {
     if is_whole {
         ExitCode::SUCCESS

@@ -25,7 +25,6 @@ pub(crate) use self::format::CheckedFile;
 use crate::failure::Failure;
 use crate::terminal::output::print_error;
 
-/// The queues and topics in a file.
 #[derive(Clone, Debug)]
 pub(crate) struct QueueFile {
     path: PathBuf,

@@ -32,14 +32,12 @@ pub(crate) struct SetupArgs {
     pub(crate) init_scripts: Option<PathBuf>,
 }
 
-/// The steps of a setup.
 #[derive(Debug)]
 pub(crate) struct SetupPlan {
     file: Option<QueueFile>,
     scripts: Vec<PathBuf>,
 }
 
-/// The nodes that wait for a setup.
 pub(crate) struct WaitingNodes {
     pub(crate) client: Client,
     pub(crate) addresses: Vec<SocketAddr>,

@@ -140,7 +140,6 @@ async fn ask_one_node(view: &View, node: &ViewedNode, id: &str) -> Result<Vec<No
     Ok(traces.nodes)
 }
 
-/// Asks each node.
 async fn ask_each_node(view: &View, id: &str) -> Result<Vec<NodeTrace>, Failure> {
     let mut asking = JoinSet::new();
     for node in view.nodes.iter().cloned() {

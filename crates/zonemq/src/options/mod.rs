@@ -27,7 +27,6 @@ pub(crate) mod heading {
 const YES: [&str; 3] = ["true", "yes", "1"];
 const NO: [&str; 3] = ["false", "no", "0"];
 
-/// The default data folder.
 const DEFAULT_DATA: &str = ".zonemq";
 
 /// The data folder of a local cluster.
@@ -94,7 +93,6 @@ pub(crate) struct ClusterArgs {
 }
 
 impl ClusterArgs {
-    /// The local cluster in this folder.
     pub(crate) fn local(data: &DataArgs) -> ClusterArgs {
         let data = data.clone();
         EndpointArgs {
@@ -155,7 +153,6 @@ pub(crate) enum Tls {
     Auto,
 }
 
-/// On or off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Switch {
@@ -225,7 +222,6 @@ impl TryFrom<String> for DurationArg {
     }
 }
 
-/// Parses a number of queue groups.
 pub(crate) fn queue_groups() -> RangedI64ValueParser<u32> {
     (1..=i64::from(MAX_QUEUE_GROUPS)).into()
 }

@@ -227,7 +227,6 @@ impl FromStr for RaiseRules {
     }
 }
 
-/// The log format.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum LogFormat {
     /// Text for people

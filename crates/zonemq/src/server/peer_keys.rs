@@ -16,7 +16,6 @@ use crate::options::Auth;
 use crate::options::members::MemberArg;
 use crate::server::args::{NodeArgs, peers_at};
 
-/// Reads all keys in the options.
 pub(crate) fn read_all(args: &NodeArgs) -> Result<Vec<LinkKey>, Failure> {
     let files = args.cluster_keys.iter().flat_map(|named| files_in(named));
     files.map(|file| read(&file)).collect()

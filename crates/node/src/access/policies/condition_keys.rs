@@ -222,7 +222,6 @@ fn tag_value(tags: &Tags, key: &str) -> Option<ContextValue> {
     exact.or(only).map(|value| value.clone().into())
 }
 
-/// Tags that a request sets.
 fn request_tags(command: &Command) -> Option<&Tags> {
     match command {
         Command::CreateQueue { tags, .. } | Command::TagQueue { tags, .. } => Some(tags),

@@ -20,7 +20,6 @@ const OWNER: &str = "111111111111";
 const OTHER: &str = "222222222222";
 const QUEUE: &str = "http://localhost:9324/111111111111/orders";
 
-/// Protocol of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Protocol {
     Json,

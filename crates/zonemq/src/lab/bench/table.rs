@@ -6,7 +6,6 @@ use zonemq_bench::{Ended, Latency, Results};
 
 use crate::terminal::table;
 
-/// Formats the results.
 pub(super) fn render(results: &Results) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.

@@ -32,7 +32,6 @@ pub(crate) struct Healed {
     took_millis: u64,
 }
 
-/// Undoes one fault.
 pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
     let _alone = target.lock_for_change().await?;

@@ -94,14 +94,12 @@ struct Outcome {
     unreached: Vec<u64>,
 }
 
-/// A fault that was injected.
 #[derive(Clone, Debug)]
 pub(crate) struct InjectedFault {
     /// Number with which to undo it.
     pub(crate) number: Option<u64>,
     /// Description, with the affected nodes.
     pub(crate) words: String,
-    /// The affected nodes.
     pub(crate) nodes: Vec<u64>,
 }
 

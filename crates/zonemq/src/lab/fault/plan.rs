@@ -9,7 +9,6 @@ use super::args::{self, FaultCommand, FaultOptions, Slowdown};
 use crate::failure::Failure;
 use crate::options::DurationArg;
 
-/// The plan of a fault.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     /// Description, with the affected nodes.
@@ -27,7 +26,6 @@ pub(super) enum Action {
     Pause(Vec<u64>),
     Kill(Vec<u64>),
     Resume(Vec<u64>),
-    /// Restarts these nodes.
     Restart(Vec<u64>),
 }
 

@@ -34,7 +34,6 @@ pub(super) enum TargetCluster {
     Remote(View),
 }
 
-/// The state of the cluster at one moment.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterState {
     pub(super) cluster_view: ClusterView,
@@ -77,7 +76,6 @@ impl TargetCluster {
         Ok(Self::Remote(View::of(args).await?))
     }
 
-    /// The local cluster in this folder.
     pub(super) fn local(data: &DataArgs) -> Result<TargetCluster, Failure> {
         let (folder, cluster) = DataFolder::existing(&data.data)?;
         Ok(Self::Local(Box::new(Processes { folder, cluster })))
@@ -352,14 +350,12 @@ impl ClusterState {
         self.active.keys().next_back().copied().unwrap_or(0)
     }
 
-    /// All active faults.
     pub(super) fn faults(&self) -> Vec<Fault> {
         let active = self.active.values();
         active.map(|active| active.fault.clone()).collect()
     }
 }
 
-/// The combined effects of these faults.
 pub(super) fn effects(active: &BTreeMap<u64, ActiveFault>) -> Vec<Effect> {
     let faults = active.values();
     faults

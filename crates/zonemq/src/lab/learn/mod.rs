@@ -160,7 +160,6 @@ async fn is_done(step: &Step, mode: &mut Mode, runner: &mut LessonRunner) -> Res
     Ok(seen.is_ok())
 }
 
-/// The lines that the learner types.
 fn typed_lines() -> mpsc::Receiver<String> {
     let (sender, lines) = mpsc::channel(1);
     // In its own thread, because reading from a terminal cannot be cancelled, and Ctrl-C must not wait for it.

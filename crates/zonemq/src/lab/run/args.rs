@@ -70,7 +70,6 @@ impl RunArgs {
         self.seed.unwrap_or(DEFAULT_SEED)
     }
 
-    /// The name of the scenario.
     pub(super) fn name(&self) -> &str {
         self.scenario.as_deref().unwrap_or_default()
     }

@@ -24,7 +24,6 @@ const REMOVE_TRIES: usize = 3;
 /// Error code for a missing queue.
 const GONE: &str = "QueueDoesNotExist";
 
-/// The running clients.
 pub(super) struct Clients {
     pub(super) pool: ClientPool,
     /// The zone of each client.

@@ -76,7 +76,6 @@ pub(super) fn print_results(
     Ok(exit_code(&timeline.verdict))
 }
 
-/// The exit code of a run with this verdict.
 pub(crate) fn exit_code(verdict: &Verdict) -> ExitCode {
     match verdict {
         Verdict::Pass => ExitCode::SUCCESS,

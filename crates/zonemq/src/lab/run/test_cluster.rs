@@ -14,7 +14,6 @@ use crate::terminal::stop_signal::StopSignal;
 /// Shorter than the timeout of clients, so that they receive the error.
 const REQUEST_TIMEOUT: &str = "5s";
 
-/// The cluster of a run.
 pub(super) struct TestCluster {
     pub(super) data: DataArgs,
     pub(super) folder: DataFolder,

@@ -182,7 +182,6 @@ impl DataFolder {
         Ok(living)
     }
 
-    /// The data folder of a node.
     pub(crate) fn node_folder(&self, node: &LocalNode) -> PathBuf {
         self.path.join(node.name())
     }
@@ -199,7 +198,6 @@ impl DataFolder {
         self.path.join("up.pid")
     }
 
-    /// The cluster key.
     pub(crate) fn key_file(&self) -> PathBuf {
         self.path.join("cluster.key")
     }

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The contents of a file.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Contents {
@@ -32,7 +31,6 @@ pub(super) struct ElasticMq {
     pub(super) auto_create: Option<Queue>,
 }
 
-/// A queue.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Queue {
@@ -57,7 +55,6 @@ pub(super) struct DeadLetters {
     pub(super) after: u32,
 }
 
-/// A topic.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Topic {
@@ -75,14 +72,12 @@ pub(super) struct Topic {
 pub(super) struct Subscriber {
     /// Whether the queue gets the message itself instead of an envelope.
     raw: Option<bool>,
-    /// The filter policy.
     filter: Option<Value>,
     /// Other attributes of the subscription, with their SNS names.
     #[serde(default)]
     attributes: BTreeMap<String, Value>,
 }
 
-/// A mistake in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FileError {
     /// Counted from 1; `None` if it is unknown.

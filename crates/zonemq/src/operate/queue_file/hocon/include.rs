@@ -23,7 +23,6 @@ const SOURCES: [(&str, Source); 3] = [
     ("url", Source::Url),
 ];
 
-/// An `include` statement.
 #[derive(Debug)]
 pub(super) struct Include {
     pub(super) location: Location,

@@ -99,7 +99,6 @@ impl Shared<'_> {
     }
 }
 
-/// The parser of one file.
 struct Parser<'t, 's, 'r> {
     scanner: Scanner<'t>,
     included_at: Rc<[String]>,
