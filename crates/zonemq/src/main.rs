@@ -105,7 +105,7 @@ async fn run_command(command: Command) -> ExitCode {
             print_line!("{}", files::key_file::new_key().to_text().trim_end());
             Ok(())
         }
-        Command::Fault(args) => lab::fault::run(args).await,
+        Command::Fault(args) => Box::pin(lab::fault::run(args)).await,
         Command::Ca(args) => operate::ca::run(args).await,
         Command::Bench(args) => lab::bench::run(args).await,
         Command::Learn(args) => lab::learn::run(args).await,

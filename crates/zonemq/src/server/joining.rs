@@ -104,8 +104,8 @@ fn warn_of_contradictions(joined: &Joined, args: &NodeArgs) {
 
 /// Updates the address of this node according to its options.
 fn update_addresses(own: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> {
-    let listed = args.members.iter().find(|member| member.id == own.id);
-    let given = listed
+    let configured = args.members.iter().find(|member| member.id == own.id);
+    let given = configured
         .map(|it| (&it.api, &it.peer))
         .or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
     if let Some((api, peer)) = given {

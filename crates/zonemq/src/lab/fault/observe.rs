@@ -18,7 +18,7 @@ const FRESH: Duration = Duration::from_millis(250);
 /// A leader that has led for this time is stable.
 const SETTLED: Duration = Duration::from_millis(700);
 /// Several election timeouts.
-const ELECTION_TIMEOUT: Duration = Duration::from_millis(1500);
+const NO_LEADER_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Silent connections are closed after 3 s, which causes an election.
 const MAX_DURATION: Duration = Duration::from_secs(7);
 
@@ -153,7 +153,7 @@ impl Watch {
             let is_to_go = |leader: u64| matches!(expected, Leadership::Changes { candidates } if !candidates.contains(&leader));
             let is_clear = match now.leader {
                 Some(leader) => steady > SETTLED && (is_over || !is_to_go(leader)),
-                None => steady > ELECTION_TIMEOUT && *expected == Leadership::Nobody,
+                None => steady > NO_LEADER_TIMEOUT && *expected == Leadership::Nobody,
             };
             if is_clear || polled - acted > MAX_DURATION {
                 break;
