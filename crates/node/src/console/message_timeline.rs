@@ -5,7 +5,7 @@ use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::backlog::duration;
-use crate::leader::message_events::{MessageEvent, MessageEventKind, MessageHistory};
+use crate::leader::message_events::{EventKind, MessageEvent, MessageHistory};
 
 /// Something that happened to a message. Stable: tools read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,16 +62,16 @@ pub(super) fn timeline_of(
             life.push(returned(until, by));
         }
         match kind {
-            MessageEventKind::Sent(_) if was_sent => {
+            EventKind::Sent(_) if was_sent => {
                 let says = "sent again, and dropped as a duplicate".to_owned();
                 life.push(TimelineEvent::new(*at, "sent", queue, says));
             }
-            MessageEventKind::Sent(_) => {
+            EventKind::Sent(_) => {
                 was_sent = true;
                 let says = format!("sent to {}, and committed", queue.name);
                 life.push(TimelineEvent::new(*at, "sent", queue, says));
             }
-            MessageEventKind::Received {
+            EventKind::Received {
                 receive_count,
                 timeout,
                 ..
@@ -86,17 +86,17 @@ pub(super) fn timeline_of(
                 let says = format!("received, delivery {receive_count}{until}");
                 life.push(TimelineEvent::new(*at, "received", queue, says));
             }
-            MessageEventKind::Hidden { timeout, .. } if timeout.0 == 0 => {
+            EventKind::Hidden { timeout, .. } if timeout.0 == 0 => {
                 hidden = None;
                 let says = "returned to the queue by its consumer".to_owned();
                 life.push(TimelineEvent::new(*at, "returned", queue, says));
             }
-            MessageEventKind::Hidden { timeout, .. } => {
+            EventKind::Hidden { timeout, .. } => {
                 hidden = Some((*at + *timeout, event));
                 let says = format!("hidden for {} more", seconds(*timeout));
                 life.push(TimelineEvent::new(*at, "hidden", queue, says));
             }
-            MessageEventKind::Deleted(_) => {
+            EventKind::Deleted(_) => {
                 hidden = None;
                 life.push(TimelineEvent::new(
                     *at,
@@ -105,7 +105,7 @@ pub(super) fn timeline_of(
                     "deleted".to_owned(),
                 ));
             }
-            MessageEventKind::Moved(moved) => {
+            EventKind::Moved(moved) => {
                 hidden = None;
                 let (from, to) = (&moved.from.name, &moved.to.name);
                 let mut event = TimelineEvent::new(*at, "moved", queue, String::new());
@@ -161,7 +161,7 @@ mod tests {
         })
     }
 
-    fn life(events: Vec<(u64, MessageEventKind)>, now: u64) -> Vec<(u64, String)> {
+    fn life(events: Vec<(u64, EventKind)>, now: u64) -> Vec<(u64, String)> {
         let events = events.into_iter().map(|(at, kind)| MessageEvent {
             at: Millis(at),
             queue: queue("orders"),
@@ -175,8 +175,8 @@ mod tests {
         life.into_iter().map(|it| (it.at_millis, it.says)).collect()
     }
 
-    fn received(receive_count: u32, timeout: Option<Seconds>) -> MessageEventKind {
-        MessageEventKind::Received {
+    fn received(receive_count: u32, timeout: Option<Seconds>) -> EventKind {
+        EventKind::Received {
             message: ID,
             key: KEY,
             receive_count,
@@ -187,10 +187,10 @@ mod tests {
     #[test]
     fn timeline_shows_a_message_as_visible_after_its_visibility_timeout() {
         let events = vec![
-            (1, MessageEventKind::Sent(ID)),
+            (1, EventKind::Sent(ID)),
             (10, received(1, Some(Seconds(2)))),
             (5_000, received(2, None)),
-            (6_000, MessageEventKind::Deleted(KEY)),
+            (6_000, EventKind::Deleted(KEY)),
         ];
         let actual = life(events, 90_000);
         let actual: Vec<(u64, &str)> = actual
@@ -230,7 +230,7 @@ mod tests {
             events: vec![MessageEvent {
                 at: Millis(1),
                 queue: queue("graves"),
-                kind: MessageEventKind::Moved(Box::new(moved)),
+                kind: EventKind::Moved(Box::new(moved)),
             }],
             since: None,
         };

@@ -22,22 +22,22 @@ const MAX_EFFECTS: usize = 1000;
 /// Returns the prediction for the cluster in the request.
 pub(super) async fn outlook<W: World>(
     State(node): State<Arc<NodeState<W>>>,
-    Json(cluster_view): Json<ClusterView>,
+    Json(view): Json<ClusterView>,
 ) -> Result<Json<Prediction>, (StatusCode, String)> {
-    if cluster_view.nodes.len() > MAX_NODES || cluster_view.effects.len() > MAX_EFFECTS {
+    if view.nodes.len() > MAX_NODES || view.effects.len() > MAX_EFFECTS {
         let sentence = format!(
             "a prediction covers at most {MAX_NODES} nodes and {MAX_EFFECTS} effects of faults\n"
         );
         return Err((StatusCode::BAD_REQUEST, sentence));
     }
     let timeout = node.config.request_timeout;
-    let mut prediction = predict(&cluster_view, &[], timeout, None);
+    let mut prediction = predict(&view, &[], timeout, None);
     let groups: Vec<_> = queue_groups(&node)
         .iter()
-        .map(QueueGroupStatus::cluster_view)
+        .map(QueueGroupStatus::view)
         .collect();
     prediction
         .says
-        .extend(describe_groups(&cluster_view, &[], &groups, 0));
+        .extend(describe_groups(&view, &[], &groups, 0));
     Ok(Json(prediction))
 }

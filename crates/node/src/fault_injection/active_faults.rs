@@ -13,9 +13,9 @@ use zonemq_world::faulty::{FaultRules, SharedFaultRules};
 use super::fault::{Effect, Fault, FaultError, MAX_FAULTS};
 
 /// Ends faults when their time is over, if fault injection is enabled.
-pub(crate) async fn keep_time(active_faults: Option<ActiveFaults>) {
-    if let Some(active_faults) = active_faults {
-        active_faults.run().await;
+pub(crate) async fn keep_time(injected: Option<ActiveFaults>) {
+    if let Some(injected) = injected {
+        injected.run().await;
     }
 }
 
@@ -233,71 +233,67 @@ mod tests {
         }
     }
 
-    fn active_faults() -> (ActiveFaults, SharedFaultRules) {
+    fn injected() -> (ActiveFaults, SharedFaultRules) {
         let shared_rules = SharedFaultRules::new();
         (ActiveFaults::new(1, shared_rules.clone()), shared_rules)
     }
 
     #[tokio::test(start_paused = true)]
     async fn expired_fault_is_removed_and_other_faults_stay() {
-        let (active_faults, shared_rules) = active_faults();
-        let running = tokio::spawn(active_faults.clone().run());
-        assert_eq!(active_faults.post(cut(0, 1, 2, Some(10_000))), Ok(1));
-        assert_eq!(active_faults.post(cut(0, 3, 1, None)), Ok(2));
+        let (injected, shared_rules) = injected();
+        let running = tokio::spawn(injected.clone().run());
+        assert_eq!(injected.post(cut(0, 1, 2, Some(10_000))), Ok(1));
+        assert_eq!(injected.post(cut(0, 3, 1, None)), Ok(2));
         tokio::time::sleep(Duration::from_millis(9_999)).await;
-        assert_eq!(active_faults.active()[0].left_millis, Some(1));
+        assert_eq!(injected.active()[0].left_millis, Some(1));
         assert!(!shared_rules.read(|rules| rules.can_connect(1, 2)));
         shared_rules
             .wait_until(|rules| rules.can_connect(1, 2))
             .await;
-        let numbers: Vec<u64> = active_faults
-            .active()
-            .iter()
-            .map(|fault| fault.number)
-            .collect();
+        let numbers: Vec<u64> = injected.active().iter().map(|fault| fault.number).collect();
         assert_eq!(numbers, [2]);
-        assert!(active_faults.undo(2) && !active_faults.undo(2));
+        assert!(injected.undo(2) && !injected.undo(2));
         assert!(shared_rules.is_calm());
         running.abort();
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_fault_can_be_extended_until_it_ends() {
-        let (active_faults, shared_rules) = active_faults();
-        let running = tokio::spawn(active_faults.clone().run());
-        active_faults.post(cut(1, 1, 2, Some(2_000))).unwrap();
+        let (injected, shared_rules) = injected();
+        let running = tokio::spawn(injected.clone().run());
+        injected.post(cut(1, 1, 2, Some(2_000))).unwrap();
         for _ in 0..5 {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            assert!(active_faults.renew(1, Duration::from_secs(2)));
+            assert!(injected.renew(1, Duration::from_secs(2)));
         }
         let began = Instant::now();
         shared_rules
             .wait_until(|rules| rules.can_connect(1, 2))
             .await;
         assert_eq!(began.elapsed(), Duration::from_secs(2));
-        assert!(!active_faults.renew(1, Duration::from_secs(2)));
+        assert!(!injected.renew(1, Duration::from_secs(2)));
         assert!(shared_rules.is_calm());
         running.abort();
     }
 
     #[test]
     fn a_node_lists_all_faults_and_applies_only_its_own_effects() {
-        let (active_faults, shared_rules) = active_faults();
-        assert_eq!(active_faults.post(cut(7, 2, 3, None)), Ok(7));
+        let (injected, shared_rules) = injected();
+        assert_eq!(injected.post(cut(7, 2, 3, None)), Ok(7));
         assert!(shared_rules.is_calm());
-        assert_eq!(active_faults.active().len(), 1);
-        active_faults.heal();
-        assert_eq!(active_faults.active(), []);
+        assert_eq!(injected.active().len(), 1);
+        injected.heal();
+        assert_eq!(injected.active(), []);
     }
 
     #[test]
     fn invalid_faults_are_rejected() {
-        let (active_faults, _) = active_faults();
+        let (injected, _) = injected();
         let nothing = Fault {
             effects: Vec::new(),
             ..cut(1, 1, 2, None)
         };
-        assert_eq!(active_faults.post(nothing), Err(FaultError::Effects));
+        assert_eq!(injected.post(nothing), Err(FaultError::Effects));
         let always_lost = Effect::Link {
             from: 1,
             to: 2,
@@ -326,7 +322,7 @@ mod tests {
                 ..cut(1, 1, 2, None)
             };
             assert!(matches!(
-                active_faults.post(fault),
+                injected.post(fault),
                 Err(FaultError::OutOfRange(..))
             ));
         }
@@ -337,19 +333,16 @@ mod tests {
         };
         for fault in [last, too_long] {
             assert!(matches!(
-                active_faults.post(fault),
+                injected.post(fault),
                 Err(FaultError::OutOfRange(..))
             ));
         }
         for number in 1..=100 {
-            assert_eq!(active_faults.post(cut(number, 1, 2, None)), Ok(number));
+            assert_eq!(injected.post(cut(number, 1, 2, None)), Ok(number));
         }
+        assert_eq!(injected.post(cut(0, 1, 2, None)), Err(FaultError::TooMany));
         assert_eq!(
-            active_faults.post(cut(0, 1, 2, None)),
-            Err(FaultError::TooMany)
-        );
-        assert_eq!(
-            active_faults.post(cut(7, 1, 3, None)),
+            injected.post(cut(7, 1, 3, None)),
             Ok(7),
             "in place of another"
         );

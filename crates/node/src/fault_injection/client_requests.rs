@@ -6,21 +6,18 @@ use zonemq_world::faulty::{FaultRules, Passage};
 use super::active_faults::ActiveFaults;
 
 /// Delays a client's request as the injected faults demand.
-pub(crate) async fn apply_request_faults(active_faults: Option<&ActiveFaults>) {
-    get_through(active_faults, |rules| rules.clients.requests).await;
+pub(crate) async fn apply_request_faults(injected: Option<&ActiveFaults>) {
+    get_through(injected, |rules| rules.clients.requests).await;
 }
 
 /// The same for the response.
-pub(crate) async fn apply_response_faults(active_faults: Option<&ActiveFaults>) {
-    get_through(active_faults, |rules| rules.clients.answers).await;
+pub(crate) async fn apply_response_faults(injected: Option<&ActiveFaults>) {
+    get_through(injected, |rules| rules.clients.answers).await;
 }
 
 /// Waits as long as messages are held, and forever if they are lost: then the wait ends when the client disconnects.
-async fn get_through(
-    active_faults: Option<&ActiveFaults>,
-    passage: impl Fn(&FaultRules) -> Passage,
-) {
-    let Some(shared_rules) = active_faults
+async fn get_through(injected: Option<&ActiveFaults>, passage: impl Fn(&FaultRules) -> Passage) {
+    let Some(shared_rules) = injected
         .map(ActiveFaults::shared_rules)
         .filter(|shared_rules| !shared_rules.is_calm())
     else {

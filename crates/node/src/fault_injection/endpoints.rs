@@ -19,15 +19,15 @@ pub(crate) const FAULTS_ARE_OFF: &str =
     "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
 
 /// `None` if fault injection is disabled.
-pub(crate) fn routes(active_faults: Option<&ActiveFaults>) -> Router {
-    let Some(active_faults) = active_faults else {
+pub(crate) fn routes(injected: Option<&ActiveFaults>) -> Router {
+    let Some(injected) = injected else {
         let refuse = any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF));
         return Router::new().route(ALL, refuse.clone()).route(ONE, refuse);
     };
     Router::new()
         .route(ALL, get(list).post(post).delete(heal))
         .route(ONE, axum::routing::post(renew).delete(undo))
-        .with_state(active_faults.clone())
+        .with_state(injected.clone())
 }
 
 /// Active faults. Stable: tools read it.
@@ -36,15 +36,15 @@ struct Active {
     faults: Vec<Fault>,
 }
 
-async fn list(State(active_faults): State<ActiveFaults>) -> Json<Active> {
+async fn list(State(injected): State<ActiveFaults>) -> Json<Active> {
     Json(Active {
-        faults: active_faults.active(),
+        faults: injected.active(),
     })
 }
 
 /// Responds with `{"number": ...}`.
-async fn post(State(active_faults): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
-    match active_faults.post(fault) {
+async fn post(State(injected): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
+    match injected.post(fault) {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),
         Err(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
     }
@@ -57,16 +57,16 @@ struct Renewal {
 }
 
 async fn renew(
-    State(active_faults): State<ActiveFaults>,
+    State(injected): State<ActiveFaults>,
     Path(number): Path<u64>,
     Json(renewal): Json<Renewal>,
 ) -> Response {
     let left = Duration::from_millis(renewal.left_millis.min(MAX_MILLIS));
-    done(number, active_faults.renew(number, left))
+    done(number, injected.renew(number, left))
 }
 
-async fn undo(State(active_faults): State<ActiveFaults>, Path(number): Path<u64>) -> Response {
-    done(number, active_faults.undo(number))
+async fn undo(State(injected): State<ActiveFaults>, Path(number): Path<u64>) -> Response {
+    done(number, injected.undo(number))
 }
 
 fn done(number: u64, is_there: bool) -> Response {
@@ -78,8 +78,8 @@ fn done(number: u64, is_there: bool) -> Response {
     }
 }
 
-async fn heal(State(active_faults): State<ActiveFaults>) -> StatusCode {
-    active_faults.heal();
+async fn heal(State(injected): State<ActiveFaults>) -> StatusCode {
+    injected.heal();
     StatusCode::NO_CONTENT
 }
 

@@ -14,7 +14,7 @@ use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{ReceivedMessage, SentMessage};
 use zonemq_queue::time::{Millis, Seconds};
 
-use super::message_events::{MessageEventKind, MessageEvents};
+use super::message_events::{EventKind, MessageEvents};
 
 /// Each needs about 300 bytes. Further queues are counted only in the total, until others are deleted.
 const MAX_QUEUES: usize = 100_000;
@@ -159,15 +159,12 @@ impl MessageCounters {
                     self.total.sent.fetch_add(1, Ordering::Relaxed);
                     if let Some(counters) = self.counters(queue) {
                         counters.counters.sent.fetch_add(1, Ordering::Relaxed);
-                        self.events.record(
-                            now,
-                            &counters.queue,
-                            [MessageEventKind::Sent(*message)],
-                        );
+                        self.events
+                            .record(now, &counters.queue, [EventKind::Sent(*message)]);
                     }
                 }
                 Event::Moved(moved) => {
-                    let kind = MessageEventKind::Moved(Box::new(moved.clone()));
+                    let kind = EventKind::Moved(Box::new(moved.clone()));
                     self.events.record(now, &moved.from, [kind]);
                 }
                 _ => {}
@@ -258,9 +255,9 @@ impl Counters {
 }
 
 /// What the reply tells about single messages.
-fn happened(outcome: &Outcome, handles: &Handles) -> Vec<MessageEventKind> {
-    let sent = |message: &SentMessage| MessageEventKind::Sent(message.id);
-    let received = |message: &ReceivedMessage| MessageEventKind::Received {
+fn happened(outcome: &Outcome, handles: &Handles) -> Vec<EventKind> {
+    let sent = |message: &SentMessage| EventKind::Sent(message.id);
+    let received = |message: &ReceivedMessage| EventKind::Received {
         message: message.id,
         key: message.receipt_handle.message,
         receive_count: message.receive_count,
@@ -275,16 +272,14 @@ fn happened(outcome: &Outcome, handles: &Handles) -> Vec<MessageEventKind> {
         (Outcome::Notified(each), _) => each.iter().map(|it| received(&it.message)).collect(),
         (Outcome::Each(each), Handles::Deleted(keys)) => {
             let deleted = each.iter().zip(keys).filter(|(result, _)| result.is_ok());
-            deleted
-                .map(|(_, key)| MessageEventKind::Deleted(*key))
-                .collect()
+            deleted.map(|(_, key)| EventKind::Deleted(*key)).collect()
         }
         (Outcome::Each(each), Handles::Hidden(changes)) => {
             let hidden = each
                 .iter()
                 .zip(changes)
                 .filter(|(result, _)| result.is_ok());
-            let hidden = hidden.map(|(_, (key, timeout))| MessageEventKind::Hidden {
+            let hidden = hidden.map(|(_, (key, timeout))| EventKind::Hidden {
                 key: *key,
                 timeout: *timeout,
             });

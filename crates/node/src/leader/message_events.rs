@@ -37,12 +37,12 @@ pub(crate) struct MessageEvent {
     pub(crate) at: Millis,
     /// The queue that held the message.
     pub(crate) queue: Arc<QueueKey>,
-    pub(crate) kind: MessageEventKind,
+    pub(crate) kind: EventKind,
 }
 
 /// What happened. Requests with a receipt handle name a message by its key, which is known since it was received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum MessageEventKind {
+pub(crate) enum EventKind {
     /// The message is committed. Recorded again if a duplicate was dropped.
     Sent(MessageId),
     Received {
@@ -74,7 +74,7 @@ impl MessageEvents {
         &self,
         at: Millis,
         queue: &Arc<QueueKey>,
-        all: impl IntoIterator<Item = MessageEventKind>,
+        all: impl IntoIterator<Item = EventKind>,
     ) {
         let mut buffer = self.locked();
         for kind in all {
@@ -98,7 +98,7 @@ impl MessageEvents {
             for event in searched {
                 count += 1;
                 if event.is_of(id, location.as_ref()) {
-                    if let MessageEventKind::Received { key, .. } = &event.kind {
+                    if let EventKind::Received { key, .. } = &event.kind {
                         location = Some((Arc::clone(&event.queue), *key));
                     }
                     history.events.push(event.clone());
@@ -119,11 +119,9 @@ impl MessageEvents {
 impl MessageEvent {
     fn is_of(&self, id: MessageId, location: Option<&(Arc<QueueKey>, MessageKey)>) -> bool {
         match &self.kind {
-            MessageEventKind::Sent(message) | MessageEventKind::Received { message, .. } => {
-                *message == id
-            }
-            MessageEventKind::Moved(moved) => moved.message == id || moved.now == id,
-            MessageEventKind::Hidden { key, .. } | MessageEventKind::Deleted(key) => {
+            EventKind::Sent(message) | EventKind::Received { message, .. } => *message == id,
+            EventKind::Moved(moved) => moved.message == id || moved.now == id,
+            EventKind::Hidden { key, .. } | EventKind::Deleted(key) => {
                 location.is_some_and(|(queue, known)| known == key && **queue == *self.queue)
             }
         }
@@ -157,8 +155,8 @@ mod tests {
         })
     }
 
-    fn received(message: MessageId, key: MessageKey) -> MessageEventKind {
-        MessageEventKind::Received {
+    fn received(message: MessageId, key: MessageKey) -> EventKind {
+        EventKind::Received {
             message,
             key,
             receive_count: 1,
@@ -173,25 +171,21 @@ mod tests {
         events.record(
             Millis(10),
             &orders,
-            [
-                MessageEventKind::Sent(ID),
-                MessageEventKind::Sent(MessageId(8)),
-            ],
+            [EventKind::Sent(ID), EventKind::Sent(MessageId(8))],
         );
         events.record(Millis(20), &other, [received(MessageId(9), KEY)]);
         events.record(Millis(30), &orders, [received(ID, KEY)]);
         // Another queue has another message with this key.
-        events.record(Millis(40), &other, [MessageEventKind::Deleted(KEY)]);
-        events.record(Millis(50), &orders, [MessageEventKind::Deleted(KEY)]);
+        events.record(Millis(40), &other, [EventKind::Deleted(KEY)]);
+        events.record(Millis(50), &orders, [EventKind::Deleted(KEY)]);
         let history = events.of(ID);
-        let found: Vec<&MessageEventKind> =
-            history.events.iter().map(|event| &event.kind).collect();
+        let found: Vec<&EventKind> = history.events.iter().map(|event| &event.kind).collect();
         assert_eq!(
             found,
             [
-                &MessageEventKind::Sent(ID),
+                &EventKind::Sent(ID),
                 &received(ID, KEY),
-                &MessageEventKind::Deleted(KEY)
+                &EventKind::Deleted(KEY)
             ]
         );
         assert_eq!(history.since, Some(Millis(10)));
@@ -203,7 +197,7 @@ mod tests {
         let event = |at| MessageEvent {
             at: Millis(at),
             queue: queue("orders"),
-            kind: MessageEventKind::Sent(ID),
+            kind: EventKind::Sent(ID),
         };
         for at in [1, 2, 3] {
             buffer.push(event(at), 2);

@@ -10,7 +10,7 @@ use crate::prediction::queue_groups::GroupView;
 use crate::routing::route::Route;
 
 impl QueueGroupStatus {
-    pub(crate) fn cluster_view(&self) -> GroupView {
+    pub(crate) fn view(&self) -> GroupView {
         GroupView {
             group: self.report.group,
             leader: self.report.leader,

@@ -18,12 +18,12 @@ pub struct GroupView {
 impl GroupView {
     /// The same nodes and faults, with the voters and the leader of this group.
     pub fn seen_in(&self, cluster: &ClusterView) -> ClusterView {
-        let mut cluster_view = cluster.clone();
-        cluster_view.leader = self.leader;
-        for node in &mut cluster_view.nodes {
+        let mut view = cluster.clone();
+        view.leader = self.leader;
+        for node in &mut view.nodes {
             node.votes = self.voters.contains(&node.id);
         }
-        cluster_view
+        view
     }
 }
 

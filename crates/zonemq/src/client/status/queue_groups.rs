@@ -36,7 +36,7 @@ pub(crate) fn members(group: &QueueGroup) -> Vec<u64> {
     }
 }
 
-pub(crate) fn cluster_view(group: &QueueGroup) -> GroupView {
+pub(crate) fn topology(group: &QueueGroup) -> GroupView {
     GroupView {
         group: group.group,
         leader: group.leader,

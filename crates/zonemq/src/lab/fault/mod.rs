@@ -140,7 +140,7 @@ async fn planned(
         None => 0,
     };
     let before = target.state().await?.about(group);
-    let plan = plan(command, &before.cluster_view)?;
+    let plan = plan(command, &before.topology)?;
     if !matches!(plan.action, Action::Resume(_) | Action::Restart(_)) {
         before.allows_faults()?;
     }
@@ -155,14 +155,14 @@ async fn change(
 ) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
     let (before, plan) = planned(&target, command, about).await?;
-    let after = plan.action.after(&before.cluster_view);
+    let after = plan.action.after(&before.topology);
     let lasts = plan.lasts.map(|lasts| lasts.0);
     let restarted = plan.action.restarted();
     let mut prediction = predict(&after, restarted, target.request_timeout(), lasts);
     let groups: Vec<_> = before
         .queue_groups
         .iter()
-        .map(queue_groups::cluster_view)
+        .map(queue_groups::topology)
         .collect();
     prediction
         .says
@@ -251,7 +251,7 @@ async fn act(
                 left_millis: plan.lasts.map(plan::millis),
             };
             let mut unreached = target.inject(&fault, &running).await?;
-            unreached.extend(before.cluster_view.ids().filter(|id| !running.contains(id)));
+            unreached.extend(before.topology.ids().filter(|id| !running.contains(id)));
             unreached.sort_unstable();
             Ok(Outcome {
                 number: Some(number),

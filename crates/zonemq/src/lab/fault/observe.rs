@@ -97,8 +97,7 @@ impl Watch {
         let leads = answers
             .iter()
             .filter(|(id, (asked, _))| {
-                asked.elapsed() < FRESH
-                    && during.is_none_or(|cluster_view| cluster_view.can_lead(**id))
+                asked.elapsed() < FRESH && during.is_none_or(|topology| topology.can_lead(**id))
             })
             .filter_map(|(id, (_, term))| Some(((*term)?, *id)));
         let (term, leader) = leads.max().unzip();
@@ -120,7 +119,7 @@ impl Watch {
         let mut acted = None;
         let mut leaderless = Duration::ZERO;
         let first = Leader {
-            leader: before.cluster_view.leader,
+            leader: before.topology.leader,
             term: before.term,
         };
         let mut now = first;

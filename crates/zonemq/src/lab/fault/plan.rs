@@ -73,8 +73,8 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
 }
 
 /// Plans a command that changes the cluster, according to its current state.
-pub(super) fn plan(command: &FaultCommand, cluster_view: &ClusterView) -> Result<Plan, Failure> {
-    let members = &members(cluster_view);
+pub(super) fn plan(command: &FaultCommand, topology: &ClusterView) -> Result<Plan, Failure> {
+    let members = &members(topology);
     let (words, action, lasts) = match command {
         FaultCommand::Pause { target, options } => {
             let nodes = target.resolve(members)?;
@@ -121,16 +121,16 @@ pub(super) fn plan(command: &FaultCommand, cluster_view: &ClusterView) -> Result
 }
 
 /// The cluster in the form that targets are resolved in.
-pub(super) fn members(cluster_view: &ClusterView) -> Members {
-    let nodes = cluster_view.nodes.iter().map(|node| Member {
+pub(super) fn members(topology: &ClusterView) -> Members {
+    let nodes = topology.nodes.iter().map(|node| Member {
         id: node.id,
         zone: node.zone.clone(),
-        runs: cluster_view.runs(node.id),
+        runs: topology.runs(node.id),
     });
-    let without_vote = cluster_view.nodes.iter().filter(|node| !node.votes);
+    let without_vote = topology.nodes.iter().filter(|node| !node.votes);
     Members {
         nodes: nodes.collect(),
-        leader: cluster_view.leader,
+        leader: topology.leader,
         without_vote: without_vote.map(|node| node.id).collect(),
     }
 }

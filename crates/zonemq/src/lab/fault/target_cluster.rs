@@ -36,7 +36,7 @@ pub(super) enum TargetCluster {
 
 #[derive(Clone, Debug)]
 pub(super) struct ClusterState {
-    pub(super) cluster_view: ClusterView,
+    pub(super) topology: ClusterView,
     /// The Raft group whose voters, leader and term are shown.
     pub(super) group: u32,
     pub(super) term: Option<u64>,
@@ -187,7 +187,7 @@ impl TargetCluster {
         Ok(ClusterState {
             group: 0,
             term: led.and_then(|node| node.term),
-            cluster_view: ClusterView {
+            topology: ClusterView {
                 nodes: nodes.collect(),
                 leader,
                 effects: effects(&active),
@@ -288,9 +288,9 @@ impl TargetCluster {
         let state = self.state().await?;
         let present = |id: &u64| !away.contains(id);
         let somebody_was_there = state
-            .cluster_view
+            .topology
             .ids()
-            .any(|id| present(&id) && state.cluster_view.runs(id));
+            .any(|id| present(&id) && state.topology.runs(id));
         for (number, active) in &state.active {
             let lack: Vec<u64> = away
                 .iter()
@@ -314,8 +314,7 @@ impl ClusterState {
     /// The same for a queue group. Group 0 is the cluster's own, and changes nothing.
     pub(super) fn about(mut self, group: u32) -> ClusterState {
         if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
-            self.cluster_view =
-                status::queue_groups::cluster_view(found).seen_in(&self.cluster_view);
+            self.topology = status::queue_groups::topology(found).seen_in(&self.topology);
             (self.group, self.term) = (group, found.leader.map(|_| found.term));
         }
         self
@@ -331,11 +330,8 @@ impl ClusterState {
 
     /// The nodes that respond.
     pub(super) fn running(&self) -> Result<Vec<u64>, Failure> {
-        let cluster_view = &self.cluster_view;
-        let running: Vec<u64> = cluster_view
-            .ids()
-            .filter(|id| cluster_view.runs(*id))
-            .collect();
+        let topology = &self.topology;
+        let running: Vec<u64> = topology.ids().filter(|id| topology.runs(*id)).collect();
         if running.is_empty() {
             return Err(anyhow!(
                 "no node responds; `zonemq fault heal` resumes and restarts all nodes"

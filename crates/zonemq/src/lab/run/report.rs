@@ -9,7 +9,7 @@ use zonemq_scenario::Scenario;
 use zonemq_workload::calls;
 
 use super::fault_driver::ExecutedStep;
-use super::observer::Seen;
+use super::observer::Observations;
 use super::test_cluster::TestCluster;
 
 /// More requests make the page slow.
@@ -21,7 +21,7 @@ pub(super) struct Ended {
     pub(super) summary: String,
     /// Requests of clients and their results.
     pub(super) events: Vec<Event>,
-    pub(super) seen: Seen,
+    pub(super) seen: Observations,
     /// Messages between nodes, if the nodes could be asked.
     pub(super) rpcs: anyhow::Result<Vec<Rpc>>,
     /// The zone of each client.

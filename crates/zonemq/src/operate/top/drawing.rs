@@ -9,24 +9,19 @@ use super::queues::QueuePage;
 use crate::terminal::style::{WITHOUT_MAJORITY, one_line};
 use crate::terminal::table;
 
-pub(super) fn drawn(cluster_view: &ClusterView, queues: &QueuePage) -> String {
+pub(super) fn drawn(cluster: &ClusterView, queues: &QueuePage) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
-    let _ = draw(&mut out, cluster_view, queues);
+    let _ = draw(&mut out, cluster, queues);
     out
 }
 
-fn draw(out: &mut String, cluster_view: &ClusterView, shown: &QueuePage) -> std::fmt::Result {
-    let seen = || {
-        cluster_view
-            .nodes
-            .iter()
-            .filter_map(|node| node.seen.as_ref())
-    };
-    let leader = cluster_view.leader().map(|(_, seen)| seen);
-    writeln!(out, "{}", nodes(cluster_view, leader))?;
-    if cluster_view.best().is_none() {
-        return writeln!(out, "No node responds to n{}.", cluster_view.from);
+fn draw(out: &mut String, cluster: &ClusterView, shown: &QueuePage) -> std::fmt::Result {
+    let seen = || cluster.nodes.iter().filter_map(|node| node.seen.as_ref());
+    let leader = cluster.leader().map(|(_, seen)| seen);
+    writeln!(out, "{}", nodes(cluster, leader))?;
+    if cluster.best().is_none() {
+        return writeln!(out, "No node responds to n{}.", cluster.from);
     }
     writeln!(out, "{}", queues(shown))?;
     let others = shown.all.saturating_sub(shown.queues.len());
@@ -59,7 +54,7 @@ fn draw(out: &mut String, cluster_view: &ClusterView, shown: &QueuePage) -> std:
     Ok(())
 }
 
-fn nodes(cluster_view: &ClusterView, leader: Option<&Seen>) -> Table {
+fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> Table {
     let mut table = table::with_header([
         "node",
         "zone",
@@ -71,7 +66,7 @@ fn nodes(cluster_view: &ClusterView, leader: Option<&Seen>) -> Table {
         "applied",
         "behind",
     ]);
-    for node in &cluster_view.nodes {
+    for node in &cluster.nodes {
         let mut row = vec![format!("n{}", node.id), node.zone.clone()];
         let Some(seen) = &node.seen else {
             let why = node.why.as_deref().unwrap_or_default();
@@ -145,7 +140,7 @@ mod tests {
 
     #[test]
     fn top_shows_nodes_queues_and_faults() {
-        let cluster_view: ClusterView = serde_json::from_str(
+        let cluster: ClusterView = serde_json::from_str(
             r#"{"from":1,"nodes":[
                 {"id":1,"zone":"a","why":null,"seen":{"role":"leader","term":4,"last_log_index":12,
                  "durable_index":12,"committed_index":11,"applied_index":10,
@@ -159,7 +154,7 @@ mod tests {
                 "deleted_per_second":0,"reason":"nobody has received for 26 min"}]}"#,
         )
         .unwrap();
-        let drawn = drawn(&cluster_view, &queues);
+        let drawn = drawn(&cluster, &queues);
         for part in [
             "leader",
             "no answer",

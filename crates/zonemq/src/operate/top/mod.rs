@@ -53,16 +53,16 @@ async fn once(view: &View) -> Result<(), Failure> {
                                    running"
         )
     };
-    let cluster_view = match &mut events {
+    let cluster = match &mut events {
         Some(events) => events.next().await,
         None => None,
     };
-    let cluster_view = cluster_view.ok_or_else(none)?;
+    let cluster = cluster.ok_or_else(none)?;
     let queues = match &events {
         Some(events) => queues_at(view, &events.node).await?,
         None => QueuePage::default(),
     };
-    let drawn = drawing::drawn(&cluster_view, &queues);
+    let drawn = drawing::drawn(&cluster, &queues);
     output::styled_text(&drawn);
     Ok(())
 }
@@ -76,13 +76,13 @@ async fn watch(view: &View) -> Result<(), Failure> {
             if let Some(mut events) = Events::of_any(view).await? {
                 let mut queues = QueuePage::default();
                 let mut asked: Option<Instant> = None;
-                while let Some(cluster_view) = events.next().await {
+                while let Some(cluster) = events.next().await {
                     if asked.is_none_or(|asked| asked.elapsed() >= QUEUES_PAUSE) {
                         asked = Some(Instant::now());
                         // While no node leads, the last list stays.
                         queues = queues_at(view, &events.node).await.unwrap_or(queues);
                     }
-                    let text = styled(&drawing::drawn(&cluster_view, &queues));
+                    let text = styled(&drawing::drawn(&cluster, &queues));
                     screen.draw(&format!("{text}q quits\n"))?;
                 }
             }
