@@ -55,7 +55,9 @@ fn main() -> ExitCode {
         _ => Runtime::new(),
     };
     match runtime.context("cannot start threads") {
-        Ok(runtime) => runtime.block_on(run_command(command)),
+        Ok(runtime) => runtime
+            .block_on(run_command(command))
+            .unwrap_or_else(|failure| fail(&failure)),
         Err(error) => fail(&error.into()),
     }
 }
@@ -70,23 +72,11 @@ fn parse() -> Result<Command, ExitCode> {
     Ok(cli.command)
 }
 
-async fn run_command(command: Command) -> ExitCode {
+async fn run_command(command: Command) -> Result<ExitCode, Failure> {
     let done = match command {
-        Command::CheckStore(args) => {
-            return operate::check_store::run(args)
-                .await
-                .unwrap_or_else(|failure| fail(&failure));
-        }
-        Command::Backup(args) => {
-            return operate::backup::backup(args)
-                .await
-                .unwrap_or_else(|failure| fail(&failure));
-        }
-        Command::Restore(args) => {
-            return operate::backup::restore(args)
-                .await
-                .unwrap_or_else(|failure| fail(&failure));
-        }
+        Command::CheckStore(args) => return operate::check_store::run(args).await,
+        Command::Backup(args) => return operate::backup::backup(args).await,
+        Command::Restore(args) => return operate::backup::restore(args).await,
         Command::Up(args) => operate::up::run(args).await,
         Command::Test(args) => operate::test_server::run(args).await,
         Command::Status(args) => operate::status::run(args).await,
@@ -109,7 +99,7 @@ async fn run_command(command: Command) -> ExitCode {
         Command::Ca(args) => operate::ca::run(args).await,
         Command::Bench(args) => lab::bench::run(args).await,
         Command::Learn(args) => lab::learn::run(args).await,
-        Command::Check(args) => return lab::check::run(&args),
+        Command::Check(args) => return Ok(lab::check::run(&args)),
         Command::Health(args) => operate::health::run(args).await,
         Command::Completions { shell } => {
             manual::complete(shell);
@@ -118,18 +108,11 @@ async fn run_command(command: Command) -> ExitCode {
         Command::Container(_) => operate::container::run().await,
         Command::ManualPages { folder } => manual::write_pages(&folder),
         Command::Compare(args) => lab::compare::run(&args),
-        Command::Sweep(args) => return lab::sweep::run(args).await,
-        Command::Run(args) => return lab::run::run(args).await,
-        Command::With(args) => {
-            return operate::with::run(args)
-                .await
-                .unwrap_or_else(|failure| fail(&failure));
-        }
+        Command::Sweep(args) => return Ok(lab::sweep::run(args).await),
+        Command::Run(args) => return Ok(lab::run::run(args).await),
+        Command::With(args) => return operate::with::run(args).await,
     };
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => fail(&failure),
-    }
+    done.map(|()| ExitCode::SUCCESS)
 }
 
 fn fail(failure: &Failure) -> ExitCode {

@@ -38,6 +38,7 @@ impl<W: World> FromRequest<Arc<NodeState<W>>> for OperatorRequest {
     }
 }
 
-fn error_response(status: StatusCode, why: &str) -> Response {
+/// A response with one line of text.
+pub(crate) fn error_response(status: StatusCode, why: &str) -> Response {
     (status, format!("{why}\n")).into_response()
 }

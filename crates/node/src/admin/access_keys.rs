@@ -23,7 +23,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use super::responses::KeyInfo;
-use crate::access::operator_request::OperatorRequest;
+use crate::access::operator_request::{OperatorRequest, error_response};
 use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::encryption::cluster_secrets::ensure_key;
@@ -290,8 +290,4 @@ async fn check_policy<W: World>(node: &NodeState<W>, policy: &str) -> Result<(),
     let why = "access keys can have policies ten minutes after all nodes run a release that supports them: see \
                `zonemq status`";
     Err(error_response(StatusCode::SERVICE_UNAVAILABLE, why))
-}
-
-fn error_response(status: StatusCode, why: &str) -> Response {
-    (status, format!("{why}\n")).into_response()
 }

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 pub use crate::disk_space::monitor::DiskSpace;
+use crate::fault_injection::fault::Fault;
 
 /// The response of `/admin/status`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -135,4 +136,10 @@ pub struct KeyInfo {
     pub created_at_millis: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<String>,
+}
+
+/// The response of `/admin/faults`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FaultList {
+    pub faults: Vec<Fault>,
 }

@@ -7,10 +7,11 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Json, Router};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::active_faults::ActiveFaults;
 use super::fault::{Fault, MAX_MILLIS};
+use crate::admin::responses::FaultList;
 
 const ALL: &str = "/admin/faults";
 const ONE: &str = "/admin/faults/{number}";
@@ -30,14 +31,8 @@ pub(crate) fn routes(injected: Option<&ActiveFaults>) -> Router {
         .with_state(injected.clone())
 }
 
-/// Active faults. Stable: tools read it.
-#[derive(Debug, Serialize)]
-struct Active {
-    faults: Vec<Fault>,
-}
-
-async fn list(State(injected): State<ActiveFaults>) -> Json<Active> {
-    Json(Active {
+async fn list(State(injected): State<ActiveFaults>) -> Json<FaultList> {
+    Json(FaultList {
         faults: injected.active(),
     })
 }

@@ -16,7 +16,7 @@ use zonemq_raft::CopyState;
 use zonemq_world::{Address, World};
 
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
-use crate::access::operator_request::OperatorRequest;
+use crate::access::operator_request::{OperatorRequest, error_response};
 use crate::admin::responses::{AcceptedChange, Joined, PeerInfo, Status};
 use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::peer::{query_peer, responds};
@@ -403,8 +403,4 @@ async fn execute<W: World>(
             Err(error_response(StatusCode::SERVICE_UNAVAILABLE, &why))
         }
     }
-}
-
-fn error_response(status: StatusCode, why: &str) -> Response {
-    (status, format!("{why}\n")).into_response()
 }

@@ -2,7 +2,6 @@
 
 pub(crate) mod durable_file;
 pub(crate) mod folder_owner;
-pub(crate) mod git_ignore;
 pub(crate) mod identity;
 pub(crate) mod key_file;
 pub(crate) mod lock;

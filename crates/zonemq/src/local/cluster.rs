@@ -13,7 +13,6 @@ use zonemq_world::{Clock, Random, World, real::RealWorld};
 pub(crate) use self::folder::DataFolder;
 use crate::failure::Failure;
 use crate::files::key_file;
-use crate::local::audience::Audience;
 use crate::options::members::MemberArg;
 use crate::options::service::ServiceArgs;
 use crate::options::{Auth, Tls, zone};
@@ -72,6 +71,31 @@ pub(crate) struct LocalNode {
     pub(crate) api: SocketAddr,
     /// Address for other nodes.
     pub(crate) peer: SocketAddr,
+}
+
+/// Who can connect to the nodes of a local cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Audience {
+    #[default]
+    ThisMachine,
+    /// Everybody who reaches this machine.
+    Network,
+    LocalTests,
+    /// Everybody, and callers from private networks may do what only test servers allow.
+    Tests,
+}
+
+impl Audience {
+    /// Whether other machines can connect.
+    pub(crate) fn is_remote(self) -> bool {
+        matches!(self, Audience::Network | Audience::Tests)
+    }
+
+    /// Whether it is a server for tests, which runs until it is told to stop.
+    pub(crate) fn is_of_tests(self) -> bool {
+        matches!(self, Audience::LocalTests | Audience::Tests)
+    }
 }
 
 impl LocalNode {

@@ -17,8 +17,7 @@ use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
 use crate::files::durable_file;
-use crate::local::audience::Audience;
-use crate::local::cluster::{Cluster, DataFolder, LocalNode};
+use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode};
 use crate::options::{Switch, Tls};
 
 /// A node that takes longer to hand over leadership and sync its log is killed.

@@ -1,6 +1,5 @@
 //! The local cluster: its folder, its nodes' processes, and which of them were stopped on purpose.
 
-pub(crate) mod audience;
 pub(crate) mod children;
 pub(crate) mod cluster;
 pub(crate) mod launch;

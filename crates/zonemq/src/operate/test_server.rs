@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::failure::Failure;
-use crate::local::audience::Audience;
-use crate::local::cluster::ShapeArgs;
+use crate::local::cluster::{Audience, ShapeArgs};
 use crate::operate::image;
 use crate::operate::setup::SetupArgs;
 use crate::operate::up::{self, UpArgs};

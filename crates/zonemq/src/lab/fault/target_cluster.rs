@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use serde::Deserialize;
 use tokio::task::JoinSet;
 use zonemq_node::prediction::{ClusterView, ClusterViewNode, ProcessState, names};
-use zonemq_node::responses::QueueGroup;
+use zonemq_node::responses::{FaultList, QueueGroup};
 use zonemq_node::{Effect, Fault};
 
 use crate::client::status::{self, ClusterStatus, best_node};
@@ -52,11 +52,6 @@ pub(super) struct ClusterState {
 pub(super) struct ActiveFault {
     pub(super) fault: Fault,
     pub(super) nodes: Vec<u64>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Listed {
-    faults: Vec<Fault>,
 }
 
 /// The field of `/admin/queues/NAME` that is needed.
@@ -201,7 +196,7 @@ impl TargetCluster {
     async fn lists(&self) -> anyhow::Result<Vec<(u64, Result<Vec<Fault>, NotApplied>)>> {
         let ids: Vec<u64> = self.reachable()?.iter().map(|node| node.id).collect();
         let faults = |response: Response| {
-            let listed: Listed = response.json().map_err(|_| NotApplied::NoAnswer)?;
+            let listed: FaultList = response.json().map_err(|_| NotApplied::NoAnswer)?;
             Ok(listed.faults)
         };
         let responses = self.on_each_node(&ids, Method::GET, FAULTS, "").await?;

@@ -12,7 +12,6 @@ use zonemq_world::{World, real::RealWorld};
 use super::{Cluster, LocalNode};
 use crate::failure::Failure;
 use crate::files::durable_file;
-use crate::files::git_ignore;
 use crate::files::key_file;
 use crate::files::lock::{self, Held};
 use crate::files::node_folder::{self, holder};
@@ -51,7 +50,7 @@ impl DataFolder {
         if self.path.exists() && !self.cluster_file().exists() {
             let mut entries =
                 fs::read_dir(&self.path).with_context(|| format!("{shown} cannot be read"))?;
-            let paths = [self.up_lock(), git_ignore::file(&self.path)];
+            let paths = [self.up_lock(), self.path.join(".gitignore")];
             let ours = |entry: &io::Result<fs::DirEntry>| {
                 entry
                     .as_ref()
@@ -67,7 +66,11 @@ impl DataFolder {
         let world = RealWorld::new();
         let made = world.disk().create_folder(&self.path);
         made.with_context(|| format!("{shown} cannot be created"))?;
-        git_ignore::write(world.disk(), &self.path);
+        // Messages and the key must not end up in a git repository. A failure, as on a full disk, is not fatal.
+        let git_ignore = self.path.join(".gitignore");
+        if !git_ignore.exists() {
+            let _ = durable_file::replace(world.disk(), &git_ignore, "*\n");
+        }
         Ok(())
     }
 
