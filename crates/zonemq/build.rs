@@ -1,4 +1,4 @@
-//! Tells the program from which commit and with which profile it is built.
+//! Embeds the commit and the build profile, for `zonemq --version`.
 
 use std::env;
 use std::path::{Path, PathBuf};

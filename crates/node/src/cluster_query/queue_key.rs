@@ -1,4 +1,4 @@
-//! Which queue a request to `/admin/queues/{name}` means.
+//! Resolves the queue name in a request to `/admin/queues/{name}` to an account and a region.
 
 use std::future::ready;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Why messages wait in a queue, and whether somebody should look at it.
+//! Explains why messages wait in a queue, and decides whether the backlog needs attention.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! `/console/messages/{id}`: one message on all nodes, with its life.
+//! `/console/messages/{id}`: the state of one message on all nodes, with its timeline.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The life of a message as a list of events, from what each leader has recorded.
+//! The timeline of a message: its sends, receives and deletes, as each leader has recorded them.
 
 use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::{MessageId, QueueKey};

@@ -1,4 +1,4 @@
-//! What operators want to know about a queue: how much it holds, how fast that changes, and why messages wait.
+//! The report on a queue: its depth, its rates, and why messages wait.
 
 use serde::Serialize;
 use zonemq_queue::ids::QueueKey;

@@ -1,4 +1,4 @@
-//! How far the channels of a group have got. A reply waits here until the messages of its request have arrived in other
+//! Tracks the progress of channels. A reply waits here until the messages of its request have arrived in other
 //! groups, so that a client can publish and then receive, as with a single group.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! What the nodes of a cluster with queue groups tell each other: which groups they lead, and how they are.
+//! Reports that the nodes of a cluster with queue groups exchange: the groups that each leads, and their state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! What a server must have before it counts as ready, as data.
+//! The queues, topics and init scripts that a server must have processed before it is ready.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! `/admin/setup`: the program that started the node has its file applied, and reports how far the setup is.
+//! `/admin/setup`: the command that started the node applies the queue file, and reports the progress of the setup.
 
 use std::sync::Arc;
 

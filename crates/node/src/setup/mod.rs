@@ -1,4 +1,4 @@
-//! What servers for tests and development do in addition: the queues of a file, and the paths of LocalStack.
+//! Features of servers for tests and development: queues from a file, and the HTTP paths of LocalStack.
 
 pub(crate) mod apply;
 pub(crate) mod definitions;

@@ -1,4 +1,4 @@
-//! Clients see one service, although queues and topics are spread over groups. Faults are in the simulator.
+//! Tests that queues and topics in several queue groups behave as one service. The simulator tests them with faults.
 
 mod cluster;
 

@@ -1,4 +1,4 @@
-//! A file whose lock says that a process lives, and which one.
+//! Lock files, which show whether a process is running, and its pid.
 //!
 //! POSIX record locks, because the kernel itself tells who holds one: a pid that is read here
 //! belongs to the process that holds the lock at this moment, and never to a stranger that got

@@ -1,4 +1,4 @@
-//! The environment with which a command finds a local cluster.
+//! The environment variables with which AWS SDKs in a child process find a local cluster.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

@@ -1,4 +1,4 @@
-//! What no node can remember, because it is dead or stands still: `faults.json` in the data folder
+//! Faults that have killed or paused a node, which cannot report them: `faults.json` in the data folder
 //! says which processes were stopped on purpose, and until when. Numbers of faults are given here.
 
 use std::fs;

@@ -1,4 +1,4 @@
-//! What the container image runs without a command: a server for tests, unless settings or data ask for a node.
+//! The default command of the container image: a server for tests, unless settings or data require a node.
 //!
 //! The server for tests is the image's single node with some doors open. So it stores in the volume, and `zonemq node`
 //! can open its data.

@@ -1,4 +1,4 @@
-//! What this program knows of its container image: its settings, and where users of emulators mount their files.
+//! The settings of the container image, and the paths at which users of emulators mount their files.
 
 use std::path::{Path, PathBuf};
 

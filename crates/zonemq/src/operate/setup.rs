@@ -1,4 +1,4 @@
-//! What a server must have before it is ready: the queues of a file, and the effects of init scripts. The nodes apply
+//! Prepares a server before it becomes ready: the queues of a file, and the effects of init scripts. The nodes apply
 //! the file. This side tells them when, runs the scripts, and reports the progress to all of them.
 
 use std::net::SocketAddr;

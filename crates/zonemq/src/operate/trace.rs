@@ -1,4 +1,4 @@
-//! `zonemq trace`: finds one message on all nodes, and tells what happened to it.
+//! `zonemq trace`: finds one message on all nodes, and shows what happened to it.
 
 use std::time::Duration;
 

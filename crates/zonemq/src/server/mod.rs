@@ -1,4 +1,4 @@
-//! `zonemq node`: runs a node until it is told to stop, or its disk fails.
+//! `zonemq node`: runs a node until it receives a stop signal, or its disk fails.
 
 pub(crate) mod args;
 mod certificate_expiry;

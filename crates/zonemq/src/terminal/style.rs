@@ -1,4 +1,4 @@
-//! Colours for output in a terminal. Other output, and output with `NO_COLOR`, has none.
+//! Colors for output in a terminal. Other output, and output with `NO_COLOR`, has none.
 
 use std::fmt::Write;
 
@@ -24,7 +24,7 @@ const WORDS: [(&str, Color); 9] = [
 pub(crate) fn styled(text: &str) -> String {
     let text = escaped(text);
     if colors_enabled() {
-        coloured(&text)
+        colored(&text)
     } else {
         text
     }
@@ -52,7 +52,7 @@ pub(super) fn escaped(text: &str) -> String {
 }
 
 /// Tables are laid out before they are coloured, so that escape codes do not affect the layout.
-fn coloured(text: &str) -> String {
+fn colored(text: &str) -> String {
     let mut styled = text.to_owned();
     for (word, colour) in WORDS {
         let alone = format!(" {word} ");
@@ -88,14 +88,14 @@ mod tests {
     #[test]
     fn only_whole_words_are_colored() {
         assert_eq!(
-            coloured("│ leader │ leaders │"),
+            colored("│ leader │ leaders │"),
             "│ \u{1b}[32mleader\u{1b}[0m │ leaders │"
         );
         assert_eq!(
-            coloured(&format!("│ {WITHOUT_MAJORITY} │")),
+            colored(&format!("│ {WITHOUT_MAJORITY} │")),
             "│ \u{1b}[31mleader without majority\u{1b}[0m │"
         );
-        assert_eq!(coloured("nothing"), "nothing");
+        assert_eq!(colored("nothing"), "nothing");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The running local cluster in which a lesson takes place.
+//! Runs a lesson on the local cluster, and evaluates the checks of its steps.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Messages between the nodes of a run, as the nodes have recorded them.
+//! Fetches the RPCs between the nodes of a run, for its report.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Translates the contents of a file into what nodes are told.
+//! Converts the contents of a queue file to the definitions that nodes apply.
 
 use std::path::Path;
 

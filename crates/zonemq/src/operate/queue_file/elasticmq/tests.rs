@@ -1,4 +1,4 @@
-//! What becomes of the settings in a file of `ElasticMQ`.
+//! Tests of the conversion of `ElasticMQ` settings to SQS attributes.
 
 use std::io::ErrorKind;
 

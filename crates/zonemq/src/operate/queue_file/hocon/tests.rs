@@ -1,4 +1,4 @@
-//! The rules of HOCON, its mistakes and its limits.
+//! Tests of the syntax, errors and limits of HOCON.
 
 use std::fmt::Write;
 use std::io::{self, ErrorKind};
