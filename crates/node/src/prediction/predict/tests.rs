@@ -1,3 +1,5 @@
+//! Tests of the predicted impact of faults on leadership and on clients.
+
 use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
 
 use super::*;

@@ -1,3 +1,5 @@
+//! Tests of TLS handshakes, and of their detection on a port that also serves plain HTTP.
+
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};

@@ -1,3 +1,5 @@
+//! Tests of the layout and the data folder of a local cluster.
+
 use std::fs;
 
 use clap::Parser;

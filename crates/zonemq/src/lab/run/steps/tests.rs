@@ -1,3 +1,5 @@
+//! Tests of the translation of scenario faults into `zonemq fault` commands.
+
 use std::path::PathBuf;
 
 use zonemq_scenario::{Fault, Origin};
