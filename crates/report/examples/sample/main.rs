@@ -5,15 +5,15 @@ use std::io::Write as _;
 
 use zonemq_report::{Timeline, Verdict, render};
 
-mod story;
+mod sample_run;
 
 fn main() -> std::io::Result<()> {
     let timeline = match std::env::args().nth(1).as_deref() {
-        None => story::leader_kill(story::Size::Readable),
-        Some("large") => story::leader_kill(story::Size::Large),
+        None => sample_run::leader_kill(sample_run::Size::Readable),
+        Some("large") => sample_run::leader_kill(sample_run::Size::Large),
         Some("pass") => Timeline {
             verdict: Verdict::Pass,
-            ..story::leader_kill(story::Size::Readable)
+            ..sample_run::leader_kill(sample_run::Size::Readable)
         },
         Some("empty") => Timeline::default(),
         Some(other) => {

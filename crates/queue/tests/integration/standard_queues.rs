@@ -1,9 +1,6 @@
 //! Random commands on a standard queue give the same results as a naive model, which scans a list of messages.
 //! Replicas that apply the same commands end up in the same state.
 
-mod log;
-mod model;
-
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -16,8 +13,8 @@ use zonemq_queue::queues::attributes::AttributeChanges;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::{Millis, Seconds};
 
-use log::Logged;
-use model::{Model, Told};
+use crate::log::Logged;
+use crate::standard_model::{self, Model, Told};
 
 /// One step of a random story.
 #[derive(Clone, Debug)]
@@ -99,7 +96,7 @@ struct Story {
     sequence: u64,
     sent: u64,
     /// Issued receipt handles, each with the handle of the model.
-    handles: Vec<(ReceiptHandle, model::Delivery)>,
+    handles: Vec<(ReceiptHandle, standard_model::Delivery)>,
     batches: Vec<Batch>,
 }
 
@@ -144,7 +141,7 @@ impl Story {
         replies.pop().expect("one request, one reply")
     }
 
-    fn handle(&self, latest: usize) -> (ReceiptHandle, Option<model::Delivery>) {
+    fn handle(&self, latest: usize) -> (ReceiptHandle, Option<standard_model::Delivery>) {
         let given_out = self.handles.len().checked_sub(latest + 1);
         match given_out.map(|at| self.handles[at]) {
             Some((handle, delivery)) => (handle, Some(delivery)),
@@ -276,7 +273,7 @@ impl Story {
             assert_eq!(ready, Readiness::Now);
         }
         for (message, told) in received.iter().zip(told) {
-            let delivery = model::Delivery {
+            let delivery = standard_model::Delivery {
                 body: told.body,
                 receive_count: told.receive_count,
             };

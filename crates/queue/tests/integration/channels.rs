@@ -1,9 +1,6 @@
 //! Channels between groups, whose deliveries and acknowledgements are lost, repeated and late. Two models say what must
 //! happen: a cluster with one group, and a list of all that was sent.
 
-mod groups;
-mod log;
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -18,7 +15,7 @@ use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::{Part, Publication};
 
-use groups::{Groups, create_topic, named, subscribe, topic_named};
+use crate::groups::{Groups, create_topic, named, subscribe, topic_named};
 
 const QUEUE_GROUPS: u32 = 12;
 /// Dead letters go along this chain, and move tasks take them from its end to the queue before.

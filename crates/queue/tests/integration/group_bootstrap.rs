@@ -1,7 +1,5 @@
 //! How a cluster gets queue groups: the placement, and the directory with its residents.
 
-mod log;
-
 use std::collections::BTreeMap;
 
 use zonemq_queue::channels::GroupCommand;
@@ -14,7 +12,7 @@ use zonemq_queue::ids::{GroupId, QueueKey, RequestId, SessionId, TopicKey};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::TopicCommand;
 
-use log::Logged;
+use crate::log::Logged;
 
 /// The cluster's own group, with three members.
 struct Cluster(Logged, u64);

@@ -1,6 +1,6 @@
 //! Tests compatibility with AWS: requests as SDKs send them, executed on the real queue state.
 
-#[path = "../../../queue/tests/log/mod.rs"]
+#[path = "../../../queue/tests/integration/log.rs"]
 mod log;
 
 mod answers;

@@ -5,10 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 use zonemq_report::{Timeline, render};
 
-#[path = "../examples/sample/story.rs"]
-mod story;
-
-use story::{HOSTILE, Size, leader_kill};
+use crate::sample_run::{HOSTILE, Size, leader_kill};
 
 const DATA: &str = r#"<script type="application/json" id="run">"#;
 

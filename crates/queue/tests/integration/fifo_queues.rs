@@ -1,8 +1,6 @@
 //! Random commands on a FIFO queue with a dead-letter queue give the same results as a naive model, which scans one
 //! list in the order of sending.
 
-mod log;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
@@ -14,7 +12,7 @@ use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::time::{Millis, Seconds};
 
-use log::Logged;
+use crate::log::Logged;
 
 const VISIBILITY_SECONDS: u64 = 10;
 const MAX_RECEIVES: u32 = 3;

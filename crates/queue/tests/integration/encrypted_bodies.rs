@@ -1,8 +1,6 @@
 //! Content-based deduplication recognises a body whichever release has stored it: in plaintext, with a fingerprint,
 //! or with its SHA-256.
 
-mod log;
-
 use std::collections::BTreeMap;
 
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -14,7 +12,7 @@ use zonemq_queue::queues::attributes::{AttributeChanges, Tags};
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::{Part, Publication, TopicCommand};
 
-use log::Logged;
+use crate::log::Logged;
 
 /// How a body is stored in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

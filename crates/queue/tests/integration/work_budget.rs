@@ -1,7 +1,5 @@
 //! If more upkeep is due than one batch performs, the next batch continues, and clients see no difference.
 
-mod log;
-
 use std::collections::BTreeMap;
 
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -11,7 +9,7 @@ use zonemq_queue::message::{Content, NewMessage, SentMessage};
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::time::{Millis, Seconds};
 
-use log::Logged;
+use crate::log::Logged;
 
 /// More than one batch performs, and less than two.
 const MANY: usize = 30_000;

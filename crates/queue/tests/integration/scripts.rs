@@ -1,17 +1,13 @@
-//! The behaviour of queues as readable scripts: `rules/*.txt`.
+//! The behaviour of queues as readable scripts: `tests/rules/*.txt`.
 //!
 //! Each step is a command with its arguments, then its input, then `----`, then the expected output. After an intended
-//! change, `REWRITE=1 cargo test -p zonemq-queue --test rules` updates the output, and the diff shows what has changed.
+//! change, `REWRITE=1 cargo test -p zonemq-queue scripts::` updates the output, and the diff shows what has changed.
 //!
 //! Messages are identified by their body, and deliveries by body and receive count: `apple#2` is the receipt handle of
 //! the second delivery of apple.
 //!
 //! After `in-groups`, each queue is in the group that its name decides, and a script names a group by any queue or topic
 //! in it. Nothing passes through a channel before the script says `deliver` and `acknowledge`.
-
-mod arguments;
-mod groups;
-mod log;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -26,8 +22,10 @@ use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::{Millis, Seconds};
 
-use arguments::{changes, cooldown, flag, message, messages, number, queue, text, topic_command};
-use groups::{Groups, named};
+use crate::groups::{Groups, named};
+use crate::script_arguments::{
+    changes, cooldown, flag, message, messages, number, queue, text, topic_command,
+};
 
 #[test]
 fn queues_behave_as_the_scripts_say() {

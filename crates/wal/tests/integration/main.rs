@@ -1,4 +1,4 @@
-//! Tests the log on a disk that fails.
+//! Tests the log on real files, and on a simulated disk that fails.
 
 mod cached;
 mod damage;
@@ -8,6 +8,7 @@ mod flips;
 mod model;
 mod power_loss;
 mod random_source;
+mod real_files;
 mod sample_log;
 mod torn;
 

@@ -1,5 +1,5 @@
-//! Tests the disk with too many open files. This is a program of its own, because the limit applies to the whole
-//! process.
+//! Tests the disk with too many open files. The limit applies to the whole process, so this program must contain
+//! no other test.
 
 use std::fs::File;
 use std::time::Duration;

@@ -11,7 +11,7 @@ mod differences;
 mod errors;
 mod fifo;
 mod json;
-#[path = "../../../queue/tests/log/mod.rs"]
+#[path = "../../../queue/tests/integration/log.rs"]
 mod log;
 mod message_attributes;
 mod moves;

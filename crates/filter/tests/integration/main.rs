@@ -1,0 +1,4 @@
+//! Tests of filter policies through the public API.
+
+mod naive_matcher;
+mod rules;

@@ -1,0 +1,5 @@
+//! Tests of access policies through the public API.
+
+mod decisions;
+mod parsing;
+mod stored_policies;

@@ -1,0 +1,13 @@
+//! Tests of the state machine through the public API.
+
+mod channels;
+mod encrypted_bodies;
+mod fifo_queues;
+mod group_bootstrap;
+mod groups;
+mod log;
+mod script_arguments;
+mod scripts;
+mod standard_model;
+mod standard_queues;
+mod work_budget;

@@ -1,0 +1,6 @@
+//! Tests of reports, sweeps and comparisons through the public API.
+
+mod figures;
+mod page;
+#[path = "../../examples/sample/sample_run.rs"]
+mod sample_run;
