@@ -4,17 +4,17 @@
 //!
 //! Each measure is undone outside the clock, so that the backlog stays as long as its name says.
 
-use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply, Request};
-use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
-use zonemq_queue::message::{Content, ContentPlace, LoggedMessage, NewMessage};
+use zonemq_queue::command::{Batch, Command, Outcome, Reply};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::message::{ContentPlace, LoggedMessage, NewMessage};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::state::State;
-use zonemq_queue::time::{Millis, Seconds};
+use zonemq_queue::testing;
+use zonemq_queue::time::Millis;
 
 const BACKLOGS: [u64; 3] = [1_000, 100_000, 1_000_000];
 /// The quick form shows that the benches run, and no figures.
@@ -46,31 +46,12 @@ impl Backlog {
     fn of(messages: u64) -> Backlog {
         let mut backlog = Backlog {
             state: State::default(),
-            queue: QueueKey {
-                account: "000000000000".to_owned(),
-                region: "us-east-1".to_owned(),
-                name: "orders".to_owned(),
-            },
-            message: NewMessage {
-                content: Content {
-                    body: vec![b'x'; BODY_BYTES].into(),
-                    attributes: BTreeMap::new(),
-                    trace_header: None,
-                    sender_id: "000000000000".to_owned(),
-                    deduplication_id: None,
-                },
-                delay: None,
-                message_group: None,
-            },
+            queue: testing::queue_key("orders"),
+            message: testing::message(vec![b'x'; BODY_BYTES]),
             sequence: 0,
             entries: 0,
         };
-        let create = Command::CreateQueue {
-            queue: backlog.queue.clone(),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        };
+        let create = testing::create_queue(backlog.queue.clone());
         let create = backlog.entry(vec![create]);
         backlog.apply(&create);
         backlog.fill(messages);
@@ -85,13 +66,10 @@ impl Backlog {
     }
 
     fn receive(&self, max_messages: u64) -> Command {
-        Command::ReceiveMessages {
-            queue: self.queue.clone(),
-            max_messages: u8::try_from(max_messages).expect("at most ten"),
-            visibility_timeout: None,
-            wait_time: Some(Seconds(0)),
-            attempt_id: None,
-        }
+        testing::receive(
+            self.queue.clone(),
+            u8::try_from(max_messages).expect("at most ten"),
+        )
     }
 
     fn delete(&self, handles: &[ReceiptHandle]) -> Command {
@@ -105,15 +83,7 @@ impl Backlog {
         self.entries += 1;
         let requests = commands.into_iter().map(|command| {
             self.sequence += 1;
-            Request {
-                id: RequestId {
-                    session: SessionId(1),
-                    sequence: self.sequence,
-                },
-                finished_below: self.sequence,
-                requester: None,
-                command,
-            }
+            testing::request(1, self.sequence, self.sequence, command)
         });
         let batch = Batch {
             requests: requests.collect(),

@@ -28,5 +28,7 @@ pub mod message;
 pub mod messages;
 pub mod queues;
 pub mod state;
+#[doc(hidden)]
+pub mod testing;
 pub mod time;
 pub mod topics;

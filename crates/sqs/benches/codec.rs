@@ -1,7 +1,6 @@
 //! Measures decoding of requests and encoding of responses, for the operations that producers and consumers use, in
 //! both protocols. This is the time that a node spends on one thread before and after replication.
 
-use std::collections::BTreeMap;
 use std::hint::black_box;
 
 use bytes::Bytes;
@@ -10,8 +9,9 @@ use http::Request;
 use serde_json::{Value, json};
 use zonemq_queue::command::{Outcome, Reply};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueId};
-use zonemq_queue::message::{Content, ReceivedMessage, SentMessage};
+use zonemq_queue::message::{ReceivedMessage, SentMessage};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
+use zonemq_queue::testing;
 use zonemq_queue::time::Millis;
 use zonemq_sqs::{Defaults, Identity, decode};
 
@@ -124,13 +124,7 @@ fn received(count: usize) -> Outcome {
     let messages = (0..count).map(|place| ReceivedMessage {
         id: MessageId(place as u128),
         receipt_handle: handle(place),
-        content: Content {
-            body: vec![b'x'; BODY_BYTES].into(),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
-            deduplication_id: None,
-        },
+        content: testing::content(vec![b'x'; BODY_BYTES]),
         sent_at: NOW,
         first_received_at: NOW,
         receive_count: 1,

@@ -153,6 +153,7 @@ mod tests {
     use crate::queues::attributes::{AttributeChanges, Change};
     use crate::state::State;
     use crate::state::snapshot::SnapshotAssembly;
+    use crate::testing;
     use crate::time::Millis;
 
     const POLICY: &str = r#"{"Statement": []}"#;
@@ -306,12 +307,7 @@ mod tests {
                 },
             );
         }
-        let create = Command::CreateQueue {
-            queue: orders.clone(),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        };
+        let create = testing::create_queue(orders.clone());
         apply(&mut state, create);
         assert!(!add_permission(&mut state, "before"));
         apply(

@@ -1,17 +1,11 @@
-use std::collections::BTreeMap;
-
 use super::*;
-use crate::command::{Batch, Command, Cooldown, Outcome, Reply, Request};
-use crate::ids::{RequestId, SessionId};
-use crate::message::{Content, NewMessage};
+use crate::command::{Command, Cooldown, Outcome, Reply};
+use crate::message::NewMessage;
 use crate::state::State;
+use crate::testing;
 
 fn queue() -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "eu-central-1".to_owned(),
-        name: "orders".to_owned(),
-    }
+    testing::queue_key("orders")
 }
 
 /// A state with one queue.
@@ -26,20 +20,9 @@ impl Backlog {
             state: State::default(),
             sequence: 0,
         };
-        let created = backlog.ask(Command::CreateQueue {
-            queue: queue(),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        });
+        let created = backlog.ask(testing::create_queue(queue()));
         created.expect("created");
-        let content = Content {
-            body: "body".into(),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
-            deduplication_id: None,
-        };
+        let content = testing::content("body");
         let message = NewMessage {
             content,
             delay: None,
@@ -62,32 +45,14 @@ impl Backlog {
             offset: 0,
             length: 4,
         };
-        let batch = Batch {
-            stamp: Millis(self.sequence),
-            nonce: u128::from(self.sequence),
-            requests: vec![Request {
-                id: RequestId {
-                    session: SessionId(1),
-                    sequence: self.sequence,
-                },
-                finished_below: self.sequence,
-                requester: None,
-                command,
-            }],
-        };
+        let batch = testing::batch(Millis(self.sequence), self.sequence, command);
         let mut applied = self.state.apply(&batch, &batch.logged_at([place]));
         applied.replies.remove(0)
     }
 
     /// Receives and deletes up to ten messages; returns how many.
     fn take(&mut self) -> usize {
-        let received = self.ask(Command::ReceiveMessages {
-            queue: queue(),
-            max_messages: 10,
-            visibility_timeout: None,
-            wait_time: Some(Seconds(0)),
-            attempt_id: None,
-        });
+        let received = self.ask(testing::receive(queue(), 10));
         let Ok(Outcome::Received(received)) = received else {
             panic!("a receive is answered by what was received");
         };

@@ -268,12 +268,11 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
 
     use super::*;
-    use crate::command::{Batch, Command, Cooldown, Request};
-    use crate::ids::{RequestId, SessionId};
-    use crate::message::{Content, NewMessage};
+    use crate::command::{Batch, Command};
+    use crate::message::NewMessage;
+    use crate::testing;
     use crate::time::Seconds;
 
     fn queue() -> QueueKey {
@@ -286,15 +285,8 @@ mod tests {
 
     fn message(delay: u32) -> NewMessage {
         NewMessage {
-            content: Content {
-                body: Bytes::from_static(b"body"),
-                attributes: std::collections::BTreeMap::new(),
-                trace_header: None,
-                sender_id: "0".to_owned(),
-                deduplication_id: None,
-            },
             delay: Some(Seconds(delay)),
-            message_group: None,
+            ..testing::message("body")
         }
     }
 
@@ -307,31 +299,14 @@ mod tests {
         let batch = Batch {
             stamp: Millis(index * 1000),
             nonce: index.into(),
-            requests: vec![Request {
-                id: RequestId {
-                    session: SessionId(1),
-                    sequence: index,
-                },
-                finished_below: 0,
-                requester: None,
-                command,
-            }],
+            requests: vec![testing::request(1, index, 0, command)],
         };
         state.apply(&batch, &batch.logged_at(places));
     }
 
     fn with_messages() -> State {
         let mut state = State::default();
-        apply(
-            &mut state,
-            1,
-            Command::CreateQueue {
-                queue: queue(),
-                attributes: Box::default(),
-                tags: crate::queues::attributes::Tags::default(),
-                cooldown: Cooldown::Off,
-            },
-        );
+        apply(&mut state, 1, testing::create_queue(queue()));
         apply(
             &mut state,
             2,
@@ -393,12 +368,7 @@ mod tests {
             name: "r".to_owned(),
             ..queue()
         };
-        let create = Command::CreateQueue {
-            queue: other.clone(),
-            attributes: Box::default(),
-            tags: crate::queues::attributes::Tags::default(),
-            cooldown: Cooldown::Off,
-        };
+        let create = testing::create_queue(other.clone());
         apply(&mut state, 4, create);
         let first = QueueStatistics {
             visible: 1,

@@ -203,17 +203,15 @@ impl Sessions {
 mod tests {
     use super::*;
     use crate::command::Command;
+    use crate::testing;
 
     fn request(session: u64, sequence: u64, finished_below: u64) -> Request {
-        Request {
-            id: RequestId {
-                session: SessionId(session),
-                sequence,
-            },
+        testing::request(
+            session,
+            sequence,
             finished_below,
-            requester: None,
-            command: Command::AdvanceClock { millis: 0 },
-        }
+            Command::AdvanceClock { millis: 0 },
+        )
     }
 
     fn execute(sessions: &mut Sessions, wall: u64, request: &Request) {

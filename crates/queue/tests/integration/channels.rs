@@ -1,8 +1,6 @@
 //! Channels between groups, whose deliveries and acknowledgements are lost, repeated and late. Two models say what must
 //! happen: a cluster with one group, and a list of all that was sent.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -12,10 +10,11 @@ use zonemq_queue::command::{Command, CommandError, Cooldown, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, MoveTaskId};
 use zonemq_queue::message::{Content, NewMessage};
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
+use zonemq_queue::testing::{self, queue_key, topic_key};
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::{Part, Publication};
 
-use crate::groups::{Groups, create_topic, named, subscribe, topic_named};
+use crate::groups::{Groups, create_topic, subscribe};
 
 const QUEUE_GROUPS: u32 = 12;
 /// Dead letters go along this chain, and move tasks take them from its end to the queue before.
@@ -95,19 +94,17 @@ impl Cluster {
         for queue in QUEUES {
             let next = CHAIN.iter().skip_while(|it| **it != queue).nth(1);
             let redrive_policy = next.map(|next| RedrivePolicy {
-                dead_letter_queue: named(&cluster.name(next)),
+                dead_letter_queue: queue_key(&cluster.name(next)),
                 max_receive_count: 1,
             });
-            let create = Command::CreateQueue {
-                queue: named(&cluster.name(queue)),
-                attributes: Box::new(AttributeChanges {
+            let create = testing::create_queue_with(
+                queue_key(&cluster.name(queue)),
+                AttributeChanges {
                     visibility_timeout: Some(Seconds(1)),
                     redrive_policy: redrive_policy.map(Change::Set),
                     ..AttributeChanges::default()
-                }),
-                tags: BTreeMap::new(),
-                cooldown: Cooldown::Off,
-            };
+                },
+            );
             cluster.execute(create).unwrap();
         }
         let topic = cluster.name("news");
@@ -145,18 +142,15 @@ impl Cluster {
         let is_fifo = !self.ending.is_empty();
         let message = NewMessage {
             content: Content {
-                body: body.clone(),
-                attributes: BTreeMap::new(),
-                trace_header: None,
-                sender_id: "000000000000".to_owned(),
                 deduplication_id: is_fifo.then(|| self.requests.to_string()),
+                ..testing::content(body.clone())
             },
             delay: None,
             message_group: is_fifo.then(|| message_group.to_string()),
         };
         let part = Part::Message;
         let reply = self.execute(Command::Publish {
-            topic: Box::new(topic_named(&self.name("news"))),
+            topic: Box::new(topic_key(&self.name("news"))),
             messages: vec![Publication { message, part }],
         });
         self.published.extend(reply.is_ok().then_some(body));
@@ -176,7 +170,7 @@ impl Cluster {
             Step::Move => self.move_back(),
             Step::Purge(queue) => {
                 let (queue, cooldown) = (
-                    named(&self.name(CHAIN[queue.index(CHAIN.len())])),
+                    queue_key(&self.name(CHAIN[queue.index(CHAIN.len())])),
                     Cooldown::Off,
                 );
                 self.execute(Command::PurgeQueue { queue, cooldown })
@@ -188,13 +182,7 @@ impl Cluster {
     }
 
     fn receive(&mut self, queue: &str, max_messages: u8) -> String {
-        let reply = self.execute(Command::ReceiveMessages {
-            queue: named(&self.name(queue)),
-            max_messages,
-            visibility_timeout: None,
-            wait_time: None,
-            attempt_id: None,
-        });
+        let reply = self.execute(testing::receive(queue_key(&self.name(queue)), max_messages));
         let Ok(Outcome::Received(messages)) = reply else {
             panic!("{reply:?}");
         };
@@ -208,7 +196,7 @@ impl Cluster {
 
     /// Starts a task unless one is running, and lets the latest one go on.
     fn move_back(&mut self) {
-        let source = named(&self.name("last"));
+        let source = queue_key(&self.name("last"));
         let _ = self.execute(Command::StartMessageMoveTask {
             source: source.clone(),
             destination: None,
@@ -275,7 +263,7 @@ impl Cluster {
 
     /// In the order of arrival.
     fn bodies_in(&self, queue: &str) -> Vec<Bytes> {
-        let queue = named(&self.name(queue));
+        let queue = queue_key(&self.name(queue));
         let group = &self.groups.by_number[&self.groups.directory.group_of_queue(&queue)];
         let messages = group.state.peek(&queue, None, usize::MAX).unwrap();
         let contents = messages.iter().map(|it| group.read(it.content).unwrap());
@@ -339,7 +327,7 @@ proptest! {
 #[test]
 fn the_queues_of_these_tests_need_channels() {
     let cluster = Cluster::new(QUEUE_GROUPS, false);
-    let group = |name| cluster.groups.directory.group_of_queue(&named(name));
+    let group = |name| cluster.groups.directory.group_of_queue(&queue_key(name));
     let pairs = [
         ("news", "first"),
         ("first", "second"),
@@ -356,7 +344,7 @@ fn the_queues_of_these_tests_need_channels() {
 #[test]
 fn a_group_that_continues_from_an_earlier_state_delivers_its_new_messages_and_no_old_one_again() {
     let mut many = Cluster::new(QUEUE_GROUPS, false);
-    let sender = many.groups.directory.group_of_topic(&topic_named("news"));
+    let sender = many.groups.directory.group_of_topic(&topic_key("news"));
     many.publish("kept".into(), 0).unwrap();
     let earlier = many.groups.by_number[&sender].state.clone();
     for lost in ["lost", "gone"] {

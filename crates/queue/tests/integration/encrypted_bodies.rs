@@ -1,18 +1,15 @@
 //! Content-based deduplication recognises a body whichever release has stored it: in plaintext, with a fingerprint,
 //! or with its SHA-256.
 
-use std::collections::BTreeMap;
-
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply, Request};
-use zonemq_queue::ids::{QueueKey, RequestId, SessionId, TopicKey};
+use zonemq_queue::command::{Command, Outcome, Reply};
+use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::message::{Content, NewMessage, SentMessage};
 use zonemq_queue::messages::encrypted_body::{BodyDigests, BodyHeader, sha256};
 use zonemq_queue::queues::attributes::{AttributeChanges, Tags};
-use zonemq_queue::time::{Millis, Seconds};
+use zonemq_queue::testing::{self, Logged};
+use zonemq_queue::time::Seconds;
 use zonemq_queue::topics::command::{Part, Publication, TopicCommand};
-
-use crate::log::Logged;
 
 /// How a body is stored in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,76 +60,44 @@ impl Form {
             body
         });
         Content {
-            body: body.unwrap_or_else(|| TEXT.to_vec()).into(),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
             deduplication_id: (self == Form::ExplicitId).then(|| SHA256.to_owned()),
+            ..testing::content(body.unwrap_or_else(|| TEXT.to_vec()))
         }
     }
 }
 
 fn topic() -> TopicKey {
-    TopicKey {
-        account: "000000000000".to_owned(),
-        region: "eu-central-1".to_owned(),
-        name: "events.fifo".to_owned(),
-    }
+    testing::topic_key("events.fifo")
 }
 
 fn queue() -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "eu-central-1".to_owned(),
-        name: "orders.fifo".to_owned(),
-    }
+    testing::queue_key("orders.fifo")
 }
 
-struct Story {
+struct Fixture {
     logged: Logged,
-    now: Millis,
-    sequence: u64,
 }
 
-impl Story {
-    fn begin() -> Story {
-        let mut story = Story {
-            logged: Logged::by(RulesVersion::NEWEST),
-            now: Millis(0),
-            sequence: 0,
+impl Fixture {
+    fn new() -> Fixture {
+        let mut fixture = Fixture {
+            logged: Logged::new(RulesVersion::NEWEST),
         };
-        let created = story.ask(Command::CreateQueue {
-            queue: queue(),
-            attributes: Box::new(AttributeChanges {
+        let created = fixture.execute(testing::create_queue_with(
+            queue(),
+            AttributeChanges {
                 content_based_deduplication: Some(true),
                 ..AttributeChanges::default()
-            }),
-            tags: Tags::new(),
-            cooldown: Cooldown::Off,
-        });
+            },
+        ));
         created.expect("created");
-        story
+        fixture
     }
 
-    fn ask(&mut self, command: Command) -> Reply {
-        self.sequence += 1;
-        let id = RequestId {
-            session: SessionId(1),
-            sequence: self.sequence,
-        };
-        let batch = Batch {
-            stamp: self.now,
-            nonce: self.sequence.into(),
-            requests: vec![Request {
-                id,
-                finished_below: self.sequence,
-                requester: None,
-                command,
-            }],
-        };
-        let (mut replies, _) = self.logged.apply(&batch);
+    fn execute(&mut self, command: Command) -> Reply {
+        let reply = self.logged.execute(command);
         self.logged.restore_from_snapshot();
-        replies.pop().expect("one request, one reply")
+        reply
     }
 
     fn send(&mut self, form: Form) -> SentMessage {
@@ -150,7 +115,7 @@ impl Story {
     }
 
     fn accepted(&mut self, command: Command) -> SentMessage {
-        match self.ask(command) {
+        match self.execute(command) {
             Ok(Outcome::Sent(mut sent)) => sent.remove(0).expect("accepted"),
             reply => panic!("not accepted: {reply:?}"),
         }
@@ -173,19 +138,19 @@ const PAIRS: [(Form, Form); 9] = [
 #[test]
 fn encrypted_duplicates_are_detected() {
     for (first, then) in PAIRS {
-        let mut story = Story::begin();
-        let original = story.send(first);
-        story.now = story.now + Seconds(299);
-        assert_eq!(story.send(then), original, "{first:?}, then {then:?}");
-        story.now = story.now + Seconds(1);
-        assert_ne!(story.send(then), original, "{first:?}, then {then:?}");
+        let mut fixture = Fixture::new();
+        let original = fixture.send(first);
+        fixture.logged.now = fixture.logged.now + Seconds(299);
+        assert_eq!(fixture.send(then), original, "{first:?}, then {then:?}");
+        fixture.logged.now = fixture.logged.now + Seconds(1);
+        assert_ne!(fixture.send(then), original, "{first:?}, then {then:?}");
     }
 }
 
 #[test]
 fn encrypted_duplicates_are_detected_by_topics() {
     for (first, then) in PAIRS {
-        let mut story = Story::begin();
+        let mut fixture = Fixture::new();
         let create = TopicCommand::Create {
             topic: topic(),
             attributes: [("ContentBasedDeduplication", "true")]
@@ -199,13 +164,15 @@ fn encrypted_duplicates_are_detected_by_topics() {
             wanted: Box::default(),
         };
         for command in [create, subscribe] {
-            story.ask(Command::Topic(Box::new(command))).expect("done");
+            fixture
+                .execute(Command::Topic(Box::new(command)))
+                .expect("done");
         }
-        let original = story.publish(first);
-        story.now = story.now + Seconds(299);
-        assert_eq!(story.publish(then), original, "{first:?}, then {then:?}");
+        let original = fixture.publish(first);
+        fixture.logged.now = fixture.logged.now + Seconds(299);
+        assert_eq!(fixture.publish(then), original, "{first:?}, then {then:?}");
         // The queue knows it, too.
-        story.send(then);
-        assert_eq!(story.logged.state.messages_in(&queue()), 1);
+        fixture.send(then);
+        assert_eq!(fixture.logged.state.messages_in(&queue()), 1);
     }
 }

@@ -5,14 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Reply, Request};
-use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
+use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::message::{Content, NewMessage, ReceivedMessage, SentMessage};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
-use zonemq_queue::time::{Millis, Seconds};
-
-use crate::log::Logged;
+use zonemq_queue::testing::{self, Logged, queue_key};
+use zonemq_queue::time::Seconds;
 
 const VISIBILITY_SECONDS: u64 = 10;
 const MAX_RECEIVES: u32 = 3;
@@ -215,80 +213,50 @@ impl Model {
     }
 }
 
-fn named(name: &str) -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "eu-central-1".to_owned(),
-        name: name.to_owned(),
-    }
-}
-
-struct Story {
+struct Fixture {
     logged: Logged,
     model: Model,
-    now: Millis,
-    sequence: u64,
     given: Vec<(ReceiptHandle, String, u32)>,
 }
 
-impl Story {
-    fn begin(rules: RulesVersion) -> Story {
-        let mut story = Story {
-            logged: Logged::by(rules),
+impl Fixture {
+    fn new(rules: RulesVersion) -> Fixture {
+        let mut fixture = Fixture {
+            logged: Logged::new(rules),
             model: Model {
                 applies_new_delays: rules.delay_waiting_messages(),
                 ..Model::default()
             },
-            now: Millis(0),
-            sequence: 0,
             given: Vec::new(),
         };
-        let create = |queue, redrive_policy| Command::CreateQueue {
-            queue,
-            attributes: Box::new(AttributeChanges {
-                visibility_timeout: Some(Seconds(10)),
-                redrive_policy,
-                ..AttributeChanges::default()
-            }),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
+        let create = |queue, redrive_policy| {
+            testing::create_queue_with(
+                queue,
+                AttributeChanges {
+                    visibility_timeout: Some(Seconds(10)),
+                    redrive_policy,
+                    ..AttributeChanges::default()
+                },
+            )
         };
         let policy = RedrivePolicy {
-            dead_letter_queue: named("graves.fifo"),
+            dead_letter_queue: queue_key("graves.fifo"),
             max_receive_count: MAX_RECEIVES,
         };
-        story
-            .ask(create(named("graves.fifo"), None))
+        fixture
+            .logged
+            .execute(create(queue_key("graves.fifo"), None))
             .expect("created");
-        let with_graves = create(named("orders.fifo"), Some(Change::Set(policy)));
-        story.ask(with_graves).expect("created");
-        story
-    }
-
-    fn ask(&mut self, command: Command) -> Reply {
-        self.sequence += 1;
-        let batch = Batch {
-            stamp: self.now,
-            nonce: u128::from(self.sequence),
-            requests: vec![Request {
-                id: RequestId {
-                    session: SessionId(7),
-                    sequence: self.sequence,
-                },
-                finished_below: self.sequence,
-                requester: None,
-                command,
-            }],
-        };
-        let (mut replies, _) = self.logged.apply(&batch);
-        replies.pop().expect("one request, one reply")
+        let with_graves = create(queue_key("orders.fifo"), Some(Change::Set(policy)));
+        fixture.logged.execute(with_graves).expect("created");
+        fixture
     }
 
     fn take(&mut self, step: &Step) {
         match step {
             Step::Send { group, id } => self.send(*group, *id),
             Step::Receive { max } => {
-                let expected = self.model.receive(self.now.0, *max);
+                let expected = self.model.receive(self.logged.now.0, *max);
                 let received = self.receive("orders.fifo", *max);
                 let told: Vec<(String, u32)> = received
                     .iter()
@@ -306,9 +274,9 @@ impl Story {
                 else {
                     return;
                 };
-                let expected = self.model.delete(self.now.0, &body, count);
-                let reply = self.ask(Command::DeleteMessages {
-                    queue: named("orders.fifo"),
+                let expected = self.model.delete(self.logged.now.0, &body, count);
+                let reply = self.logged.execute(Command::DeleteMessages {
+                    queue: queue_key("orders.fifo"),
                     handles: vec![handle],
                 });
                 assert_eq!(reply, Ok(Outcome::Each(vec![expected])));
@@ -318,20 +286,20 @@ impl Story {
                 else {
                     return;
                 };
-                let now = self.now.0;
+                let now = self.logged.now.0;
                 let expected = self.model.change_visibility(now, &body, count, *seconds);
-                let reply = self.ask(Command::ChangeMessageVisibilities {
-                    queue: named("orders.fifo"),
+                let reply = self.logged.execute(Command::ChangeMessageVisibilities {
+                    queue: queue_key("orders.fifo"),
                     changes: vec![(handle, Seconds(*seconds))],
                 });
                 assert_eq!(reply, Ok(Outcome::Each(vec![expected])));
             }
             Step::SetDelay { seconds } => {
-                self.model.touch(self.now.0);
+                self.model.touch(self.logged.now.0);
                 self.model.delay_seconds = *seconds;
-                self.model.touch(self.now.0);
-                let reply = self.ask(Command::SetQueueAttributes {
-                    queue: named("orders.fifo"),
+                self.model.touch(self.logged.now.0);
+                let reply = self.logged.execute(Command::SetQueueAttributes {
+                    queue: queue_key("orders.fifo"),
                     changes: Box::new(AttributeChanges {
                         delay: Some(Seconds(*seconds)),
                         ..AttributeChanges::default()
@@ -342,35 +310,35 @@ impl Story {
             Step::Snapshot => self.logged.restore_from_snapshot(),
             Step::RaiseRules => {
                 let to = BEFORE_NEW_DELAYS.next();
-                assert_eq!(self.ask(Command::RaiseRules { to }), Ok(Outcome::Done));
+                assert_eq!(
+                    self.logged.execute(Command::RaiseRules { to }),
+                    Ok(Outcome::Done)
+                );
                 self.model.applies_new_delays = true;
             }
-            Step::Pass { millis } => self.now.0 += millis,
+            Step::Pass { millis } => self.logged.now.0 += millis,
         }
     }
 
     fn send(&mut self, group: u8, id: u16) {
-        let body = format!("{group}/{id}@{}", self.now.0);
+        let body = format!("{group}/{id}@{}", self.logged.now.0);
         let message = NewMessage {
             content: Content {
-                body: body.clone().into(),
-                attributes: BTreeMap::new(),
-                trace_header: None,
-                sender_id: "000000000000".to_owned(),
                 deduplication_id: Some(id.to_string()),
+                ..testing::content(body.clone())
             },
             delay: None,
             message_group: Some(group.to_string()),
         };
-        let reply = self.ask(Command::SendMessages {
-            queue: named("orders.fifo"),
+        let reply = self.logged.execute(Command::SendMessages {
+            queue: queue_key("orders.fifo"),
             messages: vec![message],
         });
         let Ok(Outcome::Sent(mut sent)) = reply else {
             panic!("a send is answered by what was sent");
         };
         let sent = sent.remove(0).expect("accepted");
-        let now = self.now.0;
+        let now = self.logged.now.0;
         self.model.touch(now);
         self.model.accepted.retain(|(_, at, _)| at + 300_000 > now);
         let original = self
@@ -399,13 +367,7 @@ impl Story {
     }
 
     fn receive(&mut self, queue: &str, max: u8) -> Vec<ReceivedMessage> {
-        let reply = self.ask(Command::ReceiveMessages {
-            queue: named(queue),
-            max_messages: max,
-            visibility_timeout: None,
-            wait_time: None,
-            attempt_id: None,
-        });
+        let reply = self.logged.execute(testing::receive(queue_key(queue), max));
         match reply {
             Ok(Outcome::Received(received)) => received,
             other => panic!("a receive is answered by what was received: {other:?}"),
@@ -425,10 +387,10 @@ impl Story {
             }
             let handles = received.iter().map(|message| message.receipt_handle);
             let delete = Command::DeleteMessages {
-                queue: named("graves.fifo"),
+                queue: queue_key("graves.fifo"),
                 handles: handles.collect(),
             };
-            self.ask(delete).expect("deleted");
+            self.logged.execute(delete).expect("deleted");
         }
     }
 }
@@ -445,12 +407,12 @@ proptest! {
         rules in prop_oneof![3 => Just(RulesVersion::NEWEST), 1 => Just(BEFORE_NEW_DELAYS)],
         steps in prop::collection::vec(step(), 1..100),
     ) {
-        let mut story = Story::begin(rules);
+        let mut fixture = Fixture::new(rules);
         for step in &steps {
-            story.take(step);
+            fixture.take(step);
         }
-        let mut buried = story.model.graves.clone();
-        let mut found = story.dig_up();
+        let mut buried = fixture.model.graves.clone();
+        let mut found = fixture.dig_up();
         buried.sort();
         found.sort();
         prop_assert_eq!(found, buried);

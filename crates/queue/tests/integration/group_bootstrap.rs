@@ -1,50 +1,34 @@
 //! How a cluster gets queue groups: the placement, and the directory with its residents.
 
-use std::collections::BTreeMap;
-
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{
     MemberCommand, MemberError, NodeAddresses, NodeRole, Placement,
 };
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Reply, Request};
-use zonemq_queue::ids::{GroupId, QueueKey, RequestId, SessionId, TopicKey};
-use zonemq_queue::time::Millis;
-use zonemq_queue::topics::command::TopicCommand;
+use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::ids::GroupId;
+use zonemq_queue::testing::{self, Logged, queue_key};
 
-use crate::log::Logged;
+use crate::groups::create_topic;
 
 /// The cluster's own group, with three members.
-struct Cluster(Logged, u64);
+struct Cluster(Logged);
 
 impl Cluster {
     fn new() -> Cluster {
-        let place = NodeAddresses {
+        let addresses = NodeAddresses {
             zone: "a".to_owned(),
             api: "a:1".to_owned(),
             peer: "a:2".to_owned(),
         };
-        let nodes = (1..=3).map(|id| (id, place.clone())).collect();
-        let mut cluster = Cluster(Logged::by(RulesVersion::NEWEST), 0);
+        let nodes = (1..=3).map(|id| (id, addresses.clone())).collect();
+        let mut cluster = Cluster(Logged::new(RulesVersion::NEWEST));
         cluster.member(MemberCommand::Bootstrap { nodes }).unwrap();
         cluster
     }
 
     fn execute(&mut self, command: Command) -> Reply {
-        self.1 += 1;
-        let (session, sequence) = (SessionId(1), self.1);
-        let request = Request {
-            id: RequestId { session, sequence },
-            finished_below: sequence,
-            requester: None,
-            command,
-        };
-        let batch = Batch {
-            stamp: Millis(0),
-            nonce: sequence.into(),
-            requests: vec![request],
-        };
-        let reply = self.0.apply(&batch).0.remove(0);
+        let reply = self.0.execute(command);
         self.0.restore_from_snapshot();
         reply
     }
@@ -67,37 +51,7 @@ impl Cluster {
     }
 
     fn create(&mut self, name: &str) -> Reply {
-        self.execute(Command::CreateQueue {
-            queue: queue(name),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        })
-    }
-
-    fn create_topic(&mut self, name: &str) -> Reply {
-        let QueueKey {
-            account,
-            region,
-            name,
-        } = queue(name);
-        self.execute(Command::Topic(Box::new(TopicCommand::Create {
-            topic: TopicKey {
-                account,
-                region,
-                name,
-            },
-            attributes: BTreeMap::new(),
-            tags: BTreeMap::new(),
-        })))
-    }
-}
-
-fn queue(name: &str) -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "us-east-1".to_owned(),
-        name: name.to_owned(),
+        self.execute(testing::create_queue(queue_key(name)))
     }
 }
 
@@ -109,11 +63,11 @@ fn names_in_use_stay_in_the_clusters_own_group_and_it_refuses_all_others() {
     }
     cluster
         .execute(Command::DeleteQueue {
-            queue: queue("deleted"),
+            queue: queue_key("deleted"),
         })
         .unwrap();
     cluster.place(vec![vec![1, 2, 3]; 2]).unwrap();
-    cluster.create_topic("news").unwrap();
+    cluster.execute(create_topic("news")).unwrap();
     cluster.begin_directory();
 
     let directory = cluster.0.state.directory().clone();
@@ -121,13 +75,13 @@ fn names_in_use_stay_in_the_clusters_own_group_and_it_refuses_all_others() {
     for name in ["orders", "orders-dlq", "deleted"] {
         cluster.create(name).unwrap();
     }
-    cluster.create_topic("news").unwrap();
+    cluster.execute(create_topic("news")).unwrap();
     let refused = Err(CommandError::NeedsDirectory);
     assert_eq!(cluster.create("invoices"), refused);
-    assert_eq!(cluster.create_topic("sports"), refused);
+    assert_eq!(cluster.execute(create_topic("sports")), refused);
     assert_eq!(
         cluster.execute(Command::GetQueueUrl {
-            queue: queue("invoices")
+            queue: queue_key("invoices")
         }),
         refused
     );

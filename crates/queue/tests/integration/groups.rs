@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 
 use zonemq_queue::channels::{Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, Event, Reply, Request};
+use zonemq_queue::command::{Batch, Command, Event, Reply};
 use zonemq_queue::directory::Directory;
-use zonemq_queue::ids::{GroupId, QueueKey, RequestId, SessionId, TopicKey};
+use zonemq_queue::ids::GroupId;
+use zonemq_queue::testing::{self, Logged, queue_key, topic_key};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::TopicCommand;
 use zonemq_queue::topics::endpoint::NewSubscriber;
 use zonemq_queue::topics::subscription::{DeliveryFormat, SubscriptionOptions};
-
-use crate::log::Logged;
 
 pub(crate) struct Groups {
     pub(crate) directory: Directory,
@@ -23,7 +22,7 @@ impl Groups {
     /// A new cluster. Without queue groups, it has one group.
     pub(crate) fn new(rules: RulesVersion, queue_groups: u32) -> Groups {
         let directory = Directory::new(queue_groups);
-        let by_number = directory.groups().map(|group| (group, Logged::by(rules)));
+        let by_number = directory.groups().map(|group| (group, Logged::new(rules)));
         let mut groups = Groups {
             directory: directory.clone(),
             by_number: by_number.collect(),
@@ -52,16 +51,10 @@ impl Groups {
         (sequence, finished_below): (u64, u64),
         command: Command,
     ) -> (Reply, Vec<Event>) {
-        let session = SessionId(1);
         let batch = Batch {
             stamp,
             nonce: u128::from(sequence),
-            requests: vec![Request {
-                id: RequestId { session, sequence },
-                finished_below,
-                requester: None,
-                command,
-            }],
+            requests: vec![testing::request(1, sequence, finished_below, command)],
         };
         let (mut replies, events) = self.by_number.get_mut(&group).unwrap().apply(&batch);
         (replies.pop().expect("one request, one reply"), events)
@@ -90,30 +83,9 @@ impl Groups {
     }
 }
 
-pub(crate) fn named(name: &str) -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "us-east-1".to_owned(),
-        name: name.to_owned(),
-    }
-}
-
-pub(crate) fn topic_named(name: &str) -> TopicKey {
-    let QueueKey {
-        account,
-        region,
-        name,
-    } = named(name);
-    TopicKey {
-        account,
-        region,
-        name,
-    }
-}
-
 pub(crate) fn create_topic(name: &str) -> Command {
     Command::Topic(Box::new(TopicCommand::Create {
-        topic: topic_named(name),
+        topic: topic_key(name),
         attributes: BTreeMap::new(),
         tags: BTreeMap::new(),
     }))
@@ -126,10 +98,10 @@ pub(crate) fn subscribe(topic: &str, queue: &str, dead_letter_queue: Option<&str
         ..SubscriptionOptions::default()
     };
     Command::Topic(Box::new(TopicCommand::SubscribeWith {
-        topic: topic_named(topic),
+        topic: topic_key(topic),
         subscriber: Box::new(NewSubscriber {
-            dead_letter_queue: dead_letter_queue.map(named),
-            ..NewSubscriber::of_queue(named(queue), wanted)
+            dead_letter_queue: dead_letter_queue.map(queue_key),
+            ..NewSubscriber::of_queue(queue_key(queue), wanted)
         }),
     }))
 }

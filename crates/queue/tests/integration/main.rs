@@ -5,7 +5,6 @@ mod encrypted_bodies;
 mod fifo_queues;
 mod group_bootstrap;
 mod groups;
-mod log;
 mod script_arguments;
 mod scripts;
 mod standard_model;

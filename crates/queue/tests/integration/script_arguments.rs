@@ -1,22 +1,21 @@
 //! Reads the arguments and the input of a step in a script.
 
-use std::collections::BTreeMap;
-
 use datadriven::TestCase;
 use zonemq_queue::command::{Command, Cooldown};
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::{Content, NewMessage};
+use zonemq_queue::message::NewMessage;
 use zonemq_queue::queues::attributes::{
     AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit, RedriveAllowPolicy,
     RedrivePolicy,
 };
+use zonemq_queue::testing::{self, queue_key, topic_key};
 use zonemq_queue::time::Seconds;
 use zonemq_queue::topics::command::{Part, Publication};
 
-use crate::groups::{create_topic, named, subscribe, topic_named};
+use crate::groups::{create_topic, subscribe};
 
 pub(crate) fn queue(step: &mut TestCase) -> QueueKey {
-    named(&text(step, "queue").unwrap_or_else(|| "fruit".to_owned()))
+    queue_key(&text(step, "queue").unwrap_or_else(|| "fruit".to_owned()))
 }
 
 pub(crate) fn topic_command(step: &mut TestCase, queue: &QueueKey) -> Command {
@@ -27,7 +26,7 @@ pub(crate) fn topic_command(step: &mut TestCase, queue: &QueueKey) -> Command {
         _ => {
             let messages = messages(step).into_iter();
             Command::Publish {
-                topic: Box::new(topic_named(&topic)),
+                topic: Box::new(topic_key(&topic)),
                 messages: messages
                     .map(|message| Publication {
                         message,
@@ -70,7 +69,7 @@ pub(crate) fn changes(step: &mut TestCase) -> AttributeChanges {
             .map(|_| FifoThroughputLimit::PerMessageGroupId),
         redrive_policy: text(step, "dead-letters").map(|name| {
             Change::Set(RedrivePolicy {
-                dead_letter_queue: named(&name),
+                dead_letter_queue: queue_key(&name),
                 max_receive_count: number(step, "max-receives").expect("max-receives"),
             })
         }),
@@ -82,15 +81,8 @@ pub(crate) fn changes(step: &mut TestCase) -> AttributeChanges {
 
 pub(crate) fn message(body: &str, delay: Option<Seconds>) -> NewMessage {
     NewMessage {
-        content: Content {
-            body: body.to_owned().into(),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
-            deduplication_id: None,
-        },
         delay,
-        message_group: None,
+        ..testing::message(body.to_owned())
     }
 }
 

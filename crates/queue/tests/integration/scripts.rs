@@ -20,9 +20,10 @@ use zonemq_queue::command::{Command, Event, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, MoveTaskId, QueueKey};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::state::{Readiness, State};
+use zonemq_queue::testing::queue_key;
 use zonemq_queue::time::{Millis, Seconds};
 
-use crate::groups::{Groups, named};
+use crate::groups::Groups;
 use crate::script_arguments::{
     changes, cooldown, flag, message, messages, number, queue, text, topic_command,
 };
@@ -77,7 +78,8 @@ impl Script {
                     RulesVersion::NEWEST,
                     number(step, "number").expect("a number"),
                 );
-                let group = |name| format!("{name} is in group {}", self.group_of(&named(name)).0);
+                let group =
+                    |name| format!("{name} is in group {}", self.group_of(&queue_key(name)).0);
                 step.input.lines().map(group).collect::<Vec<_>>().join("\n")
             }
             "clock-ahead" => {
@@ -88,7 +90,8 @@ impl Script {
             "deliver" => self.deliver(step),
             "acknowledge" => self.acknowledge(step),
             "found" => {
-                let found = GroupCommand::QueueFound(named(&text(step, "name").expect("a name")));
+                let found =
+                    GroupCommand::QueueFound(queue_key(&text(step, "name").expect("a name")));
                 self.apply_in(self.group_of(&queue(step)), Command::Group(Box::new(found)))
             }
             "advance-clock" => {
@@ -100,9 +103,8 @@ impl Script {
             _ => {
                 let command = self.command(step);
                 match text(step, "checked-by") {
-                    Some(name) => {
-                        self.print_reply(self.state_of(&named(&name)).check_references(&command))
-                    }
+                    Some(name) => self
+                        .print_reply(self.state_of(&queue_key(&name)).check_references(&command)),
                     None => self.apply(command),
                 }
             }
@@ -126,7 +128,7 @@ impl Script {
         let delivery = if let Some(again) = number(step, "again") {
             self.deliveries[again as usize - 1].clone()
         } else {
-            let [from, to] = ["from", "to"].map(|end| named(&text(step, end).expect("a name")));
+            let [from, to] = ["from", "to"].map(|end| queue_key(&text(step, end).expect("a name")));
             let Some(next) = self
                 .groups
                 .next_delivery(self.group_of(&from), self.group_of(&to))
@@ -235,12 +237,12 @@ impl Script {
             "tags" => Command::ListQueueTags { queue },
             "sources" => Command::ListDeadLetterSourceQueues {
                 queue,
-                after: text(step, "after").map(|name| named(&name)),
+                after: text(step, "after").map(|name| queue_key(&name)),
                 limit: u16::try_from(number(step, "limit").unwrap_or(1000)).expect("a u16"),
             },
             "start-move" => Command::StartMessageMoveTask {
                 source: queue,
-                destination: text(step, "to").map(|name| named(&name)),
+                destination: text(step, "to").map(|name| queue_key(&name)),
                 max_per_second: number(step, "rate").map(|rate| u16::try_from(rate).expect("u16")),
             },
             "moves" => Command::ListMessageMoveTasks {

@@ -1,19 +1,17 @@
 //! Random commands on a standard queue give the same results as a naive model, which scans a list of messages.
 //! Replicas that apply the same commands end up in the same state.
 
-use std::collections::BTreeMap;
-
 use proptest::prelude::*;
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply, Request};
-use zonemq_queue::ids::{MessageKey, QueueId, QueueKey, RequestId, SessionId};
-use zonemq_queue::message::{Content, NewMessage};
+use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply};
+use zonemq_queue::ids::{MessageKey, QueueId, QueueKey};
+use zonemq_queue::message::NewMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::AttributeChanges;
 use zonemq_queue::state::Readiness;
+use zonemq_queue::testing::{self, Logged};
 use zonemq_queue::time::{Millis, Seconds};
 
-use crate::log::Logged;
 use crate::standard_model::{self, Model, Told};
 
 /// One step of a random story.
@@ -80,15 +78,11 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 fn queue() -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "eu-central-1".to_owned(),
-        name: "orders".to_owned(),
-    }
+    testing::queue_key("orders")
 }
 
 /// Applies each step to the real state and to the model.
-struct Story {
+struct Fixture {
     logged: Logged,
     model: Model,
     /// The leader's clock.
@@ -100,10 +94,10 @@ struct Story {
     batches: Vec<Batch>,
 }
 
-impl Story {
-    fn begin() -> Story {
-        let mut story = Story {
-            logged: Logged::by(RulesVersion::NEWEST),
+impl Fixture {
+    fn new() -> Fixture {
+        let mut fixture = Fixture {
+            logged: Logged::new(RulesVersion::NEWEST),
             model: Model::new(1_000_000),
             stamp: Millis(1_000_000),
             sequence: 0,
@@ -111,30 +105,17 @@ impl Story {
             handles: Vec::new(),
             batches: Vec::new(),
         };
-        let reply = story.ask(Command::CreateQueue {
-            queue: queue(),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        });
+        let reply = fixture.execute(testing::create_queue(queue()));
         assert_eq!(reply, Ok(Outcome::Exists));
-        story
+        fixture
     }
 
-    fn ask(&mut self, command: Command) -> Reply {
+    fn execute(&mut self, command: Command) -> Reply {
         self.sequence += 1;
         let batch = Batch {
             stamp: self.stamp,
             nonce: u128::from(self.sequence),
-            requests: vec![Request {
-                id: RequestId {
-                    session: SessionId(7),
-                    sequence: self.sequence,
-                },
-                finished_below: 0,
-                requester: None,
-                command,
-            }],
+            requests: vec![testing::request(7, self.sequence, 0, command)],
         };
         self.batches.push(batch.clone());
         let (mut replies, _) = self.logged.apply(&batch);
@@ -159,7 +140,7 @@ impl Story {
                     self.stamp.0,
                     &handles.iter().map(|h| h.1).collect::<Vec<_>>(),
                 );
-                let reply = self.ask(Command::DeleteMessages {
+                let reply = self.execute(Command::DeleteMessages {
                     queue: queue(),
                     handles: handles.iter().map(|h| h.0).collect(),
                 });
@@ -172,7 +153,7 @@ impl Story {
                     .collect();
                 let for_model: Vec<_> = changes.iter().map(|((_, d), s)| (*d, *s)).collect();
                 let told = self.model.change_visibility(self.stamp.0, &for_model);
-                let reply = self.ask(Command::ChangeMessageVisibilities {
+                let reply = self.execute(Command::ChangeMessageVisibilities {
                     queue: queue(),
                     changes: changes
                         .iter()
@@ -188,7 +169,7 @@ impl Story {
             } => {
                 self.model
                     .set(self.stamp.0, *visibility, *delay, *retention);
-                let reply = self.ask(Command::SetQueueAttributes {
+                let reply = self.execute(Command::SetQueueAttributes {
                     queue: queue(),
                     changes: Box::new(AttributeChanges {
                         visibility_timeout: Some(Seconds(*visibility)),
@@ -201,7 +182,7 @@ impl Story {
             }
             Step::Purge => {
                 self.model.purge();
-                let reply = self.ask(Command::PurgeQueue {
+                let reply = self.execute(Command::PurgeQueue {
                     queue: queue(),
                     cooldown: Cooldown::Off,
                 });
@@ -210,7 +191,7 @@ impl Story {
             Step::Advance { seconds } => {
                 self.model.advance_clock(*seconds);
                 let millis = Seconds(*seconds).as_millis();
-                let reply = self.ask(Command::AdvanceClock { millis });
+                let reply = self.execute(Command::AdvanceClock { millis });
                 let now = self.model.now(self.stamp.0);
                 assert_eq!(reply, Ok(Outcome::ClockAdvanced(Millis(now))));
             }
@@ -229,7 +210,7 @@ impl Story {
         });
         let messages: Vec<(u64, Option<u32>)> = messages.collect();
         self.model.send(self.stamp.0, &messages);
-        let reply = self.ask(Command::SendMessages {
+        let reply = self.execute(Command::SendMessages {
             queue: queue(),
             messages: messages
                 .iter()
@@ -246,7 +227,7 @@ impl Story {
     fn receive(&mut self, max: u8, visibility: Option<u32>) {
         let ready = self.logged.state.readiness(&queue(), self.stamp);
         let expected = self.model.receive(self.stamp.0, max, visibility);
-        let reply = self.ask(Command::ReceiveMessages {
+        let reply = self.execute(Command::ReceiveMessages {
             queue: queue(),
             max_messages: max,
             visibility_timeout: visibility.map(Seconds),
@@ -305,7 +286,7 @@ impl Story {
     /// Compares counts, and the time when the next message becomes visible.
     fn compare(&mut self) {
         let expected = self.model.counts(self.stamp.0);
-        let reply = self.ask(Command::GetQueueAttributes { queue: queue() });
+        let reply = self.execute(Command::GetQueueAttributes { queue: queue() });
         let Ok(Outcome::Described(told)) = reply else {
             panic!("the queue exists");
         };
@@ -328,24 +309,17 @@ const FORGED: ReceiptHandle = ReceiptHandle {
 
 fn message(body: u64, delay: Option<u32>) -> NewMessage {
     NewMessage {
-        content: Content {
-            body: body.to_string().into(),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
-            deduplication_id: None,
-        },
         delay: delay.map(Seconds),
-        message_group: None,
+        ..testing::message(body.to_string())
     }
 }
 
 proptest! {
     #[test]
     fn a_queue_answers_as_the_model_does(steps in prop::collection::vec(step(), 1..80)) {
-        let mut story = Story::begin();
+        let mut fixture = Fixture::new();
         for step in &steps {
-            story.take(step);
+            fixture.take(step);
         }
     }
 
@@ -353,23 +327,23 @@ proptest! {
     fn replicas_with_the_same_log_have_the_same_state(
         steps in prop::collection::vec(step(), 1..40)
     ) {
-        let mut story = Story::begin();
+        let mut fixture = Fixture::new();
         for step in &steps {
-            story.take(step);
+            fixture.take(step);
         }
-        let mut replica = Logged::by(RulesVersion::NEWEST);
-        for batch in &story.batches {
+        let mut replica = Logged::new(RulesVersion::NEWEST);
+        for batch in &fixture.batches {
             replica.apply(batch);
         }
-        prop_assert_eq!(replica.state.hash(), story.logged.state.hash());
-        prop_assert_eq!(replica.state, story.logged.state);
+        prop_assert_eq!(replica.state.hash(), fixture.logged.state.hash());
+        prop_assert_eq!(replica.state, fixture.logged.state);
     }
 }
 
 #[test]
 fn at_most_120_000_messages_are_in_flight() {
     const IN_FLIGHT_LIMIT: u32 = 120_000;
-    let mut story = Story::begin();
+    let mut fixture = Fixture::new();
     let receive = |max_messages, wait| Command::ReceiveMessages {
         queue: queue(),
         max_messages,
@@ -383,21 +357,24 @@ fn at_most_120_000_messages_are_in_flight() {
     };
     // More at a time than SQS lets anybody: the limit counts messages, not receives.
     for _ in 0..IN_FLIGHT_LIMIT / 240 {
-        story.ask(send(240)).expect("sent");
-        let received = story.ask(receive(240, 0)).expect("received");
+        fixture.execute(send(240)).expect("sent");
+        let received = fixture.execute(receive(240, 0)).expect("received");
         assert!(matches!(received, Outcome::Received(messages) if messages.len() == 240));
     }
-    story.ask(send(10)).expect("sent");
+    fixture.execute(send(10)).expect("sent");
 
     // A short poll is refused, a long one waits: for the end of a time-out, or for a delete.
-    let refused = story.ask(receive(10, 0));
+    let refused = fixture.execute(receive(10, 0));
     assert_eq!(refused, Err(zonemq_queue::command::CommandError::OverLimit));
-    assert_eq!(story.ask(receive(10, 1)), Ok(Outcome::Received(Vec::new())));
     assert_eq!(
-        story.logged.state.readiness(&queue(), story.stamp),
-        Readiness::At(story.stamp + Seconds(30))
+        fixture.execute(receive(10, 1)),
+        Ok(Outcome::Received(Vec::new()))
     );
-    story.stamp = story.stamp + Seconds(30);
-    let received = story.ask(receive(10, 0)).expect("received");
+    assert_eq!(
+        fixture.logged.state.readiness(&queue(), fixture.stamp),
+        Readiness::At(fixture.stamp + Seconds(30))
+    );
+    fixture.stamp = fixture.stamp + Seconds(30);
+    let received = fixture.execute(receive(10, 0)).expect("received");
     assert!(matches!(received, Outcome::Received(messages) if messages.len() == 10));
 }

@@ -223,8 +223,9 @@ mod tests {
     use std::future::pending;
 
     use bytes::Bytes;
-    use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
+    use zonemq_queue::ids::QueueKey;
     use zonemq_queue::message::{Content, MessageAttributes, NewMessage};
+    use zonemq_queue::testing;
 
     use super::*;
 
@@ -273,15 +274,7 @@ mod tests {
     }
 
     fn ask(sequence: usize, command: Command) -> WaitingRequest {
-        let request = Request {
-            id: RequestId {
-                session: SessionId(1),
-                sequence: sequence as u64,
-            },
-            finished_below: 0,
-            requester: None,
-            command,
-        };
+        let request = testing::request(1, sequence as u64, 0, command);
         (Box::new(request), oneshot::channel().0)
     }
 

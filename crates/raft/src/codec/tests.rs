@@ -23,6 +23,7 @@ use zonemq_queue::queues::attributes::{
 };
 use zonemq_queue::state::State;
 use zonemq_queue::state::snapshot::SnapshotAssembly;
+use zonemq_queue::testing;
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::*;
@@ -233,12 +234,7 @@ fn queue() -> QueueKey {
 fn one_of_each_command() -> Vec<Command> {
     let queue = queue();
     vec![
-        Command::CreateQueue {
-            queue: queue.clone(),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        },
+        testing::create_queue(queue.clone()),
         Command::DeleteQueue {
             queue: queue.clone(),
         },
@@ -267,13 +263,7 @@ fn one_of_each_command() -> Vec<Command> {
             queue: queue.clone(),
             messages: Vec::new(),
         },
-        Command::ReceiveMessages {
-            queue: queue.clone(),
-            max_messages: 1,
-            visibility_timeout: None,
-            wait_time: None,
-            attempt_id: None,
-        },
+        testing::receive(queue.clone(), 1),
         Command::DeleteMessages {
             queue: queue.clone(),
             handles: Vec::new(),
@@ -455,14 +445,14 @@ fn states_round_trip_through_snapshots() {
         dead_letter_queue: queue(),
         max_receive_count: 1,
     };
-    let create = |queue: &QueueKey, redrive_policy| Command::CreateQueue {
-        queue: queue.clone(),
-        attributes: Box::new(AttributeChanges {
-            redrive_policy,
-            ..AttributeChanges::default()
-        }),
-        tags: BTreeMap::new(),
-        cooldown: Cooldown::Off,
+    let create = |queue: &QueueKey, redrive_policy| {
+        testing::create_queue_with(
+            queue.clone(),
+            AttributeChanges {
+                redrive_policy,
+                ..AttributeChanges::default()
+            },
+        )
     };
     let receive = Command::ReceiveMessages {
         queue: fifo.clone(),

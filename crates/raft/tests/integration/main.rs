@@ -16,9 +16,9 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use zonemq_keys::ClusterKey;
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Command, Cooldown, Outcome, Reply, Request};
-use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
-use zonemq_queue::message::{Content, NewMessage};
+use zonemq_queue::command::{Command, Outcome, Reply, Request};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::testing;
 use zonemq_raft::{
     Ended, ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, Host, LinkKey, NodeIdentity,
     PeerServer, Peers, ProposeError,
@@ -177,47 +177,20 @@ async fn leader_known_to(node: &TestNode) -> u64 {
 }
 
 fn queue() -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "us-east-1".to_owned(),
-        name: "orders".to_owned(),
-    }
+    testing::queue_key("orders")
 }
 
 fn request(sequence: u64, command: Command) -> Request {
-    Request {
-        id: RequestId {
-            session: SessionId(1),
-            sequence,
-        },
-        finished_below: 0,
-        requester: None,
-        command,
-    }
+    testing::request(1, sequence, 0, command)
 }
 
 fn create(sequence: u64) -> Request {
-    let command = Command::CreateQueue {
-        queue: queue(),
-        attributes: Box::default(),
-        tags: BTreeMap::new(),
-        cooldown: Cooldown::Off,
-    };
+    let command = testing::create_queue(queue());
     request(sequence, command)
 }
 
 fn send(sequence: u64, body: &'static str) -> Request {
-    let message = NewMessage {
-        content: Content {
-            body: Bytes::from_static(body.as_bytes()),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "tester".to_owned(),
-            deduplication_id: None,
-        },
-        delay: None,
-        message_group: None,
-    };
+    let message = testing::message(body);
     let command = Command::SendMessages {
         queue: queue(),
         messages: vec![message],

@@ -1,5 +1,7 @@
 //! Tests nodes that host several groups.
 
+use zonemq_queue::command::Cooldown;
+use zonemq_queue::testing;
 use zonemq_raft::Role;
 
 use super::*;
@@ -96,13 +98,7 @@ impl Cluster {
 
     /// The bodies of up to ten messages.
     async fn receive(&mut self, group: u32) -> Vec<Bytes> {
-        let command = Command::ReceiveMessages {
-            queue: queue(),
-            max_messages: 10,
-            visibility_timeout: None,
-            wait_time: None,
-            attempt_id: None,
-        };
+        let command = testing::receive(queue(), 10);
         let Outcome::Received(messages) = self.execute(group, command).await else {
             panic!("no messages");
         };

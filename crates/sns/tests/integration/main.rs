@@ -1,8 +1,5 @@
 //! Tests compatibility with AWS: requests as SDKs send them, executed on the real queue state.
 
-#[path = "../../../queue/tests/integration/log.rs"]
-mod log;
-
 mod answers;
 mod arbitrary;
 mod delivery_policies;

@@ -7,12 +7,10 @@ use http::Request;
 use roxmltree::{Document, Node};
 use serde_json::{Value, json};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, Reply, Request as Asked};
-use zonemq_queue::ids::{RequestId, SessionId};
+use zonemq_queue::command::{Batch, Command, Reply};
+use zonemq_queue::testing::{self, Logged};
 use zonemq_queue::time::Millis;
 use zonemq_sqs::{Defaults, Identity};
-
-use crate::log::Logged;
 
 pub(crate) struct Server {
     pub(crate) logged: Logged,
@@ -26,7 +24,7 @@ pub(crate) type Answer = Result<String, (u16, String, String)>;
 impl Server {
     pub(crate) fn new() -> Server {
         Server {
-            logged: Logged::by(RulesVersion::NEWEST),
+            logged: Logged::new(RulesVersion::NEWEST),
             defaults: Defaults::default(),
             requests: 0,
         }
@@ -35,17 +33,8 @@ impl Server {
     pub(crate) fn carry_out(&mut self, command: Command) -> Reply {
         self.requests += 1;
         let batch = Batch {
-            stamp: Millis(1_700_000_000_000),
             nonce: u128::from(self.requests) << 64,
-            requests: vec![Asked {
-                id: RequestId {
-                    session: SessionId(1),
-                    sequence: self.requests,
-                },
-                finished_below: self.requests,
-                requester: None,
-                command,
-            }],
+            ..testing::batch(Millis(1_700_000_000_000), self.requests, command)
         };
         self.logged.apply(&batch).0.remove(0)
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use zonemq_queue::ids::TopicKey;
+use zonemq_queue::testing;
 
 use crate::server::{Server, TOPIC, server_with_a_topic};
 
@@ -260,11 +260,7 @@ fn web_servers_can_restore_a_subscription_within_two_days() {
     let arn = format!("{TOPIC}:{id}");
     let confirm = [("TopicArn", TOPIC), ("Token", token.as_str())];
     server.ok("ConfirmSubscription", &confirm);
-    let topic = TopicKey {
-        account: "000000000000".to_owned(),
-        region: "us-east-1".to_owned(),
-        name: "orders".to_owned(),
-    };
+    let topic = testing::topic_key("orders");
     let mut tokens = BTreeSet::from([token.clone()]);
     for _ in 0..2 {
         server.ok("Unsubscribe", &[("SubscriptionArn", &arn)]);

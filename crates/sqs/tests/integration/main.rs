@@ -11,8 +11,6 @@ mod differences;
 mod errors;
 mod fifo;
 mod json;
-#[path = "../../../queue/tests/integration/log.rs"]
-mod log;
 mod message_attributes;
 mod moves;
 mod never_panics;

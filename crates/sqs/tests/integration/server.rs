@@ -3,11 +3,10 @@
 use serde_json::{Value, json};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Cooldown, Reply, Request};
-use zonemq_queue::ids::{RequestId, SessionId};
+use zonemq_queue::testing::{self, Logged};
 use zonemq_queue::time::Millis;
 use zonemq_sqs::{Defaults, Identity, decode};
 
-use crate::log::Logged;
 use crate::wire::{Answer, Protocol, Refused, read, request};
 
 pub(crate) struct Server {
@@ -32,7 +31,7 @@ impl Server {
     pub(crate) fn new(protocol: Protocol) -> Server {
         Server {
             protocol,
-            logged: Logged::by(RulesVersion::NEWEST),
+            logged: Logged::new(RulesVersion::NEWEST),
             now: Millis(1_700_000_000_000),
             sequence: 0,
             cooldown: Cooldown::Off,
@@ -88,17 +87,8 @@ impl Server {
     fn carry_out(&mut self, command: Command) -> Reply {
         self.sequence += 1;
         let batch = Batch {
-            stamp: self.now,
             nonce: u128::from(self.sequence) << 64,
-            requests: vec![Request {
-                id: RequestId {
-                    session: SessionId(1),
-                    sequence: self.sequence,
-                },
-                finished_below: self.sequence,
-                requester: None,
-                command,
-            }],
+            ..testing::batch(self.now, self.sequence, command)
         };
         let (mut replies, _) = self.logged.apply(&batch);
         replies.remove(0)

@@ -1,11 +1,10 @@
-use std::collections::BTreeMap;
-
 use super::*;
 use crate::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
 use crate::cluster::members::{Member, MemberCommand, NodeAddresses, NodeRole};
-use crate::command::{Batch, Command, Cooldown, Request};
-use crate::ids::{RequestId, SessionId, TopicKey};
+use crate::command::{Batch, Command};
+use crate::ids::TopicKey;
 use crate::message::{Content, ContentPlace, NewMessage};
+use crate::testing::{self, queue_key};
 use crate::time::{Millis, Seconds};
 
 fn encode(chunk: &impl Serialize) -> Vec<u8> {
@@ -18,24 +17,13 @@ fn decode(bytes: &[u8]) -> SnapshotChunk {
     chunk
 }
 
-fn queue(name: &str) -> QueueKey {
-    QueueKey {
-        account: "000000000000".to_owned(),
-        region: "eu-central-1".to_owned(),
-        name: name.to_owned(),
-    }
-}
-
 /// A message of a group that it shares with another one, and with a deduplication id of its own.
 fn message(queue: &QueueKey, number: u64) -> NewMessage {
     let is_fifo = queue.is_fifo();
     NewMessage {
         content: Content {
-            body: "body".into(),
-            attributes: BTreeMap::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
             deduplication_id: is_fifo.then(|| number.to_string()),
+            ..testing::content("body")
         },
         delay: (!is_fifo && number.is_multiple_of(3)).then_some(Seconds(900)),
         message_group: Some(format!("group-{}", number / 2)),
@@ -44,15 +32,9 @@ fn message(queue: &QueueKey, number: u64) -> NewMessage {
 
 /// Applies these commands as one batch, of a session that finishes with nothing.
 fn apply(state: &mut State, session: u64, commands: Vec<Command>) {
-    let requests = (1..).zip(commands).map(|(sequence, command)| Request {
-        id: RequestId {
-            session: SessionId(session),
-            sequence,
-        },
-        finished_below: 0,
-        requester: None,
-        command,
-    });
+    let requests = (1..)
+        .zip(commands)
+        .map(|(sequence, command)| testing::request(session, sequence, 0, command));
     let batch = Batch {
         stamp: Millis(1_700_000_000_000),
         nonce: u128::MAX - u128::from(session),
@@ -73,13 +55,8 @@ fn apply(state: &mut State, session: u64, commands: Vec<Command>) {
 fn state() -> State {
     let mut state = State::default();
     for (session, name) in (1..).zip(["orders", "orders.fifo"]) {
-        let queue = queue(name);
-        let mut commands = vec![Command::CreateQueue {
-            queue: queue.clone(),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        }];
+        let queue = queue_key(name);
+        let mut commands = vec![testing::create_queue(queue.clone())];
         commands.extend((0..1_000).map(|number| {
             Command::SendMessages {
                 queue: queue.clone(),

@@ -1,16 +1,15 @@
 //! Golden bytes of what clusters with queue groups store: commands, deliveries and snapshots.
 
-use std::collections::BTreeMap;
-
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{MemberCommand, MemberError, NodeAddresses};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Request};
+use zonemq_queue::command::{Batch, Command, CommandError, Outcome};
 use zonemq_queue::directory::Directory;
-use zonemq_queue::ids::{GroupId, QueueKey, RequestId, SessionId};
+use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::message::ContentPlace;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::state::State;
+use zonemq_queue::testing;
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::{batch, queue};
@@ -62,15 +61,9 @@ fn encoding_of_commands_for_queue_groups_is_stable() {
 
 /// Applies a batch with these commands, which send at most one message. Returns the last outcome.
 fn apply(state: &mut State, session: u64, commands: Vec<Command>) -> Outcome<ContentPlace> {
-    let requests = (1..).zip(commands).map(|(sequence, command)| Request {
-        id: RequestId {
-            session: SessionId(session),
-            sequence,
-        },
-        finished_below: 1,
-        requester: None,
-        command,
-    });
+    let requests = (1..)
+        .zip(commands)
+        .map(|(sequence, command)| testing::request(session, sequence, 1, command));
     let batch = Batch {
         stamp: Millis(1_000 * session),
         nonce: session.into(),
@@ -126,12 +119,7 @@ pub(crate) fn dead_letter_on_its_way() -> (State, Command) {
         Command::Member(Box::new(MemberCommand::Bootstrap {
             nodes: vec![(1, address)],
         })),
-        Command::CreateQueue {
-            queue: queue.clone(),
-            attributes: Box::default(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        },
+        testing::create_queue(queue.clone()),
         place(1),
         of_group(GroupCommand::BeginDirectory),
         Command::SetQueueAttributes {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use zonemq_queue::ids::{SubscriptionId, TopicKey};
 use zonemq_queue::message::SequenceNumber;
+use zonemq_queue::testing;
 use zonemq_queue::topics::command::{
     Part, Publication, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicError,
 };
@@ -250,12 +251,7 @@ fn publish_encoding_is_stable() {
 #[test]
 fn topics_and_deliveries_round_trip_through_snapshots() {
     let mut state = State::default();
-    let create_queue = Command::CreateQueue {
-        queue: queue(),
-        attributes: Box::default(),
-        tags: BTreeMap::new(),
-        cooldown: Cooldown::Off,
-    };
+    let create_queue = testing::create_queue(queue());
     let create = TopicCommand::Create {
         topic: topic(),
         attributes: BTreeMap::new(),

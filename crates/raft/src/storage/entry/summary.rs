@@ -220,8 +220,8 @@ mod tests {
     use bytes::Bytes;
     use zonemq_queue::command::{Batch, Command, Request};
     use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
-    use zonemq_queue::message::{Content, NewMessage};
     use zonemq_queue::messages::identity::Identity;
+    use zonemq_queue::testing;
     use zonemq_queue::time::Millis;
 
     use super::super::BATCH;
@@ -238,17 +238,7 @@ mod tests {
     }
 
     fn send(messages: usize) -> Command {
-        let message = NewMessage {
-            content: Content {
-                body: Bytes::from_static(b"body"),
-                attributes: std::collections::BTreeMap::new(),
-                trace_header: None,
-                sender_id: "0".to_owned(),
-                deduplication_id: None,
-            },
-            delay: None,
-            message_group: None,
-        };
+        let message = testing::message("body");
         Command::SendMessages {
             queue: queue(),
             messages: vec![message; messages],
