@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::caller::Caller;
+use crate::request::Caller;
 
 /// Looks up the value of a condition key for a request.
 pub type Context<'r> = dyn Fn(&ConditionKey) -> Option<ContextValue> + 'r;

@@ -23,7 +23,6 @@
 //! `condition`, `condition_key` and `variable` (further restrictions).
 
 mod absent_key;
-mod caller;
 mod condition;
 mod condition_key;
 mod error;
@@ -39,10 +38,9 @@ mod subnet;
 mod variable;
 mod wildcard;
 
-pub use caller::Caller;
 pub use condition_key::{ConditionKey, Context, ContextValue};
 pub use error::PolicyError;
 pub use policy::{Decision, Policy, Size};
-pub use request::Request;
+pub use request::{Caller, Request};
 pub use statement::Kind;
 pub use subnet::{InvalidSubnet, Subnet};

@@ -5,14 +5,13 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::absent_key::exists_in_aws;
-use crate::caller::Caller;
 use crate::condition_key::{ConditionKey, ContextValue};
 use crate::error::PolicyError;
 use crate::listed::Listed;
 use crate::partition;
 use crate::principal::{Exceptions, Named};
 use crate::repeated_key::repeated_key;
-use crate::request::Request;
+use crate::request::{Caller, Request};
 use crate::statement::{Effect, Kind, Statement, condition_keys};
 use crate::variable::Values;
 

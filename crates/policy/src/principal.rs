@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::caller::Caller;
 use crate::listed::{Listed, texts};
 use crate::partition;
+use crate::request::Caller;
 
 /// The minimum length of a unique id such as `AIDACKCEVSQ6C2EXAMPLE`.
 const UNIQUE_ID_LETTERS: usize = 16;

@@ -1,7 +1,7 @@
 //! The replicated state of a Raft group, and how commands are applied to it.
 //!
 //! [`State::apply`] executes the commands of a batch one by one. The commands themselves are implemented by subject:
-//! `queues/lifecycle.rs`, `messages/requests.rs`, `messages/move_messages.rs`, `topics/requests.rs` and `channels.rs`.
+//! `queues/lifecycle.rs`, `messages/requests.rs`, `messages/redrive.rs`, `topics/requests.rs` and `channels.rs`.
 
 pub(crate) mod clock;
 pub mod garbage;
@@ -24,8 +24,8 @@ use crate::cluster::rules::{Cluster, RulesVersion};
 use crate::command::{Applied, Batch, Command, CommandError, Event, Outcome, Reply, Sending};
 use crate::ids::{MessageId, QueueKey};
 use crate::message::{ContentPlace, LoggedMessage};
-use crate::messages::move_task::MoveTasks;
 use crate::messages::partition::Partitions;
+use crate::messages::redrive::move_task::MoveTasks;
 use crate::queues::access_policy::Permission;
 use crate::queues::catalog::Catalog;
 use crate::state::clock::QueueClock;

@@ -31,7 +31,6 @@
 //! `cargo run -p zonemq-report --example sample > page.html` creates a sample page, and `tests/browser` tests it in a
 //! real browser.
 
-mod call;
 mod comparison;
 mod figures;
 mod html;
@@ -40,11 +39,10 @@ mod page;
 mod sweep;
 mod timeline;
 
-pub use call::{Call, CallEnd};
 pub use comparison::Comparison;
 pub use html::Table;
 pub use measurements::Measurements;
 pub use page::{read, render};
 pub use sweep::{Sweep, SweepRun};
-pub use timeline::{Fault, LogLine, Timeline, Verdict, Violation};
+pub use timeline::{Call, CallEnd, Fault, LogLine, Timeline, Verdict, Violation};
 pub use zonemq_recording::{Node, Progress, Role, RoleChange, Rpc};

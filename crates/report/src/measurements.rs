@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use zonemq_recording::{Role, RoleChange};
 
-use crate::call::{Call, CallEnd};
+use crate::timeline::{Call, CallEnd};
 
 const MIN_INTERVAL: u64 = 200_000;
 /// Longer runs have longer intervals.

@@ -6,7 +6,6 @@
 use serde::{Deserialize, Serialize};
 use zonemq_recording::{Node, Progress, RoleChange, Rpc};
 
-use crate::call::Call;
 use crate::measurements::Measurements;
 
 /// More messages make the page slow.
@@ -147,4 +146,39 @@ pub struct LogLine {
     pub level: String,
     /// The text.
     pub text: String,
+}
+
+/// A request of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Call {
+    /// Its number in the history.
+    pub number: u64,
+    /// The client.
+    pub client: String,
+    /// The client's zone.
+    pub zone: String,
+    /// The SQS operation: `SendMessage`.
+    pub operation: String,
+    /// The queue and other details, for example bodies and counts.
+    pub words: String,
+    /// Start time.
+    pub from: u64,
+    /// End time; `None` if it never ended.
+    pub to: Option<u64>,
+    /// The kind of result.
+    pub end: CallEnd,
+    /// A short description of the result.
+    pub told: String,
+}
+
+/// The kind of a result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CallEnd {
+    /// The call succeeded.
+    Ok,
+    /// The call failed, and had no effect.
+    Failed,
+    /// The result is unknown.
+    Unknown,
 }

@@ -7,7 +7,7 @@ use zonemq_world::World;
 
 use crate::error::OpenError;
 use crate::log_view::LogView;
-use crate::progress::Progress;
+use crate::options::Progress;
 use crate::reader::{self, PartLocation, ReadError};
 use crate::record::GroupId;
 use crate::recovery::{self, Access};

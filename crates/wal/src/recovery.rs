@@ -15,7 +15,7 @@ use zonemq_world::{Disk, DiskFile, OpenMode, World};
 use crate::entry_index::EntryIndex;
 use crate::error::{DiskError, OpenError};
 use crate::open_files::Readable;
-use crate::progress::Progress;
+use crate::options::Progress;
 use crate::record::{GroupId, Record, Stored};
 use crate::replay::{DamagedWrite, Recovered};
 use crate::segment::{self, Contents, HeaderError, SegmentHeader, SegmentId};

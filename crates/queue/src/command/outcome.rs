@@ -10,7 +10,7 @@ use crate::cluster::access_keys::StoredKey;
 use crate::command::error::CommandError;
 use crate::ids::{GroupId, MoveTaskId, QueueKey};
 use crate::message::{Content, ContentPlace, ReceivedMessage, SentMessage};
-use crate::messages::move_task::MoveTask;
+use crate::messages::redrive::move_task::MoveTask;
 use crate::queues::attributes::{QueueDescription, Tags};
 use crate::time::Millis;
 use crate::topics::command::TopicOutcome;

@@ -1,4 +1,4 @@
-//! Dead letters: messages that were received too often and moved to a dead-letter queue.
+//! Dead letters: messages that were received too often move to a dead-letter queue, in this group or through a channel.
 
 use std::sync::Arc;
 
@@ -6,9 +6,12 @@ use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
 use super::delays::Delay;
-use super::{Messages, Order, StoredMessage};
+use super::{Messages, Order, Removed, StoredMessage};
+use crate::channels::item::{Kind, Transfer};
 use crate::cluster::rules::RulesVersion;
-use crate::ids::{MessageKey, QueueKey};
+use crate::command::{CommandError, Event, Moved};
+use crate::ids::{MessageKey, QueueId, QueueKey};
+use crate::state::{Context, State};
 use crate::time::Millis;
 
 /// Data of a dead letter from its previous queues.
@@ -62,5 +65,70 @@ impl Messages {
             .get(&key)
             .map_or(0, |history| history.receive_count);
         all.saturating_sub(elsewhere)
+    }
+}
+
+impl State {
+    /// The dead-letter queue and the maximum receive count. `None` if no letters can go there now, because it does not
+    /// exist or its channel is full. Messages are then received again.
+    pub(super) fn dead_letter_queue_of(&self, key: &QueueKey) -> Option<(QueueKey, u32)> {
+        let partition = self.partitions.find(key).ok()?;
+        let policy = partition.attributes.redrive_policy.as_ref()?;
+        let target = &policy.dead_letter_queue;
+        let takes_letters = match self.channels.other_group_of(target) {
+            Some(group) => self.channels.takes_dead_letters(group, target),
+            None => target != key && self.partitions.find(target).is_ok(),
+        };
+        takes_letters.then(|| (target.clone(), policy.max_receive_count))
+    }
+
+    /// Moves letters that a receive has removed to their queue, or into the channel to its group.
+    pub(super) fn move_dead_letters(
+        &mut self,
+        (source, from_id): (&QueueKey, QueueId),
+        target: QueueKey,
+        letters: Vec<Removed>,
+        context: &mut Context<'_>,
+    ) -> Result<(), CommandError> {
+        if letters.is_empty() || is_injected(Bug::DeadLetterLost) {
+            return Ok(());
+        }
+        let (from, to) = (Arc::new(source.clone()), Arc::new(target));
+        let Some(group) = self.channels.other_group_of(&to) else {
+            return self.add_dead_letters(&from, &to, letters, context);
+        };
+        for message in letters {
+            let transfer = Transfer {
+                from: Arc::clone(&from),
+                from_id,
+                to: Arc::clone(&to),
+                message,
+            };
+            self.send_item(group, Kind::DeadLetter(transfer), context);
+        }
+        Ok(())
+    }
+
+    /// Fails if the dead-letter queue does not exist.
+    pub(crate) fn add_dead_letters(
+        &mut self,
+        from: &Arc<QueueKey>,
+        to: &Arc<QueueKey>,
+        letters: impl IntoIterator<Item = Removed>,
+        context: &mut Context<'_>,
+    ) -> Result<(), CommandError> {
+        let (now, rules) = (self.clock.now(), self.cluster.rules);
+        let messages = &mut self.touch(to, context)?.messages;
+        for letter in letters.into_iter().map(Removed::into_message) {
+            context.events.push(Event::Moved(Moved {
+                message: letter.id(),
+                now: letter.id(),
+                from: Arc::clone(from),
+                to: Arc::clone(to),
+            }));
+            messages.add_dead_letter(now, Arc::clone(from), letter, rules);
+        }
+        context.report_visible(to, messages.take_became_receivable());
+        Ok(())
     }
 }

@@ -20,7 +20,6 @@ use crate::transport::exclusion::PeerReport;
 use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, TrafficClass};
 use crate::transport::handshake::{Greeting, GreetingError, MemberStatus};
 use crate::transport::link_security::{PeerStream, explained};
-use crate::transport::peer_addresses::PeerAddresses;
 use crate::transport::pending_rpcs::PendingRpcs;
 use crate::transport::write_buffer::WriteBuffer;
 use crate::types::NodeId;
@@ -309,6 +308,23 @@ async fn write_out(
     }
     // With TLS, data may still be buffered after a write.
     timeout(SILENCE_LIMIT, writer.flush()).await?
+}
+
+/// The known addresses of a peer.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PeerAddresses {
+    /// From the configuration and the replicated state, the most likely one first.
+    pub(crate) known: Vec<Address>,
+    /// Announced by the peer itself. This finds a node that has moved before the replicated state has its new address.
+    pub(crate) heard: Option<Address>,
+}
+
+impl PeerAddresses {
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = &Address> {
+        let heard = self.heard.iter();
+        let new = heard.filter(|heard| !self.known.contains(heard));
+        self.known.iter().chain(new)
+    }
 }
 
 #[cfg(test)]

@@ -12,7 +12,6 @@ pub(crate) mod handshake;
 pub(crate) mod identity;
 pub(crate) mod link_security;
 pub mod message_trace;
-pub(crate) mod peer_addresses;
 pub(crate) mod peer_server;
 pub(crate) mod peers;
 pub(crate) mod pending_rpcs;

@@ -13,12 +13,12 @@ use tokio::time::sleep;
 use zonemq_wal::GroupId;
 use zonemq_world::{Address, Random, World};
 
+use crate::transport::connection::PeerAddresses;
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{Exclusion, PeerReport};
 use crate::transport::frame::{Service, TrafficClass};
 use crate::transport::identity::{Incarnation, NodeIdentity};
 use crate::transport::link_security::LinkKeyError;
-use crate::transport::peer_addresses::PeerAddresses;
 use crate::transport::rpc_client::{RpcClient, RpcError, StreamReceiver, StreamSender};
 use crate::types::NodeId;
 

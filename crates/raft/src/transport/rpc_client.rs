@@ -10,7 +10,7 @@ use zonemq_recording::{MessageStep, Recorder};
 use zonemq_wal::GroupId;
 use zonemq_world::Network;
 
-use crate::transport::connection::{Connector, Reachability};
+use crate::transport::connection::{Connector, PeerAddresses, Reachability};
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
 use crate::transport::frame::{Frame, FrameContent, Service, TrafficClass};
@@ -18,7 +18,6 @@ use crate::transport::handshake::Greeting;
 use crate::transport::identity::NodeIdentity;
 use crate::transport::link_security::LinkKeyError;
 use crate::transport::message_trace;
-use crate::transport::peer_addresses::PeerAddresses;
 use crate::transport::pending_rpcs::{PendingRpcs, ReplySink};
 use crate::types::NodeId;
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::messages::move_task::{MoveFailure, MoveTask, MoveTaskStatus};
+use zonemq_queue::messages::redrive::move_task::{MoveFailure, MoveTask, MoveTaskStatus};
 
 use super::start_message_move_task::{handle_of, queue_of_arn};
 use super::{Completion, Plan};

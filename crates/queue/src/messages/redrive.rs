@@ -5,6 +5,8 @@
 //! the rate of the task and the clock, so a change of leader does not double the rate. Each message is moved
 //! atomically. One for another group counts against the rate when it leaves, and as moved when it has arrived.
 
+pub mod move_task;
+
 use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, is_injected};
@@ -15,7 +17,7 @@ use crate::ids::{MessageId, MessageKey, MoveTaskId, QueueKey};
 use crate::message::ContentPlace;
 use crate::messages::Removed;
 use crate::messages::identity::Identity;
-use crate::messages::move_task::{MoveFailure, MoveTask, MoveTaskStatus};
+use crate::messages::redrive::move_task::{MoveFailure, MoveTask, MoveTaskStatus};
 use crate::state::{Context, State};
 use crate::time::Millis;
 
