@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::{Content, ContentPlace};
+use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_raft::Group;
 use zonemq_recording::Recorder;
 use zonemq_world::World;
@@ -78,7 +78,7 @@ impl<W: World> NodeState<W> {
     pub(crate) async fn content_of(
         &self,
         group: &Group,
-        location: ContentPlace,
+        location: ContentLocation,
     ) -> Result<Content, String> {
         let mut content = group.content_at(location).await?;
         let decrypted = self.encryption.decrypt(&mut content);

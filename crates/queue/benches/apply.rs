@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use zonemq_queue::command::{Batch, Command, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::{ContentPlace, LoggedMessage, NewMessage};
+use zonemq_queue::message::{ContentLocation, LoggedMessage, NewMessage};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::state::State;
 use zonemq_queue::testing;
@@ -91,16 +91,16 @@ impl Backlog {
             stamp: Millis(1_700_000_000_000 + self.entries / 1_000),
             nonce: u128::from(self.entries) << 64,
         };
-        let places = (0..).step_by(BODY_BYTES).map(|offset| ContentPlace {
+        let locations = (0..).step_by(BODY_BYTES).map(|offset| ContentLocation {
             index: self.entries,
             offset,
             length: u32::try_from(BODY_BYTES).expect("a short body"),
         });
-        let logged = batch.logged_at(places);
+        let logged = batch.logged_at(locations);
         Entry { batch, logged }
     }
 
-    fn apply(&mut self, entry: &Entry) -> Vec<Reply<ContentPlace>> {
+    fn apply(&mut self, entry: &Entry) -> Vec<Reply<ContentLocation>> {
         let applied = self.state.apply(&entry.batch, &entry.logged);
         let refused = applied.replies.iter().find(|reply| reply.is_err());
         assert!(refused.is_none(), "refused: {refused:?}");
@@ -137,7 +137,7 @@ impl Backlog {
     }
 
     /// What the state takes for these entries, and what it replied.
-    fn time(&mut self, entries: &[Entry]) -> (Duration, Vec<Reply<ContentPlace>>) {
+    fn time(&mut self, entries: &[Entry]) -> (Duration, Vec<Reply<ContentLocation>>) {
         let mut replies = Vec::with_capacity(entries.len());
         let begun = Instant::now();
         for entry in entries {
@@ -199,7 +199,7 @@ impl Backlog {
     }
 }
 
-fn handles_in(replies: &[Reply<ContentPlace>]) -> Vec<ReceiptHandle> {
+fn handles_in(replies: &[Reply<ContentLocation>]) -> Vec<ReceiptHandle> {
     let received = replies.iter().flat_map(|reply| match reply {
         Ok(Outcome::Received(messages)) => messages.as_slice(),
         _ => &[],

@@ -18,7 +18,7 @@ use crate::cluster::requester::Requester;
 use crate::cluster::rules::{Build, RulesVersion};
 use crate::directory::Directory;
 use crate::ids::{GroupId, MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, TopicKey};
-use crate::message::{ContentPlace, LoggedMessage, NewMessage};
+use crate::message::{ContentLocation, LoggedMessage, NewMessage};
 use crate::messages::identity::Identity;
 use crate::messages::receipt_handle::ReceiptHandle;
 use crate::queues::attributes::{AttributeChanges, Tags};
@@ -43,14 +43,17 @@ pub struct Batch {
 impl Batch {
     /// The log's data on each message of the batch, for logs that only know where contents are stored: ids are
     /// derived from the nonce. Used by tests, and for entries of earlier versions.
-    pub fn logged_at(&self, places: impl IntoIterator<Item = ContentPlace>) -> Vec<LoggedMessage> {
+    pub fn logged_at(
+        &self,
+        locations: impl IntoIterator<Item = ContentLocation>,
+    ) -> Vec<LoggedMessage> {
         let requests = self.requests.iter().enumerate();
         let identities = requests.flat_map(|(ordinal, request)| {
             let messages = request.command.new_messages();
             (0..messages).map(move |message| Identity::derived(self.nonce, ordinal, message))
         });
         identities
-            .zip(places)
+            .zip(locations)
             .map(|(identity, content)| LoggedMessage { identity, content })
             .collect()
     }
@@ -478,7 +481,7 @@ pub struct Moved {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
     /// One for each request, in order.
-    pub replies: Vec<Reply<ContentPlace>>,
+    pub replies: Vec<Reply<ContentLocation>>,
     /// In order of occurrence.
     pub events: Vec<Event>,
     /// Data of purged and deleted queues, to be dropped elsewhere.
@@ -492,6 +495,6 @@ mod tests {
     #[test]
     fn commands_and_replies_are_small() {
         assert!(size_of::<Request>() <= 192);
-        assert!(size_of::<Reply<ContentPlace>>() <= 32);
+        assert!(size_of::<Reply<ContentLocation>>() <= 32);
     }
 }

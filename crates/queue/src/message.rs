@@ -109,7 +109,7 @@ fn to_hex(digest: &BodyDigest) -> String {
 
 /// Where an encoded [`Content`] is stored in the log, which is the same on every replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct ContentPlace {
+pub struct ContentLocation {
     /// The log index of its entry.
     pub index: u64,
     /// The offset in the entry, in bytes.
@@ -124,7 +124,7 @@ pub struct LoggedMessage {
     /// The ids of the message.
     pub identity: Identity,
     /// Where its content is stored.
-    pub content: ContentPlace,
+    pub content: ContentLocation,
 }
 
 /// A message to be sent.
@@ -173,7 +173,7 @@ pub struct ReceivedMessage<C = Content> {
     pub dead_letter_id: Option<MessageId>,
 }
 
-impl ReceivedMessage<ContentPlace> {
+impl ReceivedMessage<ContentLocation> {
     /// Replaces the place of the content by the content.
     pub fn with_content(self, content: Content) -> ReceivedMessage<Content> {
         ReceivedMessage {

@@ -32,7 +32,7 @@ use crate::collections::key_set::KeySet;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::ids::{MessageKey, QueueKey};
-use crate::message::{ContentPlace, LoggedMessage, SequenceNumber};
+use crate::message::{ContentLocation, LoggedMessage, SequenceNumber};
 use crate::messages::fair_order::{FairOrder, Position};
 use crate::messages::fifo_order::FifoOrder;
 use crate::messages::identity::Identity;
@@ -185,7 +185,7 @@ impl Messages {
         self.by_key.content_bytes()
     }
 
-    pub(crate) fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
+    pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
         self.by_key.iter().map(|(_, message)| message.content)
     }
 

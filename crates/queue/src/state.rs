@@ -23,7 +23,7 @@ use crate::cluster::members::Members;
 use crate::cluster::rules::{Cluster, RulesVersion};
 use crate::command::{Applied, Batch, Command, CommandError, Event, Outcome, Reply, Sending};
 use crate::ids::{MessageId, QueueKey};
-use crate::message::{ContentPlace, LoggedMessage};
+use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::partition::Partitions;
 use crate::messages::redrive::move_task::MoveTasks;
 use crate::queues::access_policy::Permission;
@@ -197,7 +197,7 @@ impl State {
         }
     }
 
-    fn execute(&mut self, command: &Command, mut context: Context<'_>) -> Reply<ContentPlace> {
+    fn execute(&mut self, command: &Command, mut context: Context<'_>) -> Reply<ContentLocation> {
         let context = &mut context;
         let now = self.clock.now();
         match command {
@@ -301,7 +301,7 @@ impl State {
         label: &str,
         accounts: &[String],
         actions: &[String],
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let partition = self.partition_in_policy(PolicyOf::Queue(queue), &queue.region);
         let permission = Permission {
             label,
@@ -314,14 +314,18 @@ impl State {
         self.update_partition_attributes(queue)
     }
 
-    fn advance_clock(&mut self, millis: u64, context: &mut Context<'_>) -> Outcome<ContentPlace> {
+    fn advance_clock(
+        &mut self,
+        millis: u64,
+        context: &mut Context<'_>,
+    ) -> Outcome<ContentLocation> {
         self.clock.advance(millis);
         context.events.push(Event::ClockAdvanced);
         Outcome::ClockAdvanced(self.clock.now())
     }
 
     /// Switches to the next rules. If they evaluate policies differently, the existing ones are marked.
-    pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentPlace> {
+    pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentLocation> {
         let before = self.cluster.rules;
         self.cluster.raise(to);
         let begin_to = |know: fn(RulesVersion) -> bool| !know(before) && know(self.cluster.rules);
@@ -372,7 +376,7 @@ fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [
 
 /// Whether a retry must get this reply instead of being executed again. An empty receive changed nothing, and its
 /// retry may find a message. Channels recognise repetitions themselves.
-fn is_worth_remembering(command: &Command, reply: &Reply<ContentPlace>) -> bool {
+fn is_worth_remembering(command: &Command, reply: &Reply<ContentLocation>) -> bool {
     let found_nothing = matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty());
     let is_idempotent = matches!(command, Command::Group(_) | Command::Deliver(_));
     command.changes_state() && !found_nothing && !is_idempotent

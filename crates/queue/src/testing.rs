@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::cluster::rules::RulesVersion;
 use crate::command::{Applied, Batch, Command, Cooldown, Event, Reply, Request};
 use crate::ids::{QueueKey, RequestId, SessionId, TopicKey};
-use crate::message::{Content, ContentPlace, MessageAttributes, NewMessage};
+use crate::message::{Content, ContentLocation, MessageAttributes, NewMessage};
 use crate::queues::attributes::{AttributeChanges, Tags};
 use crate::state::State;
 use crate::state::snapshot::SnapshotAssembly;
@@ -141,15 +141,15 @@ impl Logged {
     /// Appends a batch to the log, applies it, and adds contents to the replies.
     pub fn apply(&mut self, batch: &Batch) -> (Vec<Reply>, Vec<Event>) {
         let contents = contents_of(batch);
-        let logged = batch.logged_at(places_in(self.entries.len() as u64, &contents));
+        let logged = batch.logged_at(locations_in(self.entries.len() as u64, &contents));
         self.entries.push(contents);
         let Applied {
             replies, events, ..
         } = self.state.apply(batch, &logged);
         let replies = replies.into_iter().map(|reply| {
             reply.map(|outcome| {
-                let places = outcome.content_places();
-                let contents = places.into_iter().map(|place| self.read(place));
+                let locations = outcome.content_locations();
+                let contents = locations.into_iter().map(|location| self.read(location));
                 let contents = contents.collect();
                 outcome.with_contents(contents)
             })
@@ -170,9 +170,9 @@ impl Logged {
     }
 
     /// The content at this position of the log.
-    pub fn read(&self, place: ContentPlace) -> Option<Content> {
-        let entry = self.entries.get(usize::try_from(place.index).ok()?)?;
-        entry.get(usize::try_from(place.offset).ok()?).cloned()
+    pub fn read(&self, location: ContentLocation) -> Option<Content> {
+        let entry = self.entries.get(usize::try_from(location.index).ok()?)?;
+        entry.get(usize::try_from(location.offset).ok()?).cloned()
     }
 }
 
@@ -194,10 +194,10 @@ fn contents_of(batch: &Batch) -> Vec<Content> {
 }
 
 /// In this log, an offset is the index of a content.
-fn places_in(index: u64, contents: &[Content]) -> impl Iterator<Item = ContentPlace> {
+fn locations_in(index: u64, contents: &[Content]) -> impl Iterator<Item = ContentLocation> {
     (0..)
         .zip(contents)
-        .map(move |(offset, content)| ContentPlace {
+        .map(move |(offset, content)| ContentLocation {
             index,
             offset,
             length: u32::try_from(content.size_bytes()).expect("a message"),

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use zonemq_queue::command::{Event, Reply, Request};
-use zonemq_queue::message::{Content, ContentPlace};
+use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, RecoveredGroup};
 use zonemq_world::World;
@@ -293,8 +293,8 @@ impl Group {
 
     /// Reads message bodies from the log, or from a peer if they are damaged here. `None` for each body that was deleted,
     /// or that no node can deliver now.
-    pub async fn contents(&self, places: &[ContentPlace]) -> Vec<Option<Content>> {
-        self.contents.readable(places).await
+    pub async fn contents(&self, locations: &[ContentLocation]) -> Vec<Option<Content>> {
+        self.contents.readable(locations).await
     }
 
     /// Reads the applied state, which may lag behind the committed entries.

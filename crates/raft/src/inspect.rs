@@ -4,7 +4,7 @@
 use std::io;
 
 use bytes::Bytes;
-use zonemq_queue::message::{Content, ContentPlace};
+use zonemq_queue::message::{Content, ContentLocation};
 
 use crate::group::Group;
 use crate::storage::entry::EntrySummary;
@@ -29,8 +29,8 @@ impl Group {
     }
 
     /// Reads the body of a message as a receive does, but does not repair it if it is damaged.
-    pub async fn content_at(&self, place: ContentPlace) -> Result<Content, String> {
-        let read = self.service().log.clone().contents(&[place]).await;
+    pub async fn content_at(&self, location: ContentLocation) -> Result<Content, String> {
+        let read = self.service().log.clone().contents(&[location]).await;
         let read = read.into_iter().next();
         message_bodies::decoded(read.ok_or("the log has nothing at this location")?)
     }

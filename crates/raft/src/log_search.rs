@@ -6,7 +6,7 @@ use std::io;
 use openraft::{EntryPayload, RaftLogReader};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{MessageId, QueueKey, RequestId, TopicKey};
-use zonemq_queue::message::{Content, ContentPlace, NewMessage};
+use zonemq_queue::message::{Content, ContentLocation, NewMessage};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::Publication;
 
@@ -28,7 +28,7 @@ pub struct FoundMessage {
     /// The id that the sender was given. The copies in the queues of a topic have ids of their own.
     pub id: MessageId,
     /// The location of the body, which all copies share.
-    pub place: ContentPlace,
+    pub location: ContentLocation,
     /// The body and attributes.
     pub content: Content,
     /// Whether it was published in another group, and came through a channel.
@@ -130,7 +130,7 @@ fn collect_matches(
                     at,
                     to,
                     id,
-                    place: logged.content,
+                    location: logged.content,
                     content,
                     is_from_channel,
                     request: request.id,
@@ -188,7 +188,7 @@ mod tests {
         };
         let mut search = LogSearch::default();
         collect_matches(&entry, &|_, _| true, &mut search);
-        let found: Vec<_> = search.found.iter().map(|it| (it.id, it.place)).collect();
+        let found: Vec<_> = search.found.iter().map(|it| (it.id, it.location)).collect();
         assert_eq!(found, [(logged[1].identity.id, logged[1].content)]);
     }
 }

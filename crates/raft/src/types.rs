@@ -7,7 +7,7 @@ use openraft::impls::EmptyNode;
 use openraft::type_config::alias;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::command::Reply;
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 
 /// Identifies a node. An id is never used again.
 pub type NodeId = u64;
@@ -35,7 +35,7 @@ openraft::declare_raft_types!(
     /// The type configuration of openraft. Leader ids are those of standard Raft: there is at most one leader per term.
     pub(crate) TypeConfig:
         D = Payload,
-        R = Vec<Reply<ContentPlace>>,
+        R = Vec<Reply<ContentLocation>>,
         NodeId = NodeId,
         Node = EmptyNode,
         LeaderId = openraft::impls::leader_id_std::LeaderId<Self::Term, Self::NodeId>,

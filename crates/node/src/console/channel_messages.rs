@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use zonemq_queue::channels::InChannel;
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 use zonemq_raft::timing::millis;
@@ -78,7 +78,7 @@ fn overdue(
     state: &State,
     queue: &QueueKey,
     now: Millis,
-) -> impl Iterator<Item = (ChannelMessage, ContentPlace)> {
+) -> impl Iterator<Item = (ChannelMessage, ContentLocation)> {
     let is_overdue = move |it: &InChannel<'_>| now.millis_since(it.since()) > millis(LONGEST_WAIT);
     let found = state
         .in_channels()

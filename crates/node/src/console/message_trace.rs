@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::{Value, json};
 use zonemq_queue::ids::{MessageId, QueueKey};
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
@@ -125,11 +125,11 @@ async fn elsewhere<W: World>(node: &NodeState<W>, id: MessageId) -> Elsewhere {
         let past =
             group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
         let sent = past.await.map(|past| past.found).unwrap_or_default();
-        let places: BTreeSet<ContentPlace> = sent.iter().map(|it| it.place).collect();
+        let places: BTreeSet<ContentLocation> = sent.iter().map(|it| it.location).collect();
         let mut index = sent
             .iter()
             .rfind(|it| !it.is_from_channel)
-            .map(|it| it.place.index);
+            .map(|it| it.location.index);
         let state = group.read(Clone::clone);
         let search = move || {
             let holders = if places.is_empty() {

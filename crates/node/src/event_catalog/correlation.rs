@@ -149,13 +149,13 @@ async fn add_events<W: World>(
         .search_sent_messages(ENTRIES, MAX_EVENTS, is_wanted)
         .await;
     let LogSearch { found, since } = past.map_err(|error| error.to_string())?;
-    let places = found.iter().map(|sent| sent.place).collect();
+    let places = found.iter().map(|sent| sent.location).collect();
     // On a clone, so that requests are not blocked: clones share their pages.
     let state = group.read(Clone::clone);
     let holders = node.world.compute(move || state.holders(&places)).await;
     let mut holders = holders.ok_or("the search for queues failed")?;
     trace.events.extend(found.into_iter().map(|sent| {
-        let held_by = holders.remove(&sent.place).unwrap_or_default();
+        let held_by = holders.remove(&sent.location).unwrap_or_default();
         event(sent, held_by.into_iter().map(|queue| queue.name).collect())
     }));
     trace.since_millis = trace.since_millis.max(since.map(|at| at.0));

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::{GroupId, QueueKey};
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_raft::ProposeError;
 use zonemq_world::World;
 
@@ -135,10 +135,10 @@ impl Channel<'_> {
     /// Returns the answer if its acknowledgement can wait.
     async fn deliver(
         &self,
-        delivery: Delivery<ContentPlace>,
+        delivery: Delivery<ContentLocation>,
         last_progress: Instant,
     ) -> Result<Option<Acknowledgement>, Stalled> {
-        let places: Vec<ContentPlace> = delivery.contents().copied().collect();
+        let places: Vec<ContentLocation> = delivery.contents().copied().collect();
         let mut contents = self.from.group.contents(&places).await.into_iter();
         let delivery = delivery.map_contents(|_| contents.next().flatten());
         if delivery.lacks_published_content() {

@@ -2,7 +2,7 @@
 
 use super::item::{Item, Kind};
 use crate::ids::{MessageId, QueueKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::state::State;
 use crate::time::Millis;
 
@@ -51,7 +51,7 @@ impl<'s> InChannel<'s> {
     }
 
     /// Where its content is stored in the log of the sending group.
-    pub fn content(self) -> ContentPlace {
+    pub fn content(self) -> ContentLocation {
         self.0.content()
     }
 }

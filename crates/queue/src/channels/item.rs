@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{MessageId, MoveTaskId, QueueId, QueueKey, TopicKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::messages::Removed;
 use crate::time::Millis;
 use crate::topics::published::{Published, Recipient};
@@ -40,7 +40,7 @@ pub(crate) struct Transfer {
 
 impl Item {
     /// Where the content is stored in the log of the sending group.
-    pub(crate) fn content(&self) -> ContentPlace {
+    pub(crate) fn content(&self) -> ContentLocation {
         match &self.kind {
             Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => transfer.message.content(),
             Kind::Published(published, _) => published.content,

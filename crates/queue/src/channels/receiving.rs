@@ -5,7 +5,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use super::item::{Item, Kind};
 use super::protocol::{Acknowledgement, Delivery, Refusal};
 use crate::command::Outcome;
-use crate::message::{ContentPlace, LoggedMessage};
+use crate::message::{ContentLocation, LoggedMessage};
 use crate::state::{Context, State};
 use crate::topics::fan_out::FanOut;
 use crate::topics::published::Published;
@@ -15,7 +15,7 @@ impl State {
         &mut self,
         delivery: &Delivery,
         context: &mut Context<'_>,
-    ) -> Outcome<ContentPlace> {
+    ) -> Outcome<ContentLocation> {
         while self.cluster.rules < delivery.rules {
             self.raise_rules(self.cluster.rules.next());
         }

@@ -8,7 +8,7 @@ use super::protocol::GroupCommand;
 use crate::command::{Command, Event, Outcome, Sending};
 use crate::directory::Directory;
 use crate::ids::{GroupId, QueueKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::state::{Context, State};
 
 impl State {
@@ -16,7 +16,7 @@ impl State {
         &mut self,
         command: &GroupCommand,
         context: &mut Context<'_>,
-    ) -> Outcome<ContentPlace> {
+    ) -> Outcome<ContentLocation> {
         match command {
             GroupCommand::SetDirectory { .. } | GroupCommand::BeginDirectory
                 if self.channels.are_used() => {}
@@ -73,13 +73,13 @@ impl State {
     }
 }
 
-impl Sending<ContentPlace> {
+impl Sending<ContentLocation> {
     /// Wraps the outcome of a client's command if these events of it show that it has appended items.
     pub(crate) fn around(
-        outcome: Outcome<ContentPlace>,
+        outcome: Outcome<ContentLocation>,
         command: &Command,
         events: &[Event],
-    ) -> Outcome<ContentPlace> {
+    ) -> Outcome<ContentLocation> {
         let ends = events.iter().filter_map(|event| match event {
             Event::Appended { to, end } => Some((*to, *end)),
             _ => None,

@@ -11,7 +11,7 @@ use super::protocol::{Acknowledgement, Delivery, Refusal};
 use crate::collections::paged_map::PagedMap;
 use crate::command::Event;
 use crate::ids::{GroupId, QueueKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::state::{Context, State};
 use crate::topics::fan_out::FanOut;
 
@@ -30,7 +30,7 @@ impl State {
 
     /// What the leader sends to a group next; `None` if nothing waits. The items before `taken` are left out: the
     /// leader knows that none of them was refused, although they are not acknowledged yet.
-    pub fn next_delivery(&self, to: GroupId, taken: u64) -> Option<Delivery<ContentPlace>> {
+    pub fn next_delivery(&self, to: GroupId, taken: u64) -> Option<Delivery<ContentLocation>> {
         let channel = self.channels.outgoing.get(&to)?;
         let first = channel.first().max(taken);
         let (mut bytes, mut items) = (0, Vec::new());

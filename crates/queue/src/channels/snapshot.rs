@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Channels, Incoming, Item, Outgoing};
 use crate::ids::{GroupId, MessageKey, QueueId, QueueKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 
 const PINNED_NAMES_PER_PART: usize = 1_000;
 
@@ -40,7 +40,7 @@ impl ChannelsPart {
         }
     }
 
-    pub(crate) fn content_place(&self) -> Option<ContentPlace> {
+    pub(crate) fn content_location(&self) -> Option<ContentLocation> {
         match self {
             ChannelsPart::Item(_, item) => Some(item.content()),
             _ => None,

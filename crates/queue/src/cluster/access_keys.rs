@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::command::outcome::Outcome;
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::time::Millis;
 
 /// More than a large organisation needs.
@@ -222,7 +222,7 @@ impl AccessKeys {
         &mut self,
         command: &AccessKeyCommand,
         now: Millis,
-    ) -> Result<Outcome<ContentPlace>, AccessKeyError> {
+    ) -> Result<Outcome<ContentLocation>, AccessKeyError> {
         let keys = Arc::make_mut(&mut self.keys);
         match command {
             AccessKeyCommand::SetStatus { id, status } => find(keys, id)?.status = *status,

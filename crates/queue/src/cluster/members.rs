@@ -8,7 +8,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::command::outcome::Outcome;
 use crate::directory::MAX_QUEUE_GROUPS;
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 
 /// The limit for nodes. Each has a copy of the cluster's own group, whose leader serves them all.
 pub const MAX_MEMBERS: usize = 32;
@@ -218,7 +218,7 @@ impl Members {
     pub(crate) fn apply(
         &mut self,
         command: &MemberCommand,
-    ) -> Result<Outcome<ContentPlace>, MemberError> {
+    ) -> Result<Outcome<ContentLocation>, MemberError> {
         match command {
             MemberCommand::Bootstrap { nodes } => {
                 // Two successive leaders can both propose this.
@@ -264,7 +264,7 @@ impl Members {
         &mut self,
         disk: u128,
         addresses: &NodeAddresses,
-    ) -> Result<Outcome<ContentPlace>, MemberError> {
+    ) -> Result<Outcome<ContentLocation>, MemberError> {
         if !self.are_known() {
             return Err(MemberError::NotBootstrapped);
         }
@@ -404,7 +404,7 @@ mod tests {
         members
     }
 
-    fn join(members: &mut Members, disk: u128) -> Result<Outcome<ContentPlace>, MemberError> {
+    fn join(members: &mut Members, disk: u128) -> Result<Outcome<ContentLocation>, MemberError> {
         let addresses = addresses("d");
         members.apply(&MemberCommand::Join { disk, addresses })
     }

@@ -9,7 +9,7 @@ use crate::channels::Acknowledgement;
 use crate::cluster::access_keys::StoredKey;
 use crate::command::error::CommandError;
 use crate::ids::{GroupId, MoveTaskId, QueueKey};
-use crate::message::{Content, ContentPlace, ReceivedMessage, SentMessage};
+use crate::message::{Content, ContentLocation, ReceivedMessage, SentMessage};
 use crate::messages::redrive::move_task::MoveTask;
 use crate::queues::attributes::{QueueDescription, Tags};
 use crate::time::Millis;
@@ -102,13 +102,13 @@ pub struct Notified<C = Content> {
     pub notification: Option<Arc<Notification>>,
 }
 
-impl Outcome<ContentPlace> {
+impl Outcome<ContentLocation> {
     /// Where the contents of the messages in this outcome are stored, in order.
-    pub fn content_places(&self) -> Vec<ContentPlace> {
+    pub fn content_locations(&self) -> Vec<ContentLocation> {
         match self {
             Outcome::Received(messages) => messages.iter().map(|message| message.content).collect(),
             Outcome::Notified(each) => each.iter().map(|it| it.message.content).collect(),
-            Outcome::Sending(sending) => sending.outcome.content_places(),
+            Outcome::Sending(sending) => sending.outcome.content_locations(),
             Outcome::Delivered(_)
             | Outcome::Exists
             | Outcome::Done
@@ -131,13 +131,13 @@ impl Outcome<ContentPlace> {
         }
     }
 
-    /// Replaces [places](Self::content_places) by contents, given in the same order. A message without content was
+    /// Replaces [places](Self::content_locations) by contents, given in the same order. A message without content was
     /// deleted in the meantime and is omitted.
     #[must_use]
     pub fn with_contents(self, contents: Vec<Option<Content>>) -> Outcome<Content> {
         assert_eq!(
             contents.len(),
-            self.content_places().len(),
+            self.content_locations().len(),
             "one content for each place"
         );
         match self {

@@ -101,7 +101,7 @@ impl Messages {
 mod tests {
     use super::*;
     use crate::ids::QueueKey;
-    use crate::message::{ContentPlace, LoggedMessage};
+    use crate::message::{ContentLocation, LoggedMessage};
     use crate::messages::identity::Identity;
     use crate::queues::attributes::QueueAttributes;
 
@@ -117,7 +117,7 @@ mod tests {
         let send = |messages: &mut Messages, delay| {
             let logged = LoggedMessage {
                 identity: Identity::derived(0, 0, 0),
-                content: ContentPlace {
+                content: ContentLocation {
                     index: 1,
                     offset: 0,
                     length: 1,

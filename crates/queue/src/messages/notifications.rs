@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Messages, StoredMessage};
 use crate::cluster::rules::RulesVersion;
 use crate::command::{Notified, Outcome};
-use crate::message::{ContentPlace, LoggedMessage, ReceivedMessage, SequenceNumber};
+use crate::message::{ContentLocation, LoggedMessage, ReceivedMessage, SequenceNumber};
 use crate::time::{Millis, Seconds};
 use crate::topics::subscription::Notification;
 
@@ -31,9 +31,9 @@ impl Messages {
     /// The result of a receive, with the data of notifications if there are any.
     pub(crate) fn told(
         &self,
-        received: Vec<ReceivedMessage<ContentPlace>>,
-    ) -> Outcome<ContentPlace> {
-        let tells = |message: &ReceivedMessage<ContentPlace>| {
+        received: Vec<ReceivedMessage<ContentLocation>>,
+    ) -> Outcome<ContentLocation> {
+        let tells = |message: &ReceivedMessage<ContentLocation>| {
             let stored = self.by_key.get(message.receipt_handle.message);
             stored.is_some_and(|stored| stored.notification().is_some())
         };
@@ -47,9 +47,9 @@ impl Messages {
     /// Received messages with the data of notifications.
     pub(crate) fn notified(
         &self,
-        received: Vec<ReceivedMessage<ContentPlace>>,
-    ) -> Vec<Notified<ContentPlace>> {
-        let notification = |message: &ReceivedMessage<ContentPlace>| {
+        received: Vec<ReceivedMessage<ContentLocation>>,
+    ) -> Vec<Notified<ContentLocation>> {
+        let notification = |message: &ReceivedMessage<ContentLocation>| {
             let stored = self.by_key.get(message.receipt_handle.message)?;
             stored.notification().cloned()
         };

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::stored_message::StoredMessage;
 use crate::collections::key_set::{KEYS_IN_A_WORD, keys_in};
 use crate::ids::MessageKey;
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::topics::subscription::Notification;
 
 /// Messages by key. Empty pages are removed.
@@ -41,7 +41,7 @@ fn split(key: MessageKey) -> (PageNumber, u64) {
 }
 
 impl Page {
-    pub(crate) fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
+    pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
         self.messages.iter().map(|message| message.content)
     }
 
@@ -179,7 +179,9 @@ impl Pages {
         number.0.checked_mul(KEYS_IN_A_WORD)?;
         let keys = keys_in(number.0, page.occupied).collect();
         self.len += page.messages.len() as u64;
-        let lengths = page.content_places().map(|place| u64::from(place.length));
+        let lengths = page
+            .content_locations()
+            .map(|location| u64::from(location.length));
         self.content_bytes += lengths.sum::<u64>();
         self.by_number.insert(number, page);
         Some(keys)

@@ -5,7 +5,7 @@ use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 use super::stored_message::Visibility;
 use super::{Messages, Order, Removed, group_of};
 use crate::ids::{MessageKey, QueueId};
-use crate::message::{ContentPlace, ReceivedMessage, SequenceNumber};
+use crate::message::{ContentLocation, ReceivedMessage, SequenceNumber};
 use crate::messages::fair_order::Position;
 use crate::messages::receive_attempts::ReceivedBefore;
 use crate::time::{Millis, Seconds};
@@ -16,7 +16,7 @@ const DEAD_LETTERS_IN_A_RECEIVE: usize = 1_000;
 /// The result of a receive.
 #[derive(Debug, Default)]
 pub(crate) struct Receipts {
-    pub(crate) received: Vec<ReceivedMessage<ContentPlace>>,
+    pub(crate) received: Vec<ReceivedMessage<ContentLocation>>,
     /// Whether any message is a notification of a topic.
     pub(crate) tells_of_topics: bool,
     /// Removed from the queue, because they were received too often.
@@ -145,7 +145,7 @@ impl Messages {
         &self,
         queue: QueueId,
         key: MessageKey,
-    ) -> ReceivedMessage<ContentPlace> {
+    ) -> ReceivedMessage<ContentLocation> {
         let Some(message) = self.by_key.get(key) else {
             unreachable!("the message is in the queue");
         };
@@ -168,7 +168,7 @@ impl Messages {
         now: Millis,
         timeout: Seconds,
         attempt_id: &str,
-    ) -> Vec<ReceivedMessage<ContentPlace>> {
+    ) -> Vec<ReceivedMessage<ContentLocation>> {
         let Order::Fifo { attempts, .. } = &self.order else {
             return Vec::new();
         };
@@ -205,7 +205,7 @@ impl Messages {
         now: Millis,
         hidden_until: Millis,
         attempt_id: &str,
-        received: &[ReceivedMessage<ContentPlace>],
+        received: &[ReceivedMessage<ContentLocation>],
     ) {
         if let Order::Fifo { attempts, .. } = &mut self.order {
             let given = received.iter().map(|message| ReceivedBefore {

@@ -14,7 +14,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::channels::item::{Kind, Transfer};
 use crate::command::{CommandError, Event, Moved, Outcome, Reply};
 use crate::ids::{MessageId, MessageKey, MoveTaskId, QueueKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::messages::Removed;
 use crate::messages::identity::Identity;
 use crate::messages::redrive::move_task::{MoveFailure, MoveTask, MoveTaskStatus};
@@ -31,7 +31,7 @@ impl State {
         destination: Option<&QueueKey>,
         max_per_second: Option<u16>,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         let to_move = self
             .touch(source, context)
@@ -67,7 +67,7 @@ impl State {
         Ok(())
     }
 
-    pub(crate) fn list_move_tasks(&self, source: &QueueKey, limit: u8) -> Reply<ContentPlace> {
+    pub(crate) fn list_move_tasks(&self, source: &QueueKey, limit: u8) -> Reply<ContentLocation> {
         self.catalog
             .find(source)
             .map_err(|_| CommandError::MoveSourceDoesNotExist)?;
@@ -79,7 +79,7 @@ impl State {
         &mut self,
         source: &QueueKey,
         id: MoveTaskId,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let rules = self.cluster.rules;
         if rules.supports_missing_sources() && self.catalog.find(source).is_err() {
             return Err(CommandError::MoveSourceDoesNotExist);
@@ -101,7 +101,7 @@ impl State {
         source: &QueueKey,
         id: MoveTaskId,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         let task = self
             .move_tasks
@@ -148,7 +148,7 @@ impl State {
         queue: &QueueKey,
         messages: &[(MessageKey, MessageId)],
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         let mut count = 0;
         if self.touch(queue, context)?.holds_expired_messages(now) {

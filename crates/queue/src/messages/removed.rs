@@ -8,7 +8,7 @@ use super::dead_letters::DeadLetterHistory;
 use super::delays::Delay;
 use super::{Messages, StoredMessage};
 use crate::ids::{MessageId, MessageKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::time::Millis;
 use crate::topics::subscription::Notification;
 
@@ -32,12 +32,12 @@ impl Removed {
         self.message.id()
     }
 
-    pub(crate) fn content(&self) -> ContentPlace {
+    pub(crate) fn content(&self) -> ContentLocation {
         self.message.content
     }
 
     /// The same message, whose content has been copied to the log of another group.
-    pub(crate) fn stored_at(mut self, content: ContentPlace) -> Removed {
+    pub(crate) fn stored_at(mut self, content: ContentLocation) -> Removed {
         self.message.content = content;
         self
     }

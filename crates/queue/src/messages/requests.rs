@@ -5,7 +5,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::cluster::rules::RulesVersion;
 use crate::command::{CommandError, Outcome, Reply};
 use crate::ids::QueueKey;
-use crate::message::{ContentPlace, LoggedMessage, NewMessage, SentMessage};
+use crate::message::{ContentLocation, LoggedMessage, NewMessage, SentMessage};
 use crate::messages::deduplication::{self, Deduplication, DeduplicationKey};
 use crate::messages::partition::Partition;
 use crate::messages::receipt_handle::ReceiptHandle;
@@ -33,7 +33,7 @@ impl State {
         key: &QueueKey,
         messages: &[NewMessage],
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let now = clock.now();
         let partition = self.touch(key, context)?;
@@ -72,7 +72,7 @@ impl State {
         wait_time: Option<Seconds>,
         attempt_id: Option<&str>,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let clock = self.clock;
         let now = clock.now();
         let dead_letter_queue = self.dead_letter_queue_of(key);
@@ -130,7 +130,7 @@ impl State {
         key: &QueueKey,
         handles: &[ReceiptHandle],
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let (now, rules) = (self.clock.now(), self.cluster.rules);
         let partition = self.touch(key, context)?;
         let (messages, queue) = (&mut partition.messages, partition.queue);
@@ -154,7 +154,7 @@ impl State {
         key: &QueueKey,
         changes: &[(ReceiptHandle, Seconds)],
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let partition = self.touch(key, context)?;
         let mut each = Vec::with_capacity(changes.len());

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::ids::{MessageId, MessageKey, QueueId, QueueKey};
-use crate::message::{ContentPlace, ReceivedMessage, SequenceNumber};
+use crate::message::{ContentLocation, ReceivedMessage, SequenceNumber};
 use crate::messages::fair_order::Position;
 use crate::messages::identity::{self, Identity};
 use crate::messages::receipt_handle::ReceiptHandle;
@@ -19,7 +19,7 @@ pub(crate) struct StoredMessage {
     id: MessageId,
     /// The secret from which the tokens of receipt handles are derived.
     pub(super) secret: u64,
-    pub(crate) content: ContentPlace,
+    pub(crate) content: ContentLocation,
     pub(super) visibility: Visibility,
     /// The start of the retention period.
     pub(super) sent_at: Millis,
@@ -65,7 +65,7 @@ impl StoredMessage {
     pub(super) fn new(
         now: Millis,
         identity: Identity,
-        content: ContentPlace,
+        content: ContentLocation,
         group: Option<Arc<str>>,
     ) -> StoredMessage {
         let rare = group.map(|group| {
@@ -168,7 +168,7 @@ impl StoredMessage {
         queue: QueueId,
         key: MessageKey,
         sequence_number: Option<SequenceNumber>,
-    ) -> ReceivedMessage<ContentPlace> {
+    ) -> ReceivedMessage<ContentLocation> {
         ReceivedMessage {
             id: self.id,
             receipt_handle: ReceiptHandle {

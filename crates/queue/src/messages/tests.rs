@@ -38,15 +38,15 @@ impl Backlog {
         backlog
     }
 
-    fn ask(&mut self, command: Command) -> Reply<ContentPlace> {
+    fn ask(&mut self, command: Command) -> Reply<ContentLocation> {
         self.sequence += 1;
-        let place = ContentPlace {
+        let location = ContentLocation {
             index: self.sequence,
             offset: 0,
             length: 4,
         };
         let batch = testing::batch(Millis(self.sequence), self.sequence, command);
-        let mut applied = self.state.apply(&batch, &batch.logged_at([place]));
+        let mut applied = self.state.apply(&batch, &batch.logged_at([location]));
         applied.replies.remove(0)
     }
 
@@ -118,18 +118,18 @@ fn a_drained_backlog_frees_its_memory() {
     }
     assert_eq!(taken, 20_000);
     assert_eq!(backlog.messages().size_bytes(), 0);
-    assert_eq!(backlog.state.content_places().count(), 0);
+    assert_eq!(backlog.state.content_locations().count(), 0);
 }
 
 #[test]
 fn a_purged_backlog_frees_its_memory() {
     let mut backlog = Backlog::of(20_000);
-    assert_eq!(backlog.state.content_places().count(), 20_000);
+    assert_eq!(backlog.state.content_locations().count(), 20_000);
     let purged = backlog.ask(Command::PurgeQueue {
         queue: queue(),
         cooldown: Cooldown::Off,
     });
     purged.expect("purged");
     assert_eq!(backlog.messages().size_bytes(), 0);
-    assert_eq!(backlog.state.content_places().count(), 0);
+    assert_eq!(backlog.state.content_locations().count(), 0);
 }

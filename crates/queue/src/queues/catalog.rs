@@ -11,7 +11,7 @@ use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::command::{CommandError, Cooldown, Outcome, Reply};
 use crate::ids::{QueueId, QueueKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::queues::access_policy;
 use crate::queues::attributes::{
     AttributeChanges, DeduplicationScope, FifoThroughputLimit, QueueAttributes, Tags,
@@ -325,7 +325,7 @@ impl Catalog {
         key: &QueueKey,
         after: Option<&QueueKey>,
         limit: u16,
-    ) -> Outcome<ContentPlace> {
+    ) -> Outcome<ContentLocation> {
         let after = after.map_or(Bound::Unbounded, |after| Bound::Excluded(after.clone()));
         let mut sources = self.sources_of(key, after).cloned();
         let queues = sources.by_ref().take(limit.into()).collect();
@@ -342,7 +342,7 @@ impl Catalog {
         prefix: &str,
         after: Option<&str>,
         limit: u16,
-    ) -> Outcome<ContentPlace> {
+    ) -> Outcome<ContentLocation> {
         let key = |name: &str| QueueKey {
             account: account.to_owned(),
             region: region.to_owned(),
@@ -383,7 +383,7 @@ impl CatalogEntry {
         Ok(())
     }
 
-    pub(crate) fn tag(&mut self, tags: &Tags) -> Reply<ContentPlace> {
+    pub(crate) fn tag(&mut self, tags: &Tags) -> Reply<ContentLocation> {
         let mut all = self.tags.clone();
         all.extend(tags.clone());
         if all.len() > TAG_LIMIT {

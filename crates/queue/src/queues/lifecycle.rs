@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::command::{Cooldown, Event, Outcome, Reply};
 use crate::ids::QueueKey;
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::messages::partition::Partition;
 use crate::queues::attributes::{AttributeChanges, QueueDescription, Tags};
 use crate::queues::catalog::CatalogEntry;
@@ -18,7 +18,7 @@ impl State {
         attributes: &AttributeChanges,
         tags: &Tags,
         cooldown: Cooldown,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         self.catalog
             .create(now, key, attributes, tags, cooldown, &self.channels)?;
@@ -35,7 +35,7 @@ impl State {
         &mut self,
         key: &QueueKey,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         self.touch(key, context)?;
         let description = describe(self.catalog.find(key)?, self.partitions.find(key)?);
         Ok(Outcome::Described(Box::new(description)))
@@ -46,7 +46,7 @@ impl State {
         key: &QueueKey,
         changes: &AttributeChanges,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         self.touch(key, context)?;
         self.catalog
@@ -64,7 +64,7 @@ impl State {
     }
 
     /// Passes changed attributes on to the partition of the queue.
-    pub(crate) fn update_partition_attributes(&mut self, key: &QueueKey) -> Reply<ContentPlace> {
+    pub(crate) fn update_partition_attributes(&mut self, key: &QueueKey) -> Reply<ContentLocation> {
         let attributes = &self.catalog.find(key)?.attributes;
         self.partitions.find_mut(key)?.attributes = Arc::clone(attributes);
         Ok(Outcome::Done)
@@ -75,7 +75,7 @@ impl State {
         key: &QueueKey,
         cooldown: Cooldown,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         self.touch(key, context)?;
         self.catalog.find_mut(key)?.note_purge(now, cooldown)?;
@@ -90,7 +90,7 @@ impl State {
         &mut self,
         key: &QueueKey,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         self.channels.forget_queue(self.catalog.find(key)?.id);
         self.catalog.delete(self.clock.now(), key)?;
         self.partitions.remove(key, context.garbage);
@@ -107,7 +107,7 @@ impl State {
         key: &QueueKey,
         after: Option<&QueueKey>,
         limit: u16,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         if self.is_home_of(key) {
             self.catalog.find(key)?;
         }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::Notified;
 use crate::ids::{MessageId, MessageKey, QueueKey};
-use crate::message::{ContentPlace, SequenceNumber};
+use crate::message::{ContentLocation, SequenceNumber};
 use crate::messages::partition::Partition;
 use crate::state::State;
 use crate::time::Millis;
@@ -19,7 +19,7 @@ pub struct InspectedMessage {
     /// As returned to the sender.
     pub id: MessageId,
     /// Where its content is stored in the log.
-    pub content: ContentPlace,
+    pub content: ContentLocation,
     /// When it was sent.
     pub sent_at: Millis,
     /// Number of deliveries.
@@ -175,7 +175,7 @@ impl State {
         queue: &QueueKey,
         is_wanted: impl Fn(MessageState) -> bool,
         limit: usize,
-    ) -> Option<Vec<(Notified<ContentPlace>, MessageState)>> {
+    ) -> Option<Vec<(Notified<ContentLocation>, MessageState)>> {
         let partition = self.partitions.find(queue).ok()?;
         let messages = &partition.messages;
         let all = messages.inspect(None, partition.attributes.delay);
@@ -242,13 +242,13 @@ impl State {
     /// The queues that hold messages with these contents. Scans all messages.
     pub fn holders(
         &self,
-        contents: &BTreeSet<ContentPlace>,
-    ) -> BTreeMap<ContentPlace, Vec<QueueKey>> {
-        let mut holders: BTreeMap<ContentPlace, Vec<QueueKey>> = BTreeMap::new();
+        contents: &BTreeSet<ContentLocation>,
+    ) -> BTreeMap<ContentLocation, Vec<QueueKey>> {
+        let mut holders: BTreeMap<ContentLocation, Vec<QueueKey>> = BTreeMap::new();
         for (key, partition) in self.partitions.iter() {
-            for place in partition.messages.content_places() {
-                if contents.contains(&place) {
-                    holders.entry(place).or_default().push(key.clone());
+            for location in partition.messages.content_locations() {
+                if contents.contains(&location) {
+                    holders.entry(location).or_default().push(key.clone());
                 }
             }
         }
@@ -291,7 +291,7 @@ mod tests {
     }
 
     fn apply(state: &mut State, index: u64, command: Command) {
-        let places = (0..).map(|offset| ContentPlace {
+        let locations = (0..).map(|offset| ContentLocation {
             index,
             offset,
             length: 8,
@@ -301,7 +301,7 @@ mod tests {
             nonce: index.into(),
             requests: vec![testing::request(1, index, 0, command)],
         };
-        state.apply(&batch, &batch.logged_at(places));
+        state.apply(&batch, &batch.logged_at(locations));
     }
 
     fn with_messages() -> State {
@@ -334,9 +334,9 @@ mod tests {
         let state = with_messages();
         let before = state.hash();
         let seen = state.peek(&queue(), None, 10).unwrap();
-        let places: Vec<MessageState> = seen.iter().map(|message| message.state).collect();
+        let locations: Vec<MessageState> = seen.iter().map(|message| message.state).collect();
         assert_eq!(
-            places,
+            locations,
             [
                 MessageState::InFlightUntil(Millis(33_000)),
                 MessageState::Visible,

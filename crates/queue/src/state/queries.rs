@@ -4,7 +4,7 @@ use super::State;
 use crate::channels::Item;
 use crate::cluster::legacy_policies::PolicyOf;
 use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, TopicKey, partition_of};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::queues::attributes::Tags;
 use crate::time::{Millis, Seconds};
 use crate::topics::subscription::FilterScope;
@@ -108,19 +108,21 @@ impl State {
     }
 
     /// Where the contents of all messages are stored in the log.
-    pub fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
+    pub fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
         let partitions = self.partitions.iter();
-        let queued = partitions.flat_map(|(_, partition)| partition.messages.content_places());
+        let queued = partitions.flat_map(|(_, partition)| partition.messages.content_locations());
         queued.chain(self.channels.items().map(Item::content))
     }
 
     /// The same without duplicates: queues that are subscribed to a topic share the contents of its messages.
-    pub fn distinct_content_places(&self) -> Box<dyn Iterator<Item = ContentPlace> + Send + '_> {
-        let all = self.content_places();
+    pub fn distinct_content_locations(
+        &self,
+    ) -> Box<dyn Iterator<Item = ContentLocation> + Send + '_> {
+        let all = self.content_locations();
         if self.topics.is_empty() && !self.channels.are_used() {
             return Box::new(all);
         }
-        let mut all: Vec<ContentPlace> = all.collect();
+        let mut all: Vec<ContentLocation> = all.collect();
         all.sort_unstable();
         all.dedup();
         Box::new(all.into_iter())

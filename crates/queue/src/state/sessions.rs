@@ -10,7 +10,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::command::{CommandError, Outcome, Reply, Request};
 use crate::ids::{RequestId, SessionId};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::time::Millis;
 
 /// Sessions without requests are dropped after this time, which is far longer than any retry takes.
@@ -33,7 +33,7 @@ struct Session {
     last_used: Millis,
     finished_below: u64,
     /// Ordered by sequence number. Requests arrive and finish nearly in this order.
-    replies: VecDeque<(u64, Reply<ContentPlace>)>,
+    replies: VecDeque<(u64, Reply<ContentLocation>)>,
 }
 
 impl Session {
@@ -47,7 +47,7 @@ impl Session {
         }
     }
 
-    fn remember(&mut self, sequence: u64, reply: Reply<ContentPlace>) {
+    fn remember(&mut self, sequence: u64, reply: Reply<ContentLocation>) {
         match self.find(sequence) {
             Ok(at) => self.replies[at].1 = reply,
             Err(at) => self.replies.insert(at, (sequence, reply)),
@@ -78,7 +78,7 @@ pub(crate) enum SessionsPart {
         last_used: Millis,
         finished_below: u64,
     },
-    Reply(RequestId, Box<Reply<ContentPlace>>),
+    Reply(RequestId, Box<Reply<ContentLocation>>),
 }
 
 impl SessionsPart {
@@ -91,7 +91,7 @@ impl SessionsPart {
     }
 }
 
-fn encoded_bytes(outcome: &Outcome<ContentPlace>) -> usize {
+fn encoded_bytes(outcome: &Outcome<ContentLocation>) -> usize {
     match outcome {
         Outcome::Received(messages) => 64 + messages.len() * 512,
         Outcome::Notified(each) => 64 + each.len() * 1024,
@@ -107,7 +107,7 @@ impl Sessions {
         &mut self,
         wall: Millis,
         request: &Request,
-    ) -> Option<Reply<ContentPlace>> {
+    ) -> Option<Reply<ContentLocation>> {
         let session = self.touch(wall, request.id.session);
         session.finish_below(request.finished_below);
         if request.id.sequence < session.finished_below {
@@ -118,7 +118,7 @@ impl Sessions {
     }
 
     /// Stores the reply to a request that was just executed.
-    pub(crate) fn remember(&mut self, request: &Request, reply: Reply<ContentPlace>) {
+    pub(crate) fn remember(&mut self, request: &Request, reply: Reply<ContentLocation>) {
         if let Some(session) = self.by_id.get_mut(&request.id.session)
             && !is_injected(Bug::RequestIdsForgotten)
         {

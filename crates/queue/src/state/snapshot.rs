@@ -12,7 +12,7 @@ use crate::cluster::legacy_policies::{LegacyPolicies, LegacyPoliciesPart};
 use crate::cluster::members::{Members, MembersPart};
 use crate::cluster::rules::{Cluster, RulesVersion};
 use crate::ids::QueueKey;
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::messages::MessagesPart;
 use crate::messages::deduplication::Accepted;
 use crate::messages::partition::{Partition, Partitions};
@@ -75,7 +75,7 @@ struct Foundation {
 
 impl SnapshotChunk {
     /// Where the contents of the messages in this chunk are stored in the log.
-    pub fn content_places(&self) -> impl Iterator<Item = ContentPlace> + '_ {
+    pub fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
         let pages = self.parts.iter().filter_map(|part| match part {
             Part::Messages(MessagesPart::Page(_, page)) => Some(page),
             Part::Messages(_)
@@ -92,10 +92,10 @@ impl SnapshotChunk {
             | Part::Channels(_) => None,
         });
         let items = self.parts.iter().filter_map(|part| match part {
-            Part::Channels(part) => part.content_place(),
+            Part::Channels(part) => part.content_location(),
             _ => None,
         });
-        items.chain(pages.flat_map(|page| page.content_places()))
+        items.chain(pages.flat_map(|page| page.content_locations()))
     }
 }
 

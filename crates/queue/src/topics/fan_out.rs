@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::channels::item::Kind;
 use crate::cluster::rules::RulesVersion;
 use crate::ids::GroupId;
-use crate::message::{ContentPlace, LoggedMessage};
+use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::deduplication::DeduplicationKey;
 use crate::messages::identity::Identity;
 use crate::messages::partition::Partition;
@@ -19,7 +19,7 @@ use crate::topics::subscription::Notification;
 pub(crate) struct FanOut {
     copies: usize,
     /// Copies of the current message for other groups. With alternative texts, it has several contents.
-    remote: BTreeMap<(GroupId, ContentPlace), (Published, Vec<Recipient>)>,
+    remote: BTreeMap<(GroupId, ContentLocation), (Published, Vec<Recipient>)>,
 }
 
 impl FanOut {

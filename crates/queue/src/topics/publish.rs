@@ -10,7 +10,7 @@ use zonemq_filter::{Message, of_attributes, of_body};
 use crate::cluster::rules::RulesVersion;
 use crate::command::{CommandError, Outcome, Reply};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
-use crate::message::{AttributeContent, Content, ContentPlace, LoggedMessage, SentMessage};
+use crate::message::{AttributeContent, Content, ContentLocation, LoggedMessage, SentMessage};
 use crate::messages::deduplication::{self, DeduplicationIds, DeduplicationKey};
 use crate::queues::attributes::FifoAttributes;
 use crate::state::{Context, State};
@@ -30,7 +30,7 @@ impl State {
         key: &TopicKey,
         publications: &[Publication],
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         let topic = self.topics.find(key)?;
         topic.check_size(publications)?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::messages::deduplication::DeduplicationIds;
 use crate::time::Millis;
 use crate::topics::subscription::{Heading, Notification};
@@ -17,7 +17,7 @@ pub(crate) struct Published {
     pub(crate) id: MessageId,
     pub(crate) heading: Heading,
     pub(crate) at: Millis,
-    pub(crate) content: ContentPlace,
+    pub(crate) content: ContentLocation,
     /// As counted against the limit of a queue.
     pub(crate) size_bytes: usize,
     pub(crate) message_group: Option<String>,

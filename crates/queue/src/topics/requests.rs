@@ -3,7 +3,7 @@
 use crate::cluster::legacy_policies::PolicyOf;
 use crate::command::{Cooldown, Outcome, Reply};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::messages::identity::Identity;
 use crate::queues::access_policy::Permission;
 use crate::queues::attributes::{AttributeChanges, Tags};
@@ -20,7 +20,7 @@ impl State {
         &mut self,
         command: &TopicCommand,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let told = |outcome| Outcome::Topic(Box::new(outcome));
         let done = |()| Outcome::Done;
         let topics = &mut self.topics;
@@ -127,7 +127,7 @@ impl State {
         label: &str,
         accounts: &[String],
         actions: &[String],
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let partition = self.partition_in_policy(PolicyOf::Topic(topic), &topic.region);
         let permission = Permission {
             label,
@@ -139,7 +139,11 @@ impl State {
         Ok(Outcome::Done)
     }
 
-    fn delete_topic(&mut self, topic: &TopicKey, context: &mut Context<'_>) -> Reply<ContentPlace> {
+    fn delete_topic(
+        &mut self,
+        topic: &TopicKey,
+        context: &mut Context<'_>,
+    ) -> Reply<ContentLocation> {
         for outbox in self.topics.delete(topic, context.garbage) {
             self.delete_outbox(&outbox, context)?;
         }
@@ -152,7 +156,7 @@ impl State {
         new: &NewSubscriber,
         called_at: Option<&str>,
         context: &Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let drawn = |ordinal| Identity::derived(context.nonce, context.ordinal, ordinal).id;
         let (id, token) = (SubscriptionId(drawn(0).0), Token(drawn(1).0));
         let now = self.clock.now();
@@ -171,7 +175,7 @@ impl State {
         of: Option<&TopicKey>,
         token: Token,
         given: Confirmation,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         let actual = self.topics.topic_of_token(token).filter(|actual| {
             self.cluster.rules.confirm_by_region()
@@ -193,7 +197,7 @@ impl State {
         topic: &TopicKey,
         id: SubscriptionId,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         let rules = self.cluster.rules;
         if rules.supports_encryption() {
             let token = Token(Identity::derived(context.nonce, context.ordinal, 0).id.0);
@@ -212,7 +216,7 @@ impl State {
         &mut self,
         outbox: &QueueKey,
         context: &mut Context<'_>,
-    ) -> Reply<ContentPlace> {
+    ) -> Reply<ContentLocation> {
         match self.catalog.find(outbox) {
             Ok(_) => self.delete_queue(outbox, context),
             Err(_) => Ok(Outcome::Done),

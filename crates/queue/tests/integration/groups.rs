@@ -74,7 +74,7 @@ impl Groups {
     ) -> Option<Delivery> {
         let sender = &self.by_number[&from];
         let delivery = sender.state.next_delivery(to, taken)?;
-        Some(delivery.map_contents(|place| sender.read(place)))
+        Some(delivery.map_contents(|location| sender.read(location)))
     }
 
     pub(crate) fn restore_from_snapshots(&mut self) {

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use zonemq_bug_injection::{Limit, limit};
 use zonemq_queue::command::{Command, Reply, Request};
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 
 use crate::batching::coalescing::Added;
 use crate::types::NodeId;
@@ -48,7 +48,7 @@ pub enum ProposeError {
     Unreadable,
 }
 
-pub(crate) type ReplySender = oneshot::Sender<Result<Reply<ContentPlace>, ProposeError>>;
+pub(crate) type ReplySender = oneshot::Sender<Result<Reply<ContentLocation>, ProposeError>>;
 /// A request that waits for the next entry.
 pub(crate) type WaitingRequest = (Box<Request>, ReplySender);
 

@@ -5,7 +5,7 @@ use openraft::impls::ProgressResponder;
 use tokio::sync::{mpsc, oneshot};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Batch, Reply, Request};
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_queue::messages::identity::Identity;
 use zonemq_world::{Random, World};
 
@@ -37,7 +37,7 @@ impl Proposer {
     pub(crate) async fn propose(
         &self,
         request: Box<Request>,
-    ) -> Result<Reply<ContentPlace>, ProposeError> {
+    ) -> Result<Reply<ContentLocation>, ProposeError> {
         let (reply, replied) = oneshot::channel();
         self.waiting
             .send((request, reply))
@@ -140,7 +140,10 @@ async fn propose(
     }
 }
 
-fn distribute(result: Result<Vec<Reply<ContentPlace>>, ProposeError>, waiting: Vec<ReplySender>) {
+fn distribute(
+    result: Result<Vec<Reply<ContentLocation>>, ProposeError>,
+    waiting: Vec<ReplySender>,
+) {
     // The receiver is gone if the caller has stopped waiting.
     match result {
         Ok(replies) => {

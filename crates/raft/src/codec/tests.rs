@@ -14,7 +14,8 @@ use zonemq_queue::cluster::rules::{Build, RulesVersion};
 use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{
-    AttributeContent, AttributeValue, Content, ContentPlace, LoggedMessage, NewMessage, SentMessage,
+    AttributeContent, AttributeValue, Content, ContentLocation, LoggedMessage, NewMessage,
+    SentMessage,
 };
 use zonemq_queue::messages::identity::Identity;
 use zonemq_queue::queues::attributes::{
@@ -114,17 +115,19 @@ fn log_entry_encoding_is_stable() {
     assert_eq!(payload.0, expected.concat());
     let (read, logged) = entry::decode_batch(&payload, 9).unwrap();
     assert_eq!(read, batch());
-    let place = ContentPlace {
+    let location = ContentLocation {
         index: 9,
         offset: 43,
         length: 28,
     };
     let message = LoggedMessage {
         identity: identity(5),
-        content: place,
+        content: location,
     };
     assert_eq!(logged, [message]);
-    assert!(entry::is_content(&entry::slice(&payload, place).unwrap()));
+    assert!(entry::is_content(
+        &entry::slice(&payload, location).unwrap()
+    ));
 }
 
 #[test]
@@ -139,12 +142,12 @@ fn batches_without_identities_can_be_read() {
     let payload = Payload(written.concat().into());
     let (read, logged) = entry::decode_batch(&payload, 9).unwrap();
     assert_eq!(read, batch());
-    let place = ContentPlace {
+    let location = ContentLocation {
         index: 9,
         offset: 25,
         length: 28,
     };
-    assert_eq!(logged, batch().logged_at([place]));
+    assert_eq!(logged, batch().logged_at([location]));
     let seen = EntrySummary::of(&LogEntry {
         log_id: LogId::new_term_index(1, 9),
         payload: EntryPayload::Normal(payload),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::{sleep, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_wal::{GroupId, Part, Record, Wal};
 
 use crate::codec;
@@ -26,10 +26,10 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 const DELETIONS_LOOKED_FOR: u32 = 10;
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 /// The most bodies that one request asks for.
-const PLACES_IN_A_QUESTION: usize = 256;
+const LOCATIONS_PER_REQUEST: usize = 256;
 
 /// Asks a peer for message bodies by their location.
-pub(crate) type ContentsRequest = Vec<ContentPlace>;
+pub(crate) type ContentsRequest = Vec<ContentLocation>;
 /// The bodies in the same order; `None` if the peer cannot read one either.
 pub(crate) type ContentsReply = Vec<Option<Bytes>>;
 
@@ -46,74 +46,74 @@ pub(crate) struct ContentRepair {
 
 impl ContentRepair {
     /// Whether any message uses the body at this location. Scans all messages, so it is for the case of damage only.
-    pub(crate) fn is_wanted(&self, place: ContentPlace) -> bool {
-        self.wanted_of(place.index).contains(&place)
+    pub(crate) fn is_wanted(&self, location: ContentLocation) -> bool {
+        self.wanted_of(location.index).contains(&location)
     }
 
-    fn wanted_of(&self, index: u64) -> Vec<ContentPlace> {
+    fn wanted_of(&self, index: u64) -> Vec<ContentLocation> {
         let applied = self.applied.read().unwrap_or_else(PoisonError::into_inner);
-        let places = applied.state.content_places();
-        entry::in_log_order(places.filter(|place| place.index == index))
+        let locations = applied.state.content_locations();
+        entry::in_log_order(locations.filter(|location| location.index == index))
     }
 
     /// Fetches a message body from the peers. When this returns, all bodies of the same entry that were found are
     /// durable here again. Entries that are not purged yet are an exception: their bodies are restored after the purge.
-    pub(crate) async fn restore(&self, place: ContentPlace) -> Option<Bytes> {
-        let places = self.wanted_of(place.index);
-        let mut contents = Vec::with_capacity(places.len());
-        for read in self.log.contents(&places).await {
+    pub(crate) async fn restore(&self, location: ContentLocation) -> Option<Bytes> {
+        let locations = self.wanted_of(location.index);
+        let mut contents = Vec::with_capacity(locations.len());
+        for read in self.log.contents(&locations).await {
             contents.push(read.ok().filter(|bytes| entry::is_content(bytes)));
         }
         for node in self.membership.others() {
-            let missing: Vec<usize> = (0..places.len())
+            let missing: Vec<usize> = (0..locations.len())
                 .filter(|at| contents[*at].is_none())
                 .collect();
             if missing.is_empty() {
                 break;
             }
-            for asked in missing.chunks(PLACES_IN_A_QUESTION) {
-                let question = asked.iter().map(|at| places[*at]).collect();
+            for asked in missing.chunks(LOCATIONS_PER_REQUEST) {
+                let question = asked.iter().map(|at| locations[*at]).collect();
                 let reply = self.ask(node, question).await.unwrap_or_default();
                 for (at, content) in asked.iter().zip(reply) {
                     contents[*at] = content.filter(|bytes| entry::is_content(bytes));
                 }
             }
         }
-        let at = places.iter().position(|known| *known == place)?;
+        let at = locations.iter().position(|known| *known == location)?;
         let wanted = contents[at].clone();
-        if self.log.purged_index() >= Some(place.index) {
-            self.keep(place.index, &places, contents).await;
+        if self.log.purged_index() >= Some(location.index) {
+            self.keep(location.index, &locations, contents).await;
         }
         wanted
     }
 
     /// The bodies that are missing completely, for example because the entries that held them were damaged and a
     /// snapshot covers those.
-    pub(crate) fn missing(&self) -> Vec<ContentPlace> {
+    pub(crate) fn missing(&self) -> Vec<ContentLocation> {
         // A clone is cheap, and does not block the state machine: pages of messages are copied on write.
         let state = applied::read(&self.applied, Clone::clone);
-        with_segments(&self.wal, self.group, state.content_places())
-            .filter_map(|(place, segment)| segment.is_none().then_some(place))
+        with_segments(&self.wal, self.group, state.content_locations())
+            .filter_map(|(location, segment)| segment.is_none().then_some(location))
             .collect()
     }
 
     /// Restores those bodies that are still needed. Returns the number of entries that lacked something.
-    pub(crate) async fn restore_missing(&self, mut missing: Vec<ContentPlace>) -> usize {
+    pub(crate) async fn restore_missing(&self, mut missing: Vec<ContentLocation>) -> usize {
         missing.sort_unstable();
-        missing.dedup_by_key(|place| place.index);
+        missing.dedup_by_key(|location| location.index);
         let (mut fetched, mut not_found) = (0, Vec::new());
-        for place in missing {
-            if self.is_wanted(place) {
-                tracing::debug!(?place, "fetching the content of a message");
-                match self.restore(place).await {
+        for location in missing {
+            if self.is_wanted(location) {
+                tracing::debug!(?location, "fetching the content of a message");
+                match self.restore(location).await {
                     Some(_) => fetched += 1,
-                    None => not_found.push(place),
+                    None => not_found.push(location),
                 }
             }
         }
         // A node that was away or out of space may not have applied yet that these messages were deleted.
         for _ in 0..DELETIONS_LOOKED_FOR {
-            not_found.retain(|place| self.is_wanted(*place));
+            not_found.retain(|location| self.is_wanted(*location));
             if not_found.is_empty() {
                 break;
             }
@@ -134,8 +134,8 @@ impl ContentRepair {
         fetched + not_found.len()
     }
 
-    async fn ask(&self, node: NodeId, places: ContentsRequest) -> Option<ContentsReply> {
-        let question = codec::encode(&places).into();
+    async fn ask(&self, node: NodeId, locations: ContentsRequest) -> Option<ContentsReply> {
+        let question = codec::encode(&locations).into();
         let call = self
             .peers
             .call(node, Service::Contents, self.group, question);
@@ -145,10 +145,10 @@ impl ContentRepair {
 
     /// Writes the bodies of an entry again. The new record replaces everything that this node has of the entry, so it
     /// is not written while a body that cannot be read now may be readable later.
-    async fn keep(&self, index: u64, places: &[ContentPlace], contents: Vec<Option<Bytes>>) {
+    async fn keep(&self, index: u64, locations: &[ContentLocation], contents: Vec<Option<Bytes>>) {
         let is_lacking = |at: &usize| contents[*at].is_none();
-        let lacking = (0..places.len()).filter(is_lacking);
-        let lacking: Vec<ContentPlace> = lacking.map(|at| places[at]).collect();
+        let lacking = (0..locations.len()).filter(is_lacking);
+        let lacking: Vec<ContentLocation> = lacking.map(|at| locations[at]).collect();
         if !lacking.is_empty() {
             tracing::debug!(index, "no reachable node has the whole entry");
         }
@@ -156,9 +156,9 @@ impl ContentRepair {
         if lacking_here.any(|(_, segment)| segment.is_some()) {
             return;
         }
-        let found = places.iter().zip(contents);
-        let parts = found.filter_map(|(place, bytes)| {
-            let (offset, bytes) = (place.offset, bytes?);
+        let found = locations.iter().zip(contents);
+        let parts = found.filter_map(|(location, bytes)| {
+            let (offset, bytes) = (location.offset, bytes?);
             Some(Part { offset, bytes })
         });
         let parts = parts.collect();

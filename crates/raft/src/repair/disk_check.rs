@@ -64,13 +64,14 @@ impl Group {
     }
 
     async fn check_contents(&self, found: &mut DiskCheck) {
-        let places = self.read(|state| entry::in_log_order(state.content_places()));
-        let read = self.repair().log.contents_on_disk(&places).await;
-        for (place, read) in places.iter().zip(read) {
+        let locations = self.read(|state| entry::in_log_order(state.content_locations()));
+        let read = self.repair().log.contents_on_disk(&locations).await;
+        for (location, read) in locations.iter().zip(read) {
             let problem = match entry::whole_content(read) {
                 Ok(bytes) => {
                     found.contents += 1;
-                    let (index, offset) = (place.index.to_le_bytes(), place.offset.to_le_bytes());
+                    let (index, offset) =
+                        (location.index.to_le_bytes(), location.offset.to_le_bytes());
                     for part in [&index[..], &offset, &bytes] {
                         found.contents_hash = crc32c::crc32c_append(found.contents_hash, part);
                     }
@@ -78,7 +79,7 @@ impl Group {
                 }
                 Err(problem) => problem,
             };
-            let (index, offset) = (place.index, place.offset);
+            let (index, offset) = (location.index, location.offset);
             found
                 .problems
                 .push(format!("content at {offset} of entry {index}: {problem}"));

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::sleep;
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_wal::{SegmentId, Wal};
 
 use crate::background::{Pace, Worker};
@@ -154,32 +154,35 @@ impl Scrub {
         let mut segments: Vec<SegmentId> = sealed.iter().map(|segment| segment.id).collect();
         segments.push(self.wal.current_segment());
         for segments in segments.chunks(SEGMENTS_AT_A_TIME) {
-            for places in whole_entries(&self.places_in(segments), READ_BYTES) {
-                self.check(places).await;
+            for locations in whole_entries(&self.locations_in(segments), READ_BYTES) {
+                self.check(locations).await;
                 self.pace.pause(PAUSE).await;
             }
         }
     }
 
     /// The locations of the message bodies in these segments, in order.
-    fn places_in(&self, segments: &[SegmentId]) -> Vec<ContentPlace> {
+    fn locations_in(&self, segments: &[SegmentId]) -> Vec<ContentLocation> {
         // A clone is cheap, and does not block the state machine: pages of messages are copied on write.
         let state = applied::read(&self.repair.applied, Clone::clone);
-        let places = with_segments(&self.wal, self.repair.group, state.content_places());
+        let locations = with_segments(&self.wal, self.repair.group, state.content_locations());
         let is_there =
             |segment: Option<SegmentId>| segment.is_some_and(|segment| segments.contains(&segment));
         entry::in_log_order(
-            places.filter_map(|(place, segment)| is_there(segment).then_some(place)),
+            locations.filter_map(|(location, segment)| is_there(segment).then_some(location)),
         )
     }
 
-    async fn check(&self, places: &[ContentPlace]) {
-        for (place, read) in places.iter().zip(self.log.contents_on_disk(places).await) {
+    async fn check(&self, locations: &[ContentLocation]) {
+        for (location, read) in locations
+            .iter()
+            .zip(self.log.contents_on_disk(locations).await)
+        {
             let is_whole = read.is_ok_and(|bytes| entry::is_content(&bytes));
-            if !is_whole && self.repair.is_wanted(*place) {
-                tracing::error!(?place, "the content of a message is damaged");
+            if !is_whole && self.repair.is_wanted(*location) {
+                tracing::error!(?location, "the content of a message is damaged");
                 self.count_damage();
-                self.repair.restore(*place).await;
+                self.repair.restore(*location).await;
             }
         }
     }

@@ -101,8 +101,8 @@ impl GroupService {
                 self.appended(&result.map_err(refusal)?)
             }
             Service::Contents => {
-                let places: ContentsRequest = codec::decode(&message).map_err(refusal)?;
-                codec::encode(&self.contents(&places).await)
+                let locations: ContentsRequest = codec::decode(&message).map_err(refusal)?;
+                codec::encode(&self.contents(&locations).await)
             }
             Service::Acknowledged => {
                 let peers = &self.voter.peers;
@@ -155,8 +155,8 @@ impl GroupService {
     }
 
     /// Returns those message bodies that are intact here.
-    async fn contents(&self, places: &ContentsRequest) -> ContentsReply {
-        let contents = self.log.contents(places).await;
+    async fn contents(&self, locations: &ContentsRequest) -> ContentsReply {
+        let contents = self.log.contents(locations).await;
         let is_whole = |bytes: &Bytes| entry::is_content(bytes);
         contents
             .into_iter()

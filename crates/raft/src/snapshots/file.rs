@@ -15,7 +15,7 @@ use openraft::type_config::alias::SnapshotOf;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_queue::state::snapshot::{SnapshotAssembly, SnapshotChunk};
 use zonemq_wal::Progress;
@@ -66,9 +66,9 @@ pub(crate) enum Frame {
 
 impl Frame {
     /// The locations of the bodies of the messages in this frame.
-    pub(crate) fn content_places(&self) -> Vec<ContentPlace> {
+    pub(crate) fn content_locations(&self) -> Vec<ContentLocation> {
         match self {
-            Frame::Piece(piece) => piece.content_places().collect(),
+            Frame::Piece(piece) => piece.content_locations().collect(),
             Frame::Begin { .. } | Frame::End => Vec::new(),
         }
     }

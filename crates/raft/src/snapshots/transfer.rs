@@ -9,7 +9,7 @@ use openraft::raft::SnapshotResponse;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, MutexGuard, watch};
 use tokio::time::timeout;
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_wal::{GroupId, Part, Wal};
 
 use crate::background::Pace;
@@ -153,7 +153,7 @@ pub(crate) struct Parts {
     resume: Resume,
     offset: u64,
     /// The locations of the missing message bodies: collected while the frames are read, then sorted once.
-    places: Vec<ContentPlace>,
+    locations: Vec<ContentLocation>,
     /// The size of these bodies.
     missing_bytes: u64,
     step: Step,
@@ -162,7 +162,7 @@ pub(crate) struct Parts {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
     Frames,
-    /// The next position in `places`.
+    /// The next position in `locations`.
     Contents(usize),
     End,
 }
@@ -174,7 +174,7 @@ impl Parts {
             log,
             resume,
             offset: FILE_HEADER_BYTES,
-            places: Vec::new(),
+            locations: Vec::new(),
             missing_bytes: 0,
             step: Step::Frames,
         }
@@ -190,19 +190,21 @@ impl Parts {
         while self.step == Step::Frames {
             let offset = self.offset;
             let Some(bytes) = self.snapshot_file.frame(offset).await? else {
-                self.places.sort_unstable();
-                self.places.dedup();
+                self.locations.sort_unstable();
+                self.locations.dedup();
                 self.step = Step::Contents(0);
                 break;
             };
             let frame = file::decode_frame(&bytes, offset)?;
             let through = self.resume.contents_through;
-            let is_missing = |place: &ContentPlace| Some(place.index) > through;
-            let missing = frame.content_places().into_iter().filter(is_missing);
-            let before = self.places.len();
-            self.places.extend(missing);
-            let added = self.places[before..].iter();
-            self.missing_bytes += added.map(|place| u64::from(place.length)).sum::<u64>();
+            let is_missing = |location: &ContentLocation| Some(location.index) > through;
+            let missing = frame.content_locations().into_iter().filter(is_missing);
+            let before = self.locations.len();
+            self.locations.extend(missing);
+            let added = self.locations[before..].iter();
+            self.missing_bytes += added
+                .map(|location| u64::from(location.length))
+                .sum::<u64>();
             self.offset += bytes.len() as u64;
             if offset >= self.resume.offset {
                 let message = SnapshotMessage::Frame(bytes.into());
@@ -212,29 +214,29 @@ impl Parts {
         let Step::Contents(from) = self.step else {
             return Ok(None);
         };
-        let Some(places) = whole_entries(&self.places[from..], MESSAGE_BYTES).next() else {
+        let Some(locations) = whole_entries(&self.locations[from..], MESSAGE_BYTES).next() else {
             self.step = Step::End;
             return Ok(Some(codec::encode(&SnapshotMessage::End)));
         };
-        self.step = Step::Contents(from + places.len());
-        let contents = read_contents(&self.log, places).await;
+        self.step = Step::Contents(from + locations.len());
+        let contents = read_contents(&self.log, locations).await;
         Ok(Some(codec::encode(&SnapshotMessage::Contents(contents))))
     }
 }
 
 /// Returns the bodies that can be read. The others were deleted since the snapshot, or are damaged: the receiver then
 /// asks all nodes for them.
-async fn read_contents(log: &LogStore, places: &[ContentPlace]) -> Vec<EntryContents> {
+async fn read_contents(log: &LogStore, locations: &[ContentLocation]) -> Vec<EntryContents> {
     let mut entries: Vec<EntryContents> = Vec::new();
-    for (place, read) in places.iter().zip(log.contents(places).await) {
+    for (location, read) in locations.iter().zip(log.contents(locations).await) {
         let Some(bytes) = read.ok().filter(|bytes| entry::is_content(bytes)) else {
             continue;
         };
-        let part = (place.offset, bytes);
+        let part = (location.offset, bytes);
         match entries.last_mut() {
-            Some(entry) if entry.index == place.index => entry.parts.push(part),
+            Some(entry) if entry.index == location.index => entry.parts.push(part),
             _ => entries.push(EntryContents {
-                index: place.index,
+                index: location.index,
                 parts: vec![part],
             }),
         }

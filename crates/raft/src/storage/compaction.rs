@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, LiveData, Part, SealedSegment, SegmentId, Wal};
 
@@ -94,12 +94,12 @@ impl Work {
         let before = self.wal.current_segment();
         let mut bytes: BTreeMap<SegmentId, u64> = BTreeMap::new();
         let mut missing = Vec::new();
-        for (place, segment) in
-            with_segments(&self.wal, self.group, state.distinct_content_places())
+        for (location, segment) in
+            with_segments(&self.wal, self.group, state.distinct_content_locations())
         {
             match segment {
-                Some(segment) => *bytes.entry(segment).or_default() += u64::from(place.length),
-                None => missing.push(place),
+                Some(segment) => *bytes.entry(segment).or_default() += u64::from(location.length),
+                None => missing.push(location),
             }
         }
         let live = LiveData {
@@ -118,20 +118,20 @@ impl Work {
         let purged = self.log.purged_index();
         let sealed = self.wal.sealed_segments(self.group);
         let sparse = sealed.iter().filter(|it| is_sparse(it, &live, purged));
-        let mut sparse: BTreeMap<SegmentId, Vec<ContentPlace>> =
+        let mut sparse: BTreeMap<SegmentId, Vec<ContentLocation>> =
             sparse.map(|segment| (segment.id, Vec::new())).collect();
         if sparse.is_empty() {
             return;
         }
-        for (place, segment) in with_segments(&self.wal, self.group, state.content_places()) {
+        for (location, segment) in with_segments(&self.wal, self.group, state.content_locations()) {
             if let Some(segment) = segment
-                && let Some(places) = sparse.get_mut(&segment)
+                && let Some(locations) = sparse.get_mut(&segment)
             {
-                places.push(place);
+                locations.push(location);
             }
         }
-        for (segment, places) in sparse {
-            if self.copy(&entry::in_log_order(places.into_iter())).await {
+        for (segment, locations) in sparse {
+            if self.copy(&entry::in_log_order(locations.into_iter())).await {
                 live.bytes.remove(&segment);
                 self.wal.retire(self.group, live.clone());
             }
@@ -139,23 +139,23 @@ impl Work {
     }
 
     /// Copies these message bodies. Returns whether all of them could be copied.
-    async fn copy(&self, places: &[ContentPlace]) -> bool {
+    async fn copy(&self, locations: &[ContentLocation]) -> bool {
         let mut is_whole = true;
-        for places in whole_entries(places, COPY_BYTES) {
-            let mut found = Vec::with_capacity(places.len());
-            for (place, read) in places.iter().zip(self.log.contents(places).await) {
+        for locations in whole_entries(locations, COPY_BYTES) {
+            let mut found = Vec::with_capacity(locations.len());
+            for (location, read) in locations.iter().zip(self.log.contents(locations).await) {
                 let read = read.ok().filter(|bytes| entry::is_content(bytes));
                 let bytes = match read {
                     Some(bytes) => Some(bytes),
-                    None => self.repair.restore(*place).await,
+                    None => self.repair.restore(*location).await,
                 };
                 found.push(match bytes {
                     Some(bytes) => ReadBody::Content(bytes),
-                    None if self.repair.is_wanted(*place) => ReadBody::Unreadable,
+                    None if self.repair.is_wanted(*location) => ReadBody::Unreadable,
                     None => ReadBody::Deleted,
                 });
             }
-            let (kept, is_all) = to_rewrite(places, found);
+            let (kept, is_all) = to_rewrite(locations, found);
             is_whole &= is_all;
             is_whole &= append_retained(&self.wal, self.group, kept).await;
             self.pace.pause(COPY_PAUSE).await;
@@ -187,11 +187,14 @@ enum ReadBody {
 
 /// Groups the bodies by entry, and tells whether all could be read. The copy replaces the whole entry, so an entry with
 /// an unreadable body stays where it is: it may be readable later.
-fn to_rewrite(places: &[ContentPlace], found: Vec<ReadBody>) -> (Vec<(u64, Vec<Part>)>, bool) {
+fn to_rewrite(
+    locations: &[ContentLocation],
+    found: Vec<ReadBody>,
+) -> (Vec<(u64, Vec<Part>)>, bool) {
     let mut kept: Vec<(u64, Vec<Part>)> = Vec::new();
     let mut lacking = BTreeSet::new();
-    for (place, found) in places.iter().zip(found) {
-        let (index, offset) = (place.index, place.offset);
+    for (location, found) in locations.iter().zip(found) {
+        let (index, offset) = (location.index, location.offset);
         match found {
             ReadBody::Content(bytes) => {
                 let part = Part { offset, bytes };
@@ -211,19 +214,19 @@ fn to_rewrite(places: &[ContentPlace], found: Vec<ReadBody>) -> (Vec<(u64, Vec<P
 /// Splits sorted locations into chunks of about this size, never within an entry, because a copy replaces the whole
 /// entry.
 pub(crate) fn whole_entries(
-    places: &[ContentPlace],
+    locations: &[ContentLocation],
     bytes: usize,
-) -> impl Iterator<Item = &[ContentPlace]> {
-    let mut rest = places;
+) -> impl Iterator<Item = &[ContentLocation]> {
+    let mut rest = locations;
     std::iter::from_fn(move || {
         let mut sum = 0;
         let mut last_index = None;
         let end = rest
             .iter()
-            .position(|place| {
-                let is_full = sum >= bytes && last_index != Some(place.index);
-                sum += place.length as usize;
-                last_index = Some(place.index);
+            .position(|location| {
+                let is_full = sum >= bytes && last_index != Some(location.index);
+                sum += location.length as usize;
+                last_index = Some(location.index);
                 is_full
             })
             .unwrap_or(rest.len());
@@ -237,8 +240,8 @@ pub(crate) fn whole_entries(
 mod tests {
     use super::*;
 
-    fn place(index: u64, offset: u32) -> ContentPlace {
-        ContentPlace {
+    fn location(index: u64, offset: u32) -> ContentLocation {
+        ContentLocation {
             index,
             offset,
             length: 10,
@@ -247,7 +250,12 @@ mod tests {
 
     #[test]
     fn entries_with_unreadable_bodies_are_not_copied() {
-        let places = [place(1, 0), place(1, 10), place(2, 0), place(2, 10)];
+        let locations = [
+            location(1, 0),
+            location(1, 10),
+            location(2, 0),
+            location(2, 10),
+        ];
         let content = ReadBody::Content(Bytes::from_static(b"content"));
         let part = |offset| Part {
             offset,
@@ -260,7 +268,7 @@ mod tests {
             content.clone(),
         ];
         let second = (2, vec![part(0), part(10)]);
-        assert_eq!(to_rewrite(&places, unreadable), (vec![second], false));
+        assert_eq!(to_rewrite(&locations, unreadable), (vec![second], false));
         let deleted = vec![
             content.clone(),
             ReadBody::Deleted,
@@ -268,7 +276,7 @@ mod tests {
             content,
         ];
         let of_both = vec![(1, vec![part(0)]), (2, vec![part(10)])];
-        assert_eq!(to_rewrite(&places, deleted), (of_both, true));
+        assert_eq!(to_rewrite(&locations, deleted), (of_both, true));
     }
 
     #[test]
@@ -294,16 +302,16 @@ mod tests {
 
     #[test]
     fn entries_are_never_split() {
-        let places = [
-            place(1, 0),
-            place(1, 10),
-            place(1, 20),
-            place(2, 0),
-            place(3, 0),
+        let locations = [
+            location(1, 0),
+            location(1, 10),
+            location(1, 20),
+            location(2, 0),
+            location(3, 0),
         ];
-        let cut: Vec<_> = whole_entries(&places, 15).map(<[_]>::len).collect();
+        let cut: Vec<_> = whole_entries(&locations, 15).map(<[_]>::len).collect();
         assert_eq!(cut, [3, 2]);
-        let cut: Vec<_> = whole_entries(&places, 10).map(<[_]>::len).collect();
+        let cut: Vec<_> = whole_entries(&locations, 10).map(<[_]>::len).collect();
         assert_eq!(cut, [3, 1, 1]);
         assert_eq!(whole_entries(&[], 10).count(), 0);
     }

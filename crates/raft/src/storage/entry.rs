@@ -21,7 +21,9 @@ use zonemq_queue::channels::Delivery;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Batch, Command, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, TopicKey};
-use zonemq_queue::message::{Content, ContentPlace, LoggedMessage, MessageAttributes, NewMessage};
+use zonemq_queue::message::{
+    Content, ContentLocation, LoggedMessage, MessageAttributes, NewMessage,
+};
 use zonemq_queue::messages::identity::Identity;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::{Part, Publication};
@@ -299,18 +301,18 @@ pub(crate) fn decode_batch(
     let (head, mut offset) = decode_head(payload)?;
     let mut logged = Vec::with_capacity(head.requests.len());
     let mut read = |identity, message: MessageHead| {
-        let place = ContentPlace {
+        let location = ContentLocation {
             index,
             // An entry is smaller than 4 GiB.
             offset: u32::try_from(offset).map_err(|_| EntryError::Short)?,
             length: message.content_bytes,
         };
         offset += message.content_bytes as usize;
-        let content = payload.0.get(place.offset as usize..offset);
+        let content = payload.0.get(location.offset as usize..offset);
         let content = content.ok_or(EntryError::Short)?;
         logged.push(LoggedMessage {
             identity,
-            content: place,
+            content: location,
         });
         Ok::<_, EntryError>(NewMessage {
             content: decode_trusted_content(content, &payload.0)?,
@@ -383,9 +385,9 @@ fn read_all(
 }
 
 /// Returns a content of an entry that is in memory.
-pub(crate) fn slice(payload: &Payload, place: ContentPlace) -> Option<Bytes> {
-    let start = place.offset as usize;
-    let end = start.checked_add(place.length as usize)?;
+pub(crate) fn slice(payload: &Payload, location: ContentLocation) -> Option<Bytes> {
+    let start = location.offset as usize;
+    let end = start.checked_add(location.length as usize)?;
     (end <= payload.0.len()).then(|| payload.0.slice(start..end))
 }
 
@@ -407,20 +409,22 @@ pub(crate) fn whole_content(read: Result<Bytes, ReadError>) -> Result<Bytes, Str
 }
 
 /// Converts the location of a content for the log.
-pub(crate) fn part_at(place: ContentPlace) -> PartLocation {
+pub(crate) fn part_at(location: ContentLocation) -> PartLocation {
     PartLocation {
-        index: place.index,
-        offset: place.offset,
-        length: place.length,
+        index: location.index,
+        offset: location.offset,
+        length: location.length,
     }
 }
 
 /// Sorts locations in the order of the log, without duplicates.
-pub(crate) fn in_log_order(places: impl Iterator<Item = ContentPlace>) -> Vec<ContentPlace> {
-    let mut places: Vec<ContentPlace> = places.collect();
-    places.sort_unstable();
-    places.dedup();
-    places
+pub(crate) fn in_log_order(
+    locations: impl Iterator<Item = ContentLocation>,
+) -> Vec<ContentLocation> {
+    let mut locations: Vec<ContentLocation> = locations.collect();
+    locations.sort_unstable();
+    locations.dedup();
+    locations
 }
 
 /// A [`Content`] that borrows its body: the same fields in the same order.

@@ -18,7 +18,7 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_recording::{EntryCommand, EventKind, Recorder};
 use zonemq_wal::{EntryId, GroupId, ReadError, Record, RecoveredGroup, Wal, WalFailed};
 
@@ -188,19 +188,22 @@ impl LogStore {
     }
 
     /// Reads encoded contents by location, in the same order. The caller has to check their checksums.
-    pub(crate) async fn contents(&self, places: &[ContentPlace]) -> Vec<Result<Bytes, ReadError>> {
+    pub(crate) async fn contents(
+        &self,
+        locations: &[ContentLocation],
+    ) -> Vec<Result<Bytes, ReadError>> {
         let mut contents: Vec<Option<Result<Bytes, ReadError>>> = {
             let log = self.locked();
-            let in_memory = |place: &ContentPlace| match &log.get(place.index)?.payload {
-                EntryPayload::Normal(payload) => entry::slice(payload, *place).map(Ok),
+            let in_memory = |location: &ContentLocation| match &log.get(location.index)?.payload {
+                EntryPayload::Normal(payload) => entry::slice(payload, *location).map(Ok),
                 EntryPayload::Blank | EntryPayload::Membership(_) => None,
             };
-            places.iter().map(in_memory).collect()
+            locations.iter().map(in_memory).collect()
         };
-        self.add_cached(places, &mut contents);
-        let on_disk = places.iter().zip(&contents);
+        self.add_cached(locations, &mut contents);
+        let on_disk = locations.iter().zip(&contents);
         let on_disk = on_disk.filter(|(_, found)| found.is_none());
-        let on_disk: Vec<ContentPlace> = on_disk.map(|(place, _)| *place).collect();
+        let on_disk: Vec<ContentLocation> = on_disk.map(|(location, _)| *location).collect();
         let mut read = self.contents_on_disk(&on_disk).await.into_iter();
         for content in &mut contents {
             if content.is_none() {
@@ -213,20 +216,20 @@ impl LogStore {
     /// Adds contents that are in the page cache. Reading them here takes less time than waking a thread.
     fn add_cached(
         &self,
-        places: &[ContentPlace],
+        locations: &[ContentLocation],
         contents: &mut [Option<Result<Bytes, ReadError>>],
     ) {
-        let missing = places
+        let missing = locations
             .iter()
             .zip(contents)
             .filter(|(_, found)| found.is_none());
         let mut bytes = 0;
-        for (place, content) in missing {
-            bytes += place.length as usize;
+        for (location, content) in missing {
+            bytes += location.length as usize;
             if bytes > READ_IN_PLACE_BYTES {
                 return;
             }
-            let read = self.wal.read_cached(self.group, entry::part_at(*place));
+            let read = self.wal.read_cached(self.group, entry::part_at(*location));
             *content = read.map(Ok);
         }
     }
@@ -234,14 +237,14 @@ impl LogStore {
     /// Reads encoded contents from the disk, even if they are in memory.
     pub(crate) async fn contents_on_disk(
         &self,
-        places: &[ContentPlace],
+        locations: &[ContentLocation],
     ) -> Vec<Result<Bytes, ReadError>> {
-        if places.is_empty() {
+        if locations.is_empty() {
             return Vec::new();
         }
-        let parts = places.iter().copied().map(entry::part_at);
+        let parts = locations.iter().copied().map(entry::part_at);
         let read = self.wal.read_parts(self.group, parts.collect()).await;
-        read.unwrap_or_else(|_| vec![Err(ReadError::Closed); places.len()])
+        read.unwrap_or_else(|_| vec![Err(ReadError::Closed); locations.len()])
     }
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use zonemq_queue::command::Reply;
-use zonemq_queue::message::{Content, ContentPlace};
+use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_wal::ReadError;
 
 use crate::repair::content_repair::ContentRepair;
@@ -23,40 +23,43 @@ pub(crate) struct MessageBodies {
 
 impl MessageBodies {
     /// Adds the message bodies to a reply.
-    pub(crate) async fn fill(&self, reply: Reply<ContentPlace>) -> Result<Reply, Unreadable> {
+    pub(crate) async fn fill(&self, reply: Reply<ContentLocation>) -> Result<Reply, Unreadable> {
         let outcome = match reply {
             Ok(outcome) => outcome,
             Err(refused) => return Ok(Err(refused)),
         };
-        let places = outcome.content_places();
-        if places.is_empty() {
+        let locations = outcome.content_locations();
+        if locations.is_empty() {
             return Ok(Ok(outcome.with_contents(Vec::new())));
         }
         // Boxed, so that the future of a send is not as large as that of a receive.
-        let contents = Box::pin(self.read(places)).await?;
+        let contents = Box::pin(self.read(locations)).await?;
         Ok(Ok(outcome.with_contents(contents)))
     }
 
-    async fn read(&self, places: Vec<ContentPlace>) -> Result<Vec<Option<Content>>, Unreadable> {
-        let read = self.log.contents(&places).await;
-        let mut contents = Vec::with_capacity(places.len());
-        for (place, read) in places.into_iter().zip(read) {
+    async fn read(
+        &self,
+        locations: Vec<ContentLocation>,
+    ) -> Result<Vec<Option<Content>>, Unreadable> {
+        let read = self.log.contents(&locations).await;
+        let mut contents = Vec::with_capacity(locations.len());
+        for (location, read) in locations.into_iter().zip(read) {
             contents.push(match decoded(read) {
                 Ok(content) => Some(content),
-                Err(problem) => self.restore(place, &problem).await?,
+                Err(problem) => self.restore(location, &problem).await?,
             });
         }
         Ok(contents)
     }
 
     /// `None` for each body that was deleted, or that no node can deliver now.
-    pub(crate) async fn readable(&self, places: &[ContentPlace]) -> Vec<Option<Content>> {
-        let read = self.log.contents(places).await;
-        let mut contents = Vec::with_capacity(places.len());
-        for (place, read) in places.iter().zip(read) {
+    pub(crate) async fn readable(&self, locations: &[ContentLocation]) -> Vec<Option<Content>> {
+        let read = self.log.contents(locations).await;
+        let mut contents = Vec::with_capacity(locations.len());
+        for (location, read) in locations.iter().zip(read) {
             contents.push(match decoded(read) {
                 Ok(content) => Some(content),
-                Err(problem) => self.restore(*place, &problem).await.unwrap_or(None),
+                Err(problem) => self.restore(*location, &problem).await.unwrap_or(None),
             });
         }
         contents
@@ -66,14 +69,18 @@ impl MessageBodies {
     /// repeated.
     async fn restore(
         &self,
-        place: ContentPlace,
+        location: ContentLocation,
         problem: &str,
     ) -> Result<Option<Content>, Unreadable> {
-        if !self.repair.is_wanted(place) {
+        if !self.repair.is_wanted(location) {
             return Ok(None);
         }
-        tracing::error!(?place, problem, "the content of a message cannot be read");
-        let bytes = self.repair.restore(place).await.ok_or(Unreadable)?;
+        tracing::error!(
+            ?location,
+            problem,
+            "the content of a message cannot be read"
+        );
+        let bytes = self.repair.restore(location).await.ok_or(Unreadable)?;
         Ok(Some(entry::decode_content(&bytes).map_err(|_| Unreadable)?))
     }
 }

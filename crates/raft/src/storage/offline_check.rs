@@ -213,19 +213,19 @@ impl StoredGroup {
         applied: &AppliedState,
         progress: &Progress,
     ) {
-        let places = entry::in_log_order(applied.state.content_places());
-        let bytes = places.iter().map(|place| u64::from(place.length));
+        let locations = entry::in_log_order(applied.state.content_locations());
+        let bytes = locations.iter().map(|location| u64::from(location.length));
         self.content_bytes = bytes.sum();
         progress.add_total(self.content_bytes);
-        for of_one_entry in places.chunk_by(|one, next| one.index == next.index) {
+        for of_one_entry in locations.chunk_by(|one, next| one.index == next.index) {
             let parts: Vec<_> = of_one_entry.iter().copied().map(entry::part_at).collect();
             let read = log.read_parts(group, &parts).await;
-            for (place, read) in of_one_entry.iter().zip(read) {
-                progress.add_done(place.length.into());
+            for (location, read) in of_one_entry.iter().zip(read) {
+                progress.add_done(location.length.into());
                 if let Err(reason) = entry::whole_content(read) {
                     self.problems.push(StoredProblem::Content {
-                        index: place.index,
-                        offset: place.offset,
+                        index: location.index,
+                        offset: location.offset,
                         reason,
                     });
                 }

@@ -1,6 +1,6 @@
 //! Finds the log segment of each message body.
 
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_wal::{GroupId, SegmentId, Wal};
 
 /// Adds the segment to each location, or `None` if the log has nothing of that entry.
@@ -10,24 +10,24 @@ use zonemq_wal::{GroupId, SegmentId, Wal};
 pub(crate) fn with_segments(
     wal: &Wal,
     group: GroupId,
-    places: impl Iterator<Item = ContentPlace>,
-) -> impl Iterator<Item = (ContentPlace, Option<SegmentId>)> {
+    locations: impl Iterator<Item = ContentLocation>,
+) -> impl Iterator<Item = (ContentLocation, Option<SegmentId>)> {
     let segment_of = move |index| wal.segment_of(group, index);
-    once_for_each_entry(segment_of, places)
+    once_for_each_entry(segment_of, locations)
 }
 
 fn once_for_each_entry<S: Copy>(
     mut segment_of: impl FnMut(u64) -> S,
-    places: impl Iterator<Item = ContentPlace>,
-) -> impl Iterator<Item = (ContentPlace, S)> {
+    locations: impl Iterator<Item = ContentLocation>,
+) -> impl Iterator<Item = (ContentLocation, S)> {
     let mut last: Option<(u64, S)> = None;
-    places.map(move |place| {
+    locations.map(move |location| {
         let segment = match last {
-            Some((index, segment)) if index == place.index => segment,
-            _ => segment_of(place.index),
+            Some((index, segment)) if index == location.index => segment,
+            _ => segment_of(location.index),
         };
-        last = Some((place.index, segment));
-        (place, segment)
+        last = Some((location.index, segment));
+        (location, segment)
     })
 }
 
@@ -37,19 +37,27 @@ mod tests {
 
     #[test]
     fn adjacent_bodies_of_an_entry_need_one_lookup() {
-        let place = |index, offset| ContentPlace {
+        let location = |index, offset| ContentLocation {
             index,
             offset,
             length: 10,
         };
-        let places = [place(7, 0), place(7, 10), place(8, 0), place(7, 20)];
+        let locations = [
+            location(7, 0),
+            location(7, 10),
+            location(8, 0),
+            location(7, 20),
+        ];
         let mut asked = Vec::new();
         let segment_of = |index| {
             asked.push(index);
             index / 8
         };
-        let found: Vec<_> = once_for_each_entry(segment_of, places.into_iter()).collect();
-        assert_eq!(found, places.map(|place| (place, place.index / 8)));
+        let found: Vec<_> = once_for_each_entry(segment_of, locations.into_iter()).collect();
+        assert_eq!(
+            found,
+            locations.map(|location| (location, location.index / 8))
+        );
         assert_eq!(asked, [7, 8, 7]);
     }
 }

@@ -3,17 +3,17 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
-use crate::message::ContentPlace;
+use crate::message::ContentLocation;
 use crate::messages::identity::Identity;
 use crate::time::Millis;
 
 fn message(number: u64) -> StoredMessage {
-    let place = ContentPlace {
+    let location = ContentLocation {
         index: number,
         offset: 0,
         length: 1,
     };
-    StoredMessage::new(Millis(number), Identity::derived(1, 2, 3), place, None)
+    StoredMessage::new(Millis(number), Identity::derived(1, 2, 3), location, None)
 }
 
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@ use crate::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
 use crate::cluster::members::{Member, MemberCommand, NodeAddresses, NodeRole};
 use crate::command::{Batch, Command};
 use crate::ids::TopicKey;
-use crate::message::{Content, ContentPlace, NewMessage};
+use crate::message::{Content, ContentLocation, NewMessage};
 use crate::testing::{self, queue_key};
 use crate::time::{Millis, Seconds};
 
@@ -41,12 +41,12 @@ fn apply(state: &mut State, session: u64, commands: Vec<Command>) {
         requests: requests.collect(),
     };
     // The widest numbers there are.
-    let place = ContentPlace {
+    let location = ContentLocation {
         index: u64::MAX,
         offset: u32::MAX,
         length: u32::MAX,
     };
-    let logged = batch.logged_at(std::iter::repeat(place));
+    let logged = batch.logged_at(std::iter::repeat(location));
     let applied = state.apply(&batch, &logged);
     assert!(applied.replies.iter().all(Result::is_ok));
 }

@@ -6,7 +6,7 @@ use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, CommandError, Outcome};
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::{GroupId, QueueKey};
-use zonemq_queue::message::ContentPlace;
+use zonemq_queue::message::ContentLocation;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::state::State;
 use zonemq_queue::testing;
@@ -60,7 +60,7 @@ fn encoding_of_commands_for_queue_groups_is_stable() {
 }
 
 /// Applies a batch with these commands, which send at most one message. Returns the last outcome.
-fn apply(state: &mut State, session: u64, commands: Vec<Command>) -> Outcome<ContentPlace> {
+fn apply(state: &mut State, session: u64, commands: Vec<Command>) -> Outcome<ContentLocation> {
     let requests = (1..)
         .zip(commands)
         .map(|(sequence, command)| testing::request(session, sequence, 1, command));
@@ -69,7 +69,7 @@ fn apply(state: &mut State, session: u64, commands: Vec<Command>) -> Outcome<Con
         nonce: session.into(),
         requests: requests.collect(),
     };
-    let place = ContentPlace {
+    let place = ContentLocation {
         index: session,
         offset: 0,
         length: 4,
