@@ -130,7 +130,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncSkipped => "power-loss-of-all",
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
-        Bug::MendedNotKept => FLIPS,
+        Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => RECOVERY,
         Bug::IdleGroupKeepsTheLog => QUIET_GROUP,
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",

@@ -12,7 +12,7 @@ use crate::world::SimRandom;
 /// The ranges of small limits, with which a run can still finish.
 const SMALL: [(Limit, &str, RangeInclusive<usize>); 5] = [
     (Limit::RequestsInAnEntry, "requests in an entry", 1..=4),
-    (Limit::StepsOfUpkeep, "steps of upkeep", 5..=50),
+    (Limit::MaintenanceSteps, "steps of upkeep", 5..=50),
     (Limit::MessagesInFlight, "messages in flight", 10..=40),
     (
         Limit::DeadLettersInAReceive,

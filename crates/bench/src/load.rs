@@ -128,7 +128,7 @@ pub enum Progress {
 pub async fn run(
     options: &Options,
     stop: impl Future<Output = ()>,
-    mut tell: impl FnMut(Progress),
+    mut report: impl FnMut(Progress),
 ) -> Result<Results, BenchError> {
     options.check()?;
     let mut stop = pin!(stop);
@@ -136,8 +136,8 @@ pub async fn run(
         queues = Queues::create(options) => queues?,
         () = &mut stop => return Err(BenchError::StoppedEarly),
     };
-    let results = run_on(options, queues.targets(), stop, &mut tell).await;
-    tell(Progress::Cleaning);
+    let results = run_on(options, queues.targets(), stop, &mut report).await;
+    report(Progress::Cleaning);
     let left_behind = queues.delete().await;
     let mut results = results?;
     results.left_behind = left_behind;
@@ -148,25 +148,25 @@ async fn run_on<Stop: Future<Output = ()>>(
     options: &Options,
     queue_urls: &[String],
     mut stop: Pin<&mut Stop>,
-    tell: &mut impl FnMut(Progress),
+    report: &mut impl FnMut(Progress),
 ) -> Result<Results, BenchError> {
     let epoch = Instant::now();
     if let Some(fill) = options.workload.fill() {
-        fill_queues(options, queue_urls, epoch, fill, stop.as_mut(), tell).await?;
+        fill_queues(options, queue_urls, epoch, fill, stop.as_mut(), report).await?;
     }
     let role = |client| Role::of(options.workload, client);
-    let mut crew = Crew::gather(options, queue_urls, epoch, role)?;
+    let mut client_set = ClientSet::connect(options, queue_urls, epoch, role)?;
     tokio::select! {
-        () = crew.all_connected() => {}
+        () = client_set.all_connected() => {}
         () = &mut stop => return Err(BenchError::StoppedEarly),
     }
     let load = [std::process::id()];
     let server_cpu = processes::cpu_seconds(&options.server_pids);
     let load_cpu = processes::cpu_seconds(&load);
     let started = SystemTime::now();
-    let begun = crew.begin();
+    let begun = client_set.begin();
 
-    let mut watcher = Watcher::new(begun);
+    let mut meter = RateMeter::new(begun);
     let ended = loop {
         let elapsed = begun.elapsed();
         let Some(rest) = options.duration.checked_sub(elapsed) else {
@@ -176,8 +176,8 @@ async fn run_on<Stop: Future<Output = ()>>(
             () = tokio::time::sleep(rest.min(PROGRESS_INTERVAL)) => {}
             () = &mut stop => break Ended::Interrupted,
         }
-        let tally = crew.tally();
-        tell(watcher.look(options, &tally));
+        let tally = client_set.tally();
+        report(meter.progress(options, &tally));
         if let Workload::Receive { fill } = options.workload
             && tally.of(Operation::Delete).messages >= fill
         {
@@ -189,7 +189,7 @@ async fn run_on<Stop: Future<Output = ()>>(
     let server_cpu_seconds = used(server_cpu, &options.server_pids);
     let load_cpu_seconds = used(load_cpu, &load);
     let server_resident_bytes = processes::resident_bytes(&options.server_pids);
-    let tally = crew.dismiss();
+    let tally = client_set.dismiss();
     let took = match ended {
         // After the last message, clients only waited for others.
         Ended::Drained => tally.of(Operation::Delete).last,
@@ -214,7 +214,7 @@ async fn fill_queues<Stop: Future<Output = ()>>(
     epoch: Instant,
     fill: u64,
     mut stop: Pin<&mut Stop>,
-    tell: &mut impl FnMut(Progress),
+    report: &mut impl FnMut(Progress),
 ) -> Result<(), BenchError> {
     let queues = options.queues as u64;
     let shares = (0..queues).map(|queue| fill / queues + u64::from(queue < fill % queues));
@@ -227,15 +227,15 @@ async fn fill_queues<Stop: Future<Output = ()>>(
         ..options.clone()
     };
     let role = |client: usize| Role::Fill(shares[client % shares.len()].clone());
-    let crew = Crew::gather(&filling, queue_urls, epoch, role)?;
-    let begun = crew.begin();
+    let client_set = ClientSet::connect(&filling, queue_urls, epoch, role)?;
+    let begun = client_set.begin();
     let (mut done, mut progressed) = (0, Instant::now());
     while done < fill {
         tokio::select! {
             () = tokio::time::sleep(PROGRESS_INTERVAL) => {}
             () = &mut stop => return Err(BenchError::StoppedEarly),
         }
-        let tally = crew.tally();
+        let tally = client_set.tally();
         let now = tally.of(Operation::Send).messages;
         if now > done {
             (done, progressed) = (now, Instant::now());
@@ -246,9 +246,9 @@ async fn fill_queues<Stop: Future<Output = ()>>(
                 reason: tally.first_error.unwrap_or(silence),
             });
         }
-        tell(Progress::Filling { done, of: fill });
+        report(Progress::Filling { done, of: fill });
     }
-    crew.dismiss();
+    client_set.dismiss();
     let rest = begun.elapsed().min(MAX_REST);
     tokio::select! {
         () = tokio::time::sleep(rest) => Ok(()),
@@ -257,28 +257,28 @@ async fn fill_queues<Stop: Future<Output = ()>>(
 }
 
 /// All clients of a run and their threads. They end when this is dropped.
-struct Crew {
-    threads: Vec<CrewThread>,
+struct ClientSet {
+    threads: Vec<ClientThread>,
     connected: mpsc::Receiver<()>,
     start: watch::Sender<Option<Instant>>,
     interval: Duration,
 }
 
-struct CrewThread {
+struct ClientThread {
     tally: Arc<Mutex<Tally>>,
     /// The clients of the thread end when this is dropped.
     stop: mpsc::Sender<()>,
     handle: JoinHandle<()>,
 }
 
-impl Crew {
+impl ClientSet {
     /// Starts all threads. Clients connect and wait for the start.
-    fn gather(
+    fn connect(
         options: &Options,
         queue_urls: &[String],
         epoch: Instant,
         role: impl Fn(usize) -> Role,
-    ) -> Result<Crew, BenchError> {
+    ) -> Result<ClientSet, BenchError> {
         let (start, begun) = watch::channel(None);
         let (ready, connected) = mpsc::channel(1);
         let interval = interval_of(options.duration);
@@ -306,9 +306,9 @@ impl Crew {
                     (client, role(number))
                 })
                 .collect();
-            CrewThread::start(clients, tally)
+            ClientThread::start(clients, tally)
         });
-        Ok(Crew {
+        Ok(ClientSet {
             threads: threads.collect::<io::Result<_>>()?,
             connected,
             start,
@@ -341,7 +341,7 @@ impl Crew {
     /// Stops all clients and returns their counts. Unfinished requests do not count.
     fn dismiss(self) -> Tally {
         let tally = self.tally();
-        for CrewThread { stop, handle, .. } in self.threads {
+        for ClientThread { stop, handle, .. } in self.threads {
             drop(stop);
             // A panic of a client has been printed by then.
             let _ = handle.join();
@@ -350,8 +350,8 @@ impl Crew {
     }
 }
 
-impl CrewThread {
-    fn start(clients: Vec<(Client, Role)>, tally: Arc<Mutex<Tally>>) -> io::Result<CrewThread> {
+impl ClientThread {
+    fn start(clients: Vec<(Client, Role)>, tally: Arc<Mutex<Tally>>) -> io::Result<ClientThread> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
@@ -369,7 +369,7 @@ impl CrewThread {
         let handle = std::thread::Builder::new()
             .name("load".to_owned())
             .spawn(move || runtime.block_on(run))?;
-        Ok(CrewThread {
+        Ok(ClientThread {
             tally,
             stop,
             handle,
@@ -378,16 +378,16 @@ impl CrewThread {
 }
 
 /// Calculates current rates from the difference to the last update.
-struct Watcher {
+struct RateMeter {
     at: Instant,
     begun: Instant,
     messages: u64,
     per_second: f64,
 }
 
-impl Watcher {
-    fn new(begun: Instant) -> Watcher {
-        Watcher {
+impl RateMeter {
+    fn new(begun: Instant) -> RateMeter {
+        RateMeter {
             at: begun,
             begun,
             messages: 0,
@@ -395,7 +395,7 @@ impl Watcher {
         }
     }
 
-    fn look(&mut self, options: &Options, tally: &Tally) -> Progress {
+    fn progress(&mut self, options: &Options, tally: &Tally) -> Progress {
         /// Weight of the newest value in the displayed rate, which smooths it.
         const NEW: f64 = 0.3;
         let counted = tally.of(counted(options.workload));

@@ -71,9 +71,9 @@ fn over_time(results: &Results) -> Chart {
         let padded = counts.iter().copied().chain(std::iter::repeat(0));
         let points = padded
             .zip(0_u32..)
-            .map(|(count, place)| (f64::from(place), count))
-            .take_while(|(place, _)| *place < whole)
-            .map(|(place, count)| (place * interval, as_rate(count, interval)));
+            .map(|(count, index)| (f64::from(index), count))
+            .take_while(|(index, _)| *index < whole)
+            .map(|(index, count)| (index * interval, as_rate(count, interval)));
         lines.push(curve(name, points));
     }
     let x = Axis::linear([whole * interval]);

@@ -89,13 +89,13 @@ impl RequestBodies {
 
     /// A request that publishes the next message to a topic, whose name replaces the queue's.
     pub(crate) fn publish(&mut self, since_epoch: Duration) -> Bytes {
-        let mut out = Out(&mut self.buffer);
+        let mut out = TextBuffer(&mut self.buffer);
         out.push(format_args!(
             "Action=Publish&Version=2010-03-31&TopicArn={}&Message=",
             self.target
         ));
         self.sends.body(&mut out, since_epoch);
-        if let Some((group, id)) = self.sends.next_place() {
+        if let Some((group, id)) = self.sends.next_group_and_id() {
             out.push(format_args!(
                 "&MessageGroupId={group}&MessageDeduplicationId={id}"
             ));
@@ -137,8 +137,11 @@ impl RequestBodies {
         })
     }
 
-    fn write(&mut self, write: impl FnOnce(&mut Out<'_>, &mut Sends) -> Action) -> (Action, Bytes) {
-        let mut out = Out(&mut self.buffer);
+    fn write(
+        &mut self,
+        write: impl FnOnce(&mut TextBuffer<'_>, &mut Sends) -> Action,
+    ) -> (Action, Bytes) {
+        let mut out = TextBuffer(&mut self.buffer);
         out.push_str(&self.head);
         let action = write(&mut out, &mut self.sends);
         out.push_str("}");
@@ -148,18 +151,18 @@ impl RequestBodies {
 }
 
 impl Sends {
-    fn message(&mut self, out: &mut Out<'_>, since_epoch: Duration) {
+    fn message(&mut self, out: &mut TextBuffer<'_>, since_epoch: Duration) {
         out.push_str("\"MessageBody\":\"");
         self.body(out, since_epoch);
         out.push_str("\"");
-        if let Some((group, id)) = self.next_place() {
+        if let Some((group, id)) = self.next_group_and_id() {
             out.push(format_args!(
                 ",\"MessageGroupId\":\"{group}\",\"MessageDeduplicationId\":\"{id}\""
             ));
         }
     }
 
-    fn body(&self, out: &mut Out<'_>, since_epoch: Duration) {
+    fn body(&self, out: &mut TextBuffer<'_>, since_epoch: Duration) {
         if self.body_bytes >= STAMP_DIGITS {
             let micros = since_epoch.as_micros();
             out.push(format_args!("{micros:0STAMP_DIGITS$x}"));
@@ -170,7 +173,7 @@ impl Sends {
     }
 
     /// Group and deduplication id of the next message in a FIFO queue.
-    fn next_place(&mut self) -> Option<(String, String)> {
+    fn next_group_and_id(&mut self) -> Option<(String, String)> {
         let fifo = self.fifo.as_mut()?;
         let group = (fifo.first_group + fifo.sent) % fifo.groups;
         let id = format!("{}-{}", fifo.prefix, fifo.sent);
@@ -186,9 +189,9 @@ pub(crate) fn sent_at(body: &str) -> Option<Duration> {
 }
 
 /// A text buffer. Writing to it cannot fail.
-struct Out<'b>(&'b mut BytesMut);
+struct TextBuffer<'b>(&'b mut BytesMut);
 
-impl Out<'_> {
+impl TextBuffer<'_> {
     fn push_str(&mut self, text: &str) {
         self.0.extend_from_slice(text.as_bytes());
     }

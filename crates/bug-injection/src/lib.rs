@@ -56,7 +56,7 @@ bugs! {
     /// Damage in the middle of the log is taken for a torn write, and the rest is cut off.
     DamageCutOff = "damage-cut-off",
     /// Data that was fetched from a peer to replace damaged data is used once, and not stored.
-    MendedNotKept = "mended-not-kept",
+    RepairNotKept = "mended-not-kept",
     /// A vote is sent before it is durable: a restarted node can vote twice in one term.
     VoteNotAwaited = "vote-not-awaited",
     /// A node whose disk was emptied votes and follows a leader like any other node.

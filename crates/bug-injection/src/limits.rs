@@ -7,7 +7,7 @@ pub enum Limit {
     /// Requests in one log entry.
     RequestsInAnEntry,
     /// Steps of upkeep in one batch.
-    StepsOfUpkeep,
+    MaintenanceSteps,
     /// Messages of one queue that are in flight.
     MessagesInFlight,
     /// Dead letters that one receive moves.

@@ -58,7 +58,7 @@ impl FilterPolicy {
         let Json::Object(members) = policy else {
             return Err(PolicyError::NotAnObject);
         };
-        let combinations = Place { scope, above: None }.combinations(&members)?;
+        let combinations = Parser { scope, above: None }.combinations(&members)?;
         let mut sum = 0_usize;
         for keys in &combinations {
             if keys.iter().filter(|key| key.depth == 1).count() > MAX_KEYS {
@@ -103,13 +103,13 @@ impl FilterPolicy {
 
 /// The position of an object in a policy.
 #[derive(Clone, Copy)]
-struct Place<'p> {
+struct Parser<'p> {
     scope: Scope,
     /// Path and depth of the enclosing key.
     above: Option<(&'p str, usize)>,
 }
 
-impl Place<'_> {
+impl Parser<'_> {
     /// All combinations of keys that satisfy an object of the policy.
     fn combinations(self, members: &[Member]) -> Result<Vec<Vec<Key>>, PolicyError> {
         // Checked before the following step, which copies all keys for each member.
@@ -162,7 +162,7 @@ impl Place<'_> {
             Json::Object(members) if members.is_empty() => Err(PolicyError::EmptyObject),
             Json::Object(members) => {
                 let above = Some((path.as_str(), depth));
-                Place { above, ..self }.combinations(members)
+                Parser { above, ..self }.combinations(members)
             }
             Json::Scalar(_) => Err(PolicyError::NeitherObjectNorArray(name.to_owned())),
         }

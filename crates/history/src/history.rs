@@ -117,8 +117,8 @@ impl History {
     }
 
     fn end(&mut self, call: u64, at: u64, end: End) -> Result<(), Disorder> {
-        let place = self.open.remove(&call).ok_or(Disorder::NotUnderWay(call))?;
-        let ended = &mut self.calls[place];
+        let index = self.open.remove(&call).ok_or(Disorder::NotUnderWay(call))?;
+        let ended = &mut self.calls[index];
         ended.ended_at = at;
         ended.end = end;
         Ok(())

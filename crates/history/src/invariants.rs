@@ -4,8 +4,8 @@ mod counting;
 mod deduplication;
 mod fifo;
 mod loss;
+mod one_queue;
 mod phantom;
-mod places;
 mod resurrection;
 mod time;
 mod turns;
@@ -32,7 +32,7 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
         fifo::check,
         turns::check,
         counting::check,
-        places::check,
+        one_queue::check,
         time::check_purges,
     ];
     let with_right_clocks: [fn(&Messages<'_>, &mut Report); 3] =

@@ -147,7 +147,7 @@ fn leads(nodes: &[NodeView]) -> String {
 }
 
 /// Whether all nodes follow one leader, and have applied its committed entries.
-fn are_whole(nodes: &[NodeView]) -> bool {
+fn have_converged(nodes: &[NodeView]) -> bool {
     leader(nodes).is_some_and(|leader| {
         nodes.iter().all(|node| {
             !node.role.is_empty() && node.term == leader.term && node.applied >= leader.committed
@@ -176,7 +176,7 @@ impl Notes {
     /// Checks a result.
     pub fn look(&self, check: &Check, nodes: &[NodeView]) -> Outcome {
         match check {
-            Check::Converged => whole(nodes, self.committed),
+            Check::Converged => converged(nodes, self.committed),
             Check::Done => Outcome::Seen(format!("done in {}.", seconds(self.client.took))),
             Check::Joined => joined(nodes),
             Check::Replaced => self.replaced(nodes),
@@ -198,7 +198,7 @@ impl Notes {
     fn replaced(&self, nodes: &[NodeView]) -> Outcome {
         let old = self.leaving.unwrap_or(0);
         let stays = nodes.iter().any(|node| node.id == old);
-        if !stays && are_whole(nodes) && nodes.iter().all(|node| node.votes) {
+        if !stays && have_converged(nodes) && nodes.iter().all(|node| node.votes) {
             let voters = named(nodes.iter().map(|node| node.id));
             return Outcome::Seen(format!("n{old} is removed; {voters} vote."));
         }
@@ -241,9 +241,9 @@ impl Notes {
 }
 
 /// A new leader needs a moment until it knows what was committed `before`.
-fn whole(nodes: &[NodeView], before: u64) -> Outcome {
+fn converged(nodes: &[NodeView], before: u64) -> Outcome {
     let now = leads(nodes);
-    if !are_whole(nodes) || committed(nodes) < before {
+    if !have_converged(nodes) || committed(nodes) < before {
         return Outcome::NotYet(format!("{now}, but not all nodes follow."));
     }
     Outcome::Seen(format!(
@@ -271,7 +271,7 @@ impl ClientNotes {
     fn look(&self, check: &Check) -> Result<String, String> {
         let is_expected = |is_so: bool, seen: String| if is_so { Ok(seen) } else { Err(seen) };
         let received = self.received.as_slice();
-        let told = format!("received {}.", listed(received));
+        let description = format!("received {}.", listed(received));
         let has = |body: &&str| received.iter().any(|it| it.body == *body);
         match check {
             Check::Acknowledged => self.answer(true),
@@ -281,15 +281,15 @@ impl ClientNotes {
                     .iter()
                     .map(|it| it.body.as_str())
                     .eq(bodies.iter().copied());
-                is_expected(is_so, told)
+                is_expected(is_so, description)
             }
-            Check::ReceivedAtLeast { bodies } => is_expected(bodies.iter().all(has), told),
+            Check::ReceivedAtLeast { bodies } => is_expected(bodies.iter().all(has), description),
             Check::ReceivedNothing => match received {
                 [] => Ok(format!(
                     "no message was received in {}.",
                     seconds(self.took)
                 )),
-                _ => Err(told),
+                _ => Err(description),
             },
             Check::ReceivedByOne { body } => is_expected(
                 matches!(received, [one] if one.body == *body) && self.rival.is_empty(),
@@ -304,7 +304,7 @@ impl ClientNotes {
                     "received {body:?} after {}; its receive count is {times}.",
                     seconds(self.took)
                 )),
-                _ => Err(told),
+                _ => Err(description),
             },
             _ => Ok(format!("done in {}.", seconds(self.took))),
         }
@@ -316,7 +316,7 @@ impl ClientNotes {
         };
         let Sent { body, through, .. } = sent;
         let took = seconds(sent.ended.saturating_sub(sent.began));
-        let (is_there, told) = match &sent.answer {
+        let (is_there, description) = match &sent.answer {
             Answer::Acknowledged => (true, format!("n{through} acknowledged {body:?} in {took}.")),
             Answer::Unknown => (
                 false,
@@ -326,9 +326,9 @@ impl ClientNotes {
             Answer::Refused(why) => return Err(format!("{body:?} was rejected: {why}")),
         };
         if is_there == must_be_there {
-            Ok(told)
+            Ok(description)
         } else {
-            Err(told)
+            Err(description)
         }
     }
 }

@@ -60,7 +60,7 @@ impl Axis {
     }
 
     /// The position of a value, if the axis is drawn from `from` to `to`.
-    pub(crate) fn place(&self, value: f64, from: f64, to: f64) -> f64 {
+    pub(crate) fn coordinate(&self, value: f64, from: f64, to: f64) -> f64 {
         let value = if self.is_logarithmic {
             exponent(value)
         } else {
@@ -127,7 +127,7 @@ mod tests {
     fn a_logarithmic_axis_spans_whole_powers_of_ten() {
         let axis = Axis::logarithmic([0.4, 31.0]);
         assert_eq!(labels(&axis), ["0.1", "1", "10", "100"]);
-        let places = [0.1, 100.0].map(|value| short(axis.place(value, 100.0, 0.0)));
-        assert_eq!(places, ["100", "0"]);
+        let positions = [0.1, 100.0].map(|value| short(axis.coordinate(value, 100.0, 0.0)));
+        assert_eq!(positions, ["100", "0"]);
     }
 }

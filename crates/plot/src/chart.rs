@@ -98,8 +98,8 @@ impl Chart {
         let mut out = vec![text("title", MARGIN, LINE_HEIGHT, &self.title)];
         let top = self.draw_legend(&mut out, width) + LINE_HEIGHT;
         let (right, bottom) = (width - 1.5 * MARGIN, top + AREA_HEIGHT);
-        let x = |value| self.x.place(value, LEFT, right);
-        let y = |value| self.y.place(value, bottom, top);
+        let x = |value| self.x.coordinate(value, LEFT, right);
+        let y = |value| self.y.coordinate(value, bottom, top);
         for &(from, to) in &self.shaded {
             let (from, width) = (x(from), (x(to) - x(from)).max(2.0));
             out.push(format!(

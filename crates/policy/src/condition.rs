@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
 
 use crate::condition_key::{ConditionKey, ContextValue};
-use crate::moment::seconds;
+use crate::date::seconds;
 use crate::partition;
 use crate::subnet::Subnet;
 use crate::variable::Values;
@@ -14,7 +14,7 @@ use crate::variable::Values;
 /// One operator and key of a `Condition`. All of them must hold.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Condition {
-    test: Test,
+    test: Comparison,
     is_negated: bool,
     quantifier: Quantifier,
     /// The result if the request does not have the key.
@@ -22,7 +22,7 @@ pub(crate) struct Condition {
     /// `None` if requests never have this key.
     key: Option<ConditionKey>,
     /// At least one value must match, or none if the operator is negated.
-    values: Vec<Wanted>,
+    values: Vec<ExpectedValue>,
 }
 
 /// Which values must match if the key has several values.
@@ -36,7 +36,7 @@ enum Quantifier {
 
 /// The comparison that an operator makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Test {
+enum Comparison {
     Equal,
     EqualIgnoringCase,
     Like,
@@ -60,7 +60,7 @@ enum Order {
 
 /// A parsed value of the policy.
 #[derive(Clone, Debug, PartialEq)]
-enum Wanted {
+enum ExpectedValue {
     Text(String),
     Flag(bool),
     Number(f64),
@@ -102,8 +102,8 @@ impl Condition {
     /// Whether the condition holds for a request with these condition keys.
     pub(crate) fn holds(&self, request: Values<'_>) -> bool {
         let value = self.key.as_ref().and_then(request.context);
-        if self.test == Test::Absent {
-            let is_absent = Wanted::Flag(value.is_none());
+        if self.test == Comparison::Absent {
+            let is_absent = ExpectedValue::Flag(value.is_none());
             return self.values.contains(&is_absent);
         }
         let is_wanted = |value: &str| self.values.iter().any(|it| self.fits(value, it, request));
@@ -124,36 +124,36 @@ impl Condition {
         }
     }
 
-    fn fits(&self, value: &str, wanted: &Wanted, request: Values<'_>) -> bool {
+    fn fits(&self, value: &str, wanted: &ExpectedValue, request: Values<'_>) -> bool {
         match (self.test, wanted) {
-            (Test::Equal, Wanted::Text(wanted)) => request
+            (Comparison::Equal, ExpectedValue::Text(wanted)) => request
                 .filled_in(wanted)
                 .is_some_and(|wanted| wanted == value),
-            (Test::EqualIgnoringCase, Wanted::Text(wanted)) => request
+            (Comparison::EqualIgnoringCase, ExpectedValue::Text(wanted)) => request
                 .filled_in(wanted)
                 .is_some_and(|wanted| wanted.to_lowercase() == value.to_lowercase()),
-            (Test::Like, Wanted::Text(wanted)) => request
+            (Comparison::Like, ExpectedValue::Text(wanted)) => request
                 .pattern(wanted)
                 .is_some_and(|wanted| wanted.matches(value)),
-            (Test::Arn, Wanted::Text(wanted)) => request
+            (Comparison::Arn, ExpectedValue::Text(wanted)) => request
                 .pattern(wanted)
                 .is_some_and(|wanted| wanted.matches_arn(value)),
-            (Test::Bool, Wanted::Flag(wanted)) => {
+            (Comparison::Bool, ExpectedValue::Flag(wanted)) => {
                 value.eq_ignore_ascii_case(if *wanted { "true" } else { "false" })
             }
-            (Test::Address, Wanted::Addresses(wanted)) => {
+            (Comparison::Address, ExpectedValue::Addresses(wanted)) => {
                 let address = value.parse::<IpAddr>();
                 address.is_ok_and(|address| wanted.contains(address))
             }
-            (Test::Number(order), Wanted::Number(wanted)) => {
+            (Comparison::Number(order), ExpectedValue::Number(wanted)) => {
                 let value = value.parse::<f64>().ok();
                 value.is_some_and(|value| order.is(value.partial_cmp(wanted)))
             }
-            (Test::Date(order), Wanted::Date(wanted)) => {
+            (Comparison::Date(order), ExpectedValue::Date(wanted)) => {
                 let value = seconds(value);
                 value.is_some_and(|value| order.is(value.partial_cmp(wanted)))
             }
-            (Test::Binary, Wanted::Binary(wanted)) => wanted == value.as_bytes(),
+            (Comparison::Binary, ExpectedValue::Binary(wanted)) => wanted == value.as_bytes(),
             _ => false,
         }
     }
@@ -172,7 +172,7 @@ impl Order {
 }
 
 /// The comparison of an operator, and whether it is negated.
-fn test(operator: &str) -> Option<(Test, bool)> {
+fn test(operator: &str) -> Option<(Comparison, bool)> {
     let order = |name: &str| {
         Some(match name {
             "Equals" => (Order::Equals, false),
@@ -185,58 +185,60 @@ fn test(operator: &str) -> Option<(Test, bool)> {
         })
     };
     Some(match operator {
-        "StringEquals" => (Test::Equal, false),
-        "StringNotEquals" => (Test::Equal, true),
-        "StringEqualsIgnoreCase" => (Test::EqualIgnoringCase, false),
-        "StringNotEqualsIgnoreCase" => (Test::EqualIgnoringCase, true),
-        "StringLike" => (Test::Like, false),
-        "StringNotLike" => (Test::Like, true),
-        "ArnEquals" | "ArnLike" => (Test::Arn, false),
-        "ArnNotEquals" | "ArnNotLike" => (Test::Arn, true),
-        "Bool" => (Test::Bool, false),
-        "IpAddress" => (Test::Address, false),
-        "NotIpAddress" => (Test::Address, true),
-        "BinaryEquals" => (Test::Binary, false),
-        "Null" => (Test::Absent, false),
+        "StringEquals" => (Comparison::Equal, false),
+        "StringNotEquals" => (Comparison::Equal, true),
+        "StringEqualsIgnoreCase" => (Comparison::EqualIgnoringCase, false),
+        "StringNotEqualsIgnoreCase" => (Comparison::EqualIgnoringCase, true),
+        "StringLike" => (Comparison::Like, false),
+        "StringNotLike" => (Comparison::Like, true),
+        "ArnEquals" | "ArnLike" => (Comparison::Arn, false),
+        "ArnNotEquals" | "ArnNotLike" => (Comparison::Arn, true),
+        "Bool" => (Comparison::Bool, false),
+        "IpAddress" => (Comparison::Address, false),
+        "NotIpAddress" => (Comparison::Address, true),
+        "BinaryEquals" => (Comparison::Binary, false),
+        "Null" => (Comparison::Absent, false),
         _ => {
             if let Some(name) = operator.strip_prefix("Numeric") {
                 let (order, is_negated) = order(name)?;
-                (Test::Number(order), is_negated)
+                (Comparison::Number(order), is_negated)
             } else {
                 let (order, is_negated) = order(operator.strip_prefix("Date")?)?;
-                (Test::Date(order), is_negated)
+                (Comparison::Date(order), is_negated)
             }
         }
     })
 }
 
-fn wanted(how: Test, value: &Value) -> Result<Wanted, String> {
+fn wanted(how: Comparison, value: &Value) -> Result<ExpectedValue, String> {
     let text = match value {
         Value::String(text) => text.clone(),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
         _ => return Err("a value must be a string, a number or a boolean".to_owned()),
     };
     let flag = || match text.to_ascii_lowercase().as_str() {
-        "true" => Ok(Wanted::Flag(true)),
-        "false" => Ok(Wanted::Flag(false)),
+        "true" => Ok(ExpectedValue::Flag(true)),
+        "false" => Ok(ExpectedValue::Flag(false)),
         _ => Err(format!("{text:?} is not true or false")),
     };
     match how {
-        Test::Equal | Test::EqualIgnoringCase | Test::Like | Test::Arn => Ok(Wanted::Text(text)),
-        Test::Bool | Test::Absent => flag(),
-        Test::Address => {
-            let subnet = text.parse::<Subnet>().map(Wanted::Addresses);
+        Comparison::Equal | Comparison::EqualIgnoringCase | Comparison::Like | Comparison::Arn => {
+            Ok(ExpectedValue::Text(text))
+        }
+        Comparison::Bool | Comparison::Absent => flag(),
+        Comparison::Address => {
+            let subnet = text.parse::<Subnet>().map(ExpectedValue::Addresses);
             subnet.map_err(|error| format!("{text:?} is {error}"))
         }
-        Test::Number(_) => {
-            let number = text.parse::<f64>().map(Wanted::Number);
+        Comparison::Number(_) => {
+            let number = text.parse::<f64>().map(ExpectedValue::Number);
             number.map_err(|_| format!("{text:?} is not a number"))
         }
-        Test::Date(_) => seconds(&text)
-            .map(Wanted::Date)
+        Comparison::Date(_) => seconds(&text)
+            .map(ExpectedValue::Date)
             .ok_or_else(|| format!("{text:?} is not a date such as 2026-01-02T03:04:05Z")),
-        Test::Binary => {
-            let bytes = BASE64_STANDARD.decode(&text).map(Wanted::Binary);
+        Comparison::Binary => {
+            let bytes = BASE64_STANDARD.decode(&text).map(ExpectedValue::Binary);
             bytes.map_err(|_| format!("{text:?} is not valid base64"))
         }
     }

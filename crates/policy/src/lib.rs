@@ -25,13 +25,13 @@
 mod absent_key;
 mod condition;
 mod condition_key;
+mod date;
+mod duplicate_key;
 mod error;
 mod listed;
-mod moment;
 mod partition;
 mod policy;
 mod principal;
-mod repeated_key;
 mod request;
 mod statement;
 mod subnet;

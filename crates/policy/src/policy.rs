@@ -6,11 +6,11 @@ use serde_json::Value;
 
 use crate::absent_key::exists_in_aws;
 use crate::condition_key::{ConditionKey, ContextValue};
+use crate::duplicate_key::duplicate_key_in;
 use crate::error::PolicyError;
 use crate::listed::Listed;
 use crate::partition;
 use crate::principal::{Exceptions, Named};
-use crate::repeated_key::repeated_key;
 use crate::request::{Caller, Request};
 use crate::statement::{Effect, Kind, Statement, condition_keys};
 use crate::variable::Values;
@@ -92,16 +92,16 @@ impl Policy {
     /// Parses a new policy. Also rejects what may have another effect than intended: duplicate keys, `NotPrincipal`
     /// with `Allow`, and condition keys that AWS does not have.
     pub fn read_new(kind: Kind, text: &str) -> Result<Policy, PolicyError> {
-        if let Some(key) = repeated_key(text) {
+        if let Some(key) = duplicate_key_in(text) {
             return Err(PolicyError::Repeated { key });
         }
         let policy = Policy::read(kind, text)?;
         let allows_all_but = |statement: &Statement| {
             statement.effect == Effect::Allow && matches!(statement.principals, Listed::AllBut(_))
         };
-        if let Some(place) = policy.statements.iter().position(allows_all_but) {
+        if let Some(index) = policy.statements.iter().position(allows_all_but) {
             return Err(PolicyError::Part {
-                statement: place + 1,
+                statement: index + 1,
                 what: "NotPrincipal".to_owned(),
                 why: "only Deny statements can have it".to_owned(),
             });

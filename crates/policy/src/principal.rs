@@ -161,8 +161,10 @@ fn principal(named: &str) -> Result<Principal, String> {
     let mut parts = named.splitn(6, ':');
     let parts = [0; 6].map(|_| parts.next().unwrap_or_default());
     match parts {
-        ["arn", _, "iam" | "sts", "", account, who] if is_account(account) && !who.is_empty() => {
-            Ok(match who {
+        ["arn", _, "iam" | "sts", "", account, resource]
+            if is_account(account) && !resource.is_empty() =>
+        {
+            Ok(match resource {
                 "root" => Principal::Account(account.to_owned()),
                 _ => Principal::User(named.to_owned()),
             })

@@ -47,10 +47,10 @@ pub(crate) enum Effect {
 }
 
 /// The invalid element, and the reason.
-type Wrong = (String, String);
+type InvalidElement = (String, String);
 
 impl Statement {
-    pub(crate) fn parse(kind: Kind, statement: &Value) -> Result<Statement, Wrong> {
+    pub(crate) fn parse(kind: Kind, statement: &Value) -> Result<Statement, InvalidElement> {
         let wrong = |what: &str, why: &str| (what.to_owned(), why.to_owned());
         let parts = statement.as_object();
         let parts = parts.ok_or_else(|| wrong("the whole", "it must be an object"))?;
@@ -130,7 +130,7 @@ fn listed<T>(
     parts: &Map<String, Value>,
     name: &str,
     read: impl Fn(&Value) -> Result<Vec<T>, String>,
-) -> Result<Option<Listed<T>>, Wrong> {
+) -> Result<Option<Listed<T>>, InvalidElement> {
     let negated = format!("Not{name}");
     let wrong = |why: String| (name.to_owned(), why);
     match (parts.get(name), parts.get(&negated)) {
@@ -147,7 +147,7 @@ fn actions(value: &Value) -> Result<Vec<String>, String> {
     texts(value).map(|actions| actions.into_iter().map(lower).collect())
 }
 
-fn conditions(value: Option<&Value>) -> Result<Vec<Condition>, Wrong> {
+fn conditions(value: Option<&Value>) -> Result<Vec<Condition>, InvalidElement> {
     let wrong = |why: String| ("Condition".to_owned(), why);
     let Some(value) = value else {
         return Ok(Vec::new());

@@ -78,12 +78,12 @@ fn matches(text: &str, pattern: &[Symbol]) -> bool {
                 in_pattern += 1;
             }
             _ => {
-                let Some((place, taken)) = star else {
+                let Some((position, taken)) = star else {
                     return false;
                 };
-                star = Some((place, taken + 1));
+                star = Some((position, taken + 1));
                 at = taken + 1;
-                in_pattern = place + 1;
+                in_pattern = position + 1;
             }
         }
     }

@@ -38,7 +38,7 @@ use crate::messages::fifo_order::FifoOrder;
 use crate::messages::identity::Identity;
 use crate::messages::receive_attempts::ReceiveAttempts;
 use crate::queues::attributes::QueueAttributes;
-use crate::state::upkeep::Upkeep;
+use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
 
 use dead_letters::DeadLetterHistory;
@@ -124,18 +124,18 @@ impl Messages {
         &mut self,
         now: Millis,
         attributes: &QueueAttributes,
-        upkeep: &mut Upkeep,
+        budget: &mut WorkBudget,
         rules: RulesVersion,
     ) {
         while let Some(key) = self.expired(now, attributes.message_retention_period)
-            && upkeep.take_step()
+            && budget.take_step()
         {
             self.remove(key);
         }
-        self.end_delays(now, attributes.delay, upkeep, rules);
+        self.end_delays(now, attributes.delay, budget, rules);
         while let Some((until, key)) = self.in_flight.first().copied()
             && until <= now
-            && upkeep.take_step()
+            && budget.take_step()
         {
             self.show(key, rules);
         }

@@ -10,7 +10,7 @@ pub mod inspect;
 mod queries;
 pub(crate) mod sessions;
 pub mod snapshot;
-pub(crate) mod upkeep;
+pub(crate) mod work_budget;
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ use crate::state::clock::QueueClock;
 use crate::state::garbage::Garbage;
 use crate::state::hash::stable_hash;
 use crate::state::sessions::Sessions;
-use crate::state::upkeep::Upkeep;
+use crate::state::work_budget::WorkBudget;
 use crate::time::Millis;
 use crate::topics::Topics;
 
@@ -69,7 +69,7 @@ pub(crate) struct Context<'b> {
     pub(crate) events: &'b mut Vec<Event>,
     /// Takes the data of purged and deleted queues.
     pub(crate) garbage: &'b mut Garbage,
-    pub(crate) upkeep: &'b mut Upkeep,
+    pub(crate) budget: &'b mut WorkBudget,
 }
 
 impl Context<'_> {
@@ -157,7 +157,7 @@ impl State {
         self.sessions.expire(self.clock.wall());
         let mut events = Vec::new();
         let mut garbage = Garbage::default();
-        let mut upkeep = Upkeep::of_a_batch();
+        let mut budget = WorkBudget::for_one_batch();
         let replies = batch.requests.iter().enumerate();
         let replies = replies
             .map(|(ordinal, request)| {
@@ -172,7 +172,7 @@ impl State {
                     logged,
                     events: &mut events,
                     garbage: &mut garbage,
-                    upkeep: &mut upkeep,
+                    budget: &mut budget,
                 };
                 let mut reply = self.execute(&request.command, context);
                 if self.channels.are_used() {

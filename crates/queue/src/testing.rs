@@ -99,7 +99,7 @@ pub fn batch(stamp: Millis, sequence: u64, command: Command) -> Batch {
 }
 
 /// A state with a log that holds the contents of its messages, as on a node. The log is a list in memory.
-pub struct Logged {
+pub struct LoggedState {
     /// The state after all entries.
     pub state: State,
     /// The time stamp of the next command.
@@ -108,10 +108,10 @@ pub struct Logged {
     entries: Vec<Vec<Content>>,
 }
 
-impl Logged {
+impl LoggedState {
     /// A new cluster with this rules version.
-    pub fn new(rules: RulesVersion) -> Logged {
-        let mut logged = Logged {
+    pub fn new(rules: RulesVersion) -> LoggedState {
+        let mut logged = LoggedState {
             state: State::default(),
             now: Millis(0),
             sequence: 0,

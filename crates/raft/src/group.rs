@@ -23,7 +23,7 @@ use crate::clock::queue_time::QueueTime;
 use crate::clock::stamper::Stamper;
 use crate::elections::Elections;
 use crate::elections::candidate::Candidacy;
-use crate::elections::leadership::{Leadership, tell_leadership};
+use crate::elections::leadership::{Leadership, publish_leadership};
 use crate::group_config::GroupConfig;
 use crate::host::Host;
 use crate::membership::members::{GroupMembers, Membership};
@@ -116,7 +116,7 @@ impl Group {
         recovered: RecoveredGroup,
         events: mpsc::Sender<Vec<Event>>,
     ) -> Result<Group, GroupError> {
-        let (told_members, membership) = Membership::begin(config.me, config.voters.clone());
+        let (members_sender, membership) = Membership::begin(config.me, config.voters.clone());
         let owner = Owner {
             group: config.group,
             membership: membership.clone(),
@@ -144,10 +144,15 @@ impl Group {
         let raft = start_raft(&config, network, log.clone(), store.machine).await?;
 
         let mut tasks = JoinSet::new();
-        let (told, leadership) = watch::channel(Leadership::default());
+        let (leadership_sender, leadership) = watch::channel(Leadership::default());
         let recorder = peers.me.recorder_of(config.group).clone();
-        tasks.spawn(tell_leadership(raft.clone(), config.group, told, recorder));
-        tasks.spawn(tracking::follow(raft.clone(), told_members));
+        tasks.spawn(publish_leadership(
+            raft.clone(),
+            config.group,
+            leadership_sender,
+            recorder,
+        ));
+        tasks.spawn(tracking::follow(raft.clone(), members_sender));
         let clock_sync = ClockSync {
             time: store.time.clone(),
             raft: raft.clone(),

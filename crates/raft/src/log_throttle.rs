@@ -18,12 +18,12 @@ pub struct LogThrottle(Mutex<BTreeMap<String, Instant>>);
 impl LogThrottle {
     /// Whether this message should be logged now.
     pub fn admits(&self, sentence: &str) -> bool {
-        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        told.retain(|_, at| at.elapsed() < OLD_AFTER);
-        if told.len() >= MAX_SENTENCES || told.contains_key(sentence) {
+        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        logged.retain(|_, at| at.elapsed() < OLD_AFTER);
+        if logged.len() >= MAX_SENTENCES || logged.contains_key(sentence) {
             return false;
         }
-        told.insert(sentence.to_owned(), Instant::now());
+        logged.insert(sentence.to_owned(), Instant::now());
         true
     }
 }
@@ -37,14 +37,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn repeated_messages_are_logged_every_ten_minutes() {
         let throttle = LogThrottle::default();
-        let told =
+        let logged =
             |throttle: &LogThrottle| ["a", "b", "a"].map(|sentence| throttle.admits(sentence));
-        assert_eq!(told(&throttle), [true, true, false]);
+        assert_eq!(logged(&throttle), [true, true, false]);
         advance(OLD_AFTER / 2).await;
-        assert_eq!(told(&throttle), [false; 3]);
+        assert_eq!(logged(&throttle), [false; 3]);
         let more = (0..100).filter(|number| throttle.admits(&number.to_string()));
         assert_eq!(more.count(), MAX_SENTENCES - 2);
         advance(OLD_AFTER / 2).await;
-        assert_eq!(told(&throttle), [true, true, false]);
+        assert_eq!(logged(&throttle), [true, true, false]);
     }
 }

@@ -30,14 +30,14 @@ struct Buffer {
     events: VecDeque<Event>,
     bytes: usize,
     /// The state before the first event.
-    before: Standing,
+    before: NodeState,
     /// When the first event that is not in the buffer any more happened, or the recording began.
     complete_from: u64,
 }
 
 /// The state of a node at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Standing {
+pub(crate) struct NodeState {
     pub(crate) role: Role,
     pub(crate) term: u64,
     pub(crate) last: u64,
@@ -46,7 +46,7 @@ pub(crate) struct Standing {
     pub(crate) applied: u64,
 }
 
-impl Standing {
+impl NodeState {
     pub(crate) fn update(&mut self, what: &EventKind) {
         match what {
             EventKind::Role(role, term) => (self.role, self.term) = (*role, *term),
@@ -72,7 +72,7 @@ pub struct Recorded {
     pub now: u64,
     /// From this time on, no event is missing.
     pub complete_from: u64,
-    pub(crate) before: Standing,
+    pub(crate) before: NodeState,
     /// The events, ordered by time.
     pub events: Vec<Event>,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::buffer::{Recorded, Standing};
+use crate::buffer::{NodeState, Recorded};
 use crate::clocks::ClockOffset;
 use crate::event::{EntryCommand, Event, EventKind};
 use crate::messages::{Messages, Transfer};
@@ -104,13 +104,13 @@ fn commands(tracks: &[Track<'_>]) -> BTreeMap<(u64, u64), String> {
 fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording: &mut Recording) {
     let node = track.index;
     let mut now = track.recorded.before;
-    let role = |at, now: Standing| RoleChange {
+    let role = |at, now: NodeState| RoleChange {
         at,
         node,
         role: now.role,
         term: now.term,
     };
-    let progress = |at, now: Standing| Progress {
+    let progress = |at, now: NodeState| Progress {
         at,
         node,
         last: now.last,

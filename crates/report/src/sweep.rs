@@ -168,7 +168,7 @@ impl Sweep {
     fn charts(&self) -> Vec<Chart> {
         let names = self.distinct(SweepRun::x);
         let numbers: Option<Vec<f64>> = names.iter().map(|name| name.parse().ok()).collect();
-        let (axis, places) = match &numbers {
+        let (axis, positions) = match &numbers {
             Some(numbers) => (Axis::linear(numbers.iter().copied()), numbers.clone()),
             None => (
                 Axis::categories(names.iter().map(|name| (*name).to_owned())),
@@ -176,9 +176,9 @@ impl Sweep {
             ),
         };
         let curve = |figure: &Figure, values: &[String]| {
-            let bars = names.iter().zip(&places).filter_map(|(name, place)| {
+            let bars = names.iter().zip(&positions).filter_map(|(name, position)| {
                 let spread = self.spread(figure, |run| run.x() == *name && run.curve() == values);
-                Some((*place, spread?))
+                Some((*position, spread?))
             });
             let mut bars: Vec<(f64, Spread)> = bars.collect();
             bars.sort_by(|one, other| one.0.total_cmp(&other.0));
@@ -192,7 +192,9 @@ impl Sweep {
                 .map(|(key, value)| format!("{key}={value}"));
             Curve {
                 name: name.collect::<Vec<_>>().join(", "),
-                points: points.map(|(place, bar)| (*place, bar.median)).collect(),
+                points: points
+                    .map(|(position, bar)| (*position, bar.median))
+                    .collect(),
                 bars,
             }
         };

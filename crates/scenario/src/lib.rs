@@ -4,7 +4,7 @@
 //! [`Scenario`] by its name, and [`plan`] draws its faults and their times from a seed.
 
 mod bundled;
-mod impossible;
+mod encoding;
 mod kind;
 mod links;
 mod plan;
@@ -12,12 +12,12 @@ mod read;
 mod scenario;
 mod single;
 mod target;
-mod text;
+mod validation;
 mod variation;
 mod workload;
 
 pub use bundled::BUNDLED;
-pub use impossible::{Impossible, Places};
+pub use encoding::{check_toml_size, decode_text};
 pub use kind::Kind;
 pub use links::{InvalidLinks, Links};
 pub use plan::{Fault, Origin, Planned, RandomSource, plan};
@@ -25,6 +25,6 @@ pub use read::{ScenarioError, load, parse, source};
 pub use scenario::{RandomFaults, RunLength, Scenario, Size, Store, TimedFault};
 pub use single::{PREFIX, of_kind};
 pub use target::{InvalidTarget, Member, Members, Target, TargetError};
-pub use text::{check_toml_size, decode_text};
+pub use validation::{ClusterNames, Impossible};
 pub use variation::{Variant, Variation, VariationError, variants};
 pub use workload::{Load, Role, Workload};

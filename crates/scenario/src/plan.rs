@@ -119,10 +119,10 @@ fn draw_all(
             return;
         }
         // Some weight is above 0.
-        let Some(place) = rng.weighted(&weights) else {
+        let Some(index) = rng.weighted(&weights) else {
             return;
         };
-        let (kind, _) = kinds[place];
+        let (kind, _) = kinds[index];
         let lasts = span(random.lasts_millis, rng);
         let target = Links::Of(target(kind, rng));
         let amount = strength(kind.amounts(), rng);

@@ -3,10 +3,10 @@
 use std::io;
 
 use crate::bundled::BUNDLED;
+use crate::encoding::check_toml_size;
 use crate::kind::Kind;
 use crate::scenario::Scenario;
 use crate::single::{PREFIX, of_kind};
-use crate::text::check_toml_size;
 
 const FILE_END: &str = ".toml";
 
@@ -210,15 +210,15 @@ mod tests {
 
     #[test]
     fn a_name_is_a_bundled_scenario_a_kind_of_fault_or_a_file() {
-        let nobody_reads = |_: &str| -> io::Result<String> { panic!("nothing is read") };
-        assert!(load("smoke", nobody_reads).is_ok());
+        let no_files = |_: &str| -> io::Result<String> { panic!("nothing is read") };
+        assert!(load("smoke", no_files).is_ok());
         for kind in Kind::ALL {
-            let scenario = load(&format!("kind:{kind}"), nobody_reads).expect("it is known");
+            let scenario = load(&format!("kind:{kind}"), no_files).expect("it is known");
             assert!(scenario.kinds().contains(&kind), "{kind}");
         }
-        let message = load("kind:nothing", nobody_reads).unwrap_err().to_string();
+        let message = load("kind:nothing", no_files).unwrap_err().to_string();
         assert!(message.contains("no kind of fault"), "{message}");
-        let message = load("nonsense", nobody_reads).unwrap_err().to_string();
+        let message = load("nonsense", no_files).unwrap_err().to_string();
         assert!(
             message.starts_with("there is no scenario nonsense"),
             "{message}"

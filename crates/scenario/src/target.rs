@@ -102,12 +102,12 @@ impl Members {
     }
 
     /// This number of voters, with the leader first or last.
-    fn some(&self, count: usize, leader: Place) -> Vec<u64> {
+    fn some(&self, count: usize, leader: LeaderPosition) -> Vec<u64> {
         let mut ids: Vec<u64> = self.voters().collect();
         ids.reverse();
         ids.sort_by_key(|id| match leader {
-            Place::First => Some(*id) != self.leader,
-            Place::Last => Some(*id) == self.leader,
+            LeaderPosition::First => Some(*id) != self.leader,
+            LeaderPosition::Last => Some(*id) == self.leader,
         });
         ids.truncate(count);
         ids
@@ -116,7 +116,7 @@ impl Members {
 
 /// The position of the leader.
 #[derive(Clone, Copy)]
-enum Place {
+enum LeaderPosition {
     First,
     Last,
 }
@@ -124,7 +124,7 @@ enum Place {
 impl Target {
     /// The ids of the nodes in ascending order; at least one.
     pub fn resolve(&self, members: &Members) -> Result<Vec<u64>, TargetError> {
-        let spare = members.voters().count().saturating_sub(1) / 2;
+        let tolerated = members.voters().count().saturating_sub(1) / 2;
         let mut found = match self {
             Target::Node(id) if members.ids().any(|known| known == *id) => vec![*id],
             Target::Node(_) => {
@@ -141,12 +141,12 @@ impl Target {
                 vec![follower.ok_or(TargetError::NoRole("follows"))?.id]
             }
             Target::Any => members.ids().take(1).collect(),
-            Target::Minority => members.some(spare, Place::Last),
+            Target::Minority => members.some(tolerated, LeaderPosition::Last),
             Target::LeaderMinority => {
                 members.leader()?;
-                members.some(spare, Place::First)
+                members.some(tolerated, LeaderPosition::First)
             }
-            Target::Majority => members.some(spare + 1, Place::First),
+            Target::Majority => members.some(tolerated + 1, LeaderPosition::First),
             Target::All => members.ids().collect(),
             Target::Zone(name) => match members.in_zone(name) {
                 nodes if nodes.is_empty() => {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::header::HOST;
 use http::{HeaderMap, HeaderValue, Request};
 
-use crate::forwarded::Called;
+use crate::forwarded::ClientUrl;
 
 /// A canonical request without its path, which has two forms.
 pub(crate) struct Canonical<'r> {
@@ -37,7 +37,7 @@ impl<'r> Canonical<'r> {
     }
 
     /// The same request with another host and path.
-    pub(crate) fn called(&self, request: &Request<Bytes>, called: &'r Called) -> Canonical<'r> {
+    pub(crate) fn called(&self, request: &Request<Bytes>, called: &'r ClientUrl) -> Canonical<'r> {
         let host = Some(called.host.as_str());
         Canonical {
             path: &called.path,

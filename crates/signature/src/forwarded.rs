@@ -11,22 +11,22 @@ pub(crate) const MAX_COMBINATIONS: usize = 24;
 
 /// A host and a path that the client may have used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Called {
+pub(crate) struct ClientUrl {
     pub(crate) host: String,
     pub(crate) path: String,
 }
 
 /// All combinations of hosts and paths, except those of the request itself.
-pub(crate) fn called<B>(request: &Request<B>, public_url: Option<&str>) -> Vec<Called> {
+pub(crate) fn called<B>(request: &Request<B>, public_url: Option<&str>) -> Vec<ClientUrl> {
     let public_url = public_url.and_then(|url| url.parse::<Uri>().ok());
-    let arrived = Called {
+    let arrived = ClientUrl {
         host: text(request.headers(), HOST.as_str()).to_owned(),
         path: request.uri().path().to_owned(),
     };
     let hosts = hosts(request.headers(), public_url.as_ref());
     let paths = paths(request, public_url.as_ref());
     let combined = paths.iter().flat_map(|path| {
-        hosts.iter().map(|host| Called {
+        hosts.iter().map(|host| ClientUrl {
             host: host.clone(),
             path: path.clone(),
         })
@@ -70,15 +70,15 @@ fn paths<B>(request: &Request<B>, public_url: Option<&Uri>) -> Vec<String> {
     if path != "/" && path.matches('/').count() < 2 {
         return paths;
     }
-    let said = first(request.headers(), "x-forwarded-prefix");
-    for prefix in [said, public_url.map_or("", Uri::path)] {
+    let forwarded_prefix = first(request.headers(), "x-forwarded-prefix");
+    for prefix in [forwarded_prefix, public_url.map_or("", Uri::path)] {
         let prefix = prefix.trim_end_matches('/');
         if !prefix.starts_with('/') {
             continue;
         }
-        let whole = format!("{prefix}{path}");
+        let full_path = format!("{prefix}{path}");
         let folder = (path == "/").then(|| prefix.to_owned());
-        for path in [Some(whole), folder].into_iter().flatten() {
+        for path in [Some(full_path), folder].into_iter().flatten() {
             if !paths.contains(&path) {
                 paths.push(path);
             }

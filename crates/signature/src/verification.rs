@@ -67,7 +67,7 @@ impl Signer {
 
 /// The parts of an `Authorization` header or of a presigned URI.
 struct Parts {
-    place: Location,
+    location: Location,
     credential: Option<String>,
     signed_headers: Option<String>,
     signature: Option<String>,
@@ -259,9 +259,9 @@ impl Claim {
 }
 
 impl Parts {
-    fn nothing(place: Location) -> Parts {
+    fn nothing(location: Location) -> Parts {
         Parts {
-            place,
+            location,
             credential: None,
             signed_headers: None,
             signature: None,
@@ -270,7 +270,7 @@ impl Parts {
     }
 
     fn into_claim(self, headers: &HeaderMap) -> Result<Claim, Refusal> {
-        let place = self.place;
+        let location = self.location;
         let parts = [
             ("Credential", self.credential),
             ("Signature", self.signature),
@@ -287,7 +287,7 @@ impl Parts {
             (_, Some(date)),
         ] = parts
         else {
-            return Err(place.lacks(&missing));
+            return Err(location.lacks(&missing));
         };
         let signed_at = UnixSeconds::parse(&date).ok_or_else(|| {
             incomplete(&format!(
@@ -392,7 +392,7 @@ fn in_header(text: &str, headers: &HeaderMap) -> Result<Parts, Refusal> {
                 "'{part}' not a valid key=value pair (missing equal-sign) in Authorization header."
             ))
         })?;
-        let place = match name {
+        let location = match name {
             "Credential" => &mut found.credential,
             "SignedHeaders" => &mut found.signed_headers,
             "Signature" => &mut found.signature,
@@ -400,7 +400,7 @@ fn in_header(text: &str, headers: &HeaderMap) -> Result<Parts, Refusal> {
                 return Err(incomplete("The Authorization header has an unknown part."));
             }
         };
-        put(place, value, name)?;
+        put(location, value, name)?;
     }
     Ok(found)
 }
@@ -411,7 +411,7 @@ fn in_uri(query: &str) -> Result<Option<Parts>, Refusal> {
     let mut is_signed = false;
     for pair in query.split('&') {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let place = match name {
+        let location = match name {
             "X-Amz-Credential" => &mut found.credential,
             "X-Amz-SignedHeaders" => &mut found.signed_headers,
             "X-Amz-Signature" => &mut found.signature,
@@ -419,13 +419,13 @@ fn in_uri(query: &str) -> Result<Option<Parts>, Refusal> {
             _ => continue,
         };
         is_signed = true;
-        put(place, &String::from_utf8_lossy(&decode(value)), name)?;
+        put(location, &String::from_utf8_lossy(&decode(value)), name)?;
     }
     Ok(is_signed.then_some(found))
 }
 
-fn put(place: &mut Option<String>, value: &str, name: &str) -> Result<(), Refusal> {
-    match place.replace(value.to_owned()) {
+fn put(location: &mut Option<String>, value: &str, name: &str) -> Result<(), Refusal> {
+    match location.replace(value.to_owned()) {
         None => Ok(()),
         Some(_) => Err(incomplete(&format!(
             "The signature has more than one '{name}'."

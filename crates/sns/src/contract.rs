@@ -65,7 +65,7 @@ struct Ready {
 
 /// A message that violates the contract of its topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Breach {
+pub struct ContractViolation {
     /// The version of the contract.
     pub version: u32,
     /// Whether such messages are rejected.
@@ -76,7 +76,7 @@ pub struct Breach {
 
 impl Contracts {
     /// The violations of a contract in these messages, at most one for each message.
-    pub fn breaches(&self, contract: &str, publications: &[Publication]) -> Vec<Breach> {
+    pub fn breaches(&self, contract: &str, publications: &[Publication]) -> Vec<ContractViolation> {
         let ready = self.ready(contract);
         let Some(schema) = &ready.schema else {
             return Vec::new();
@@ -91,7 +91,7 @@ impl Contracts {
             let why = schema.violation(&body)?;
             Some(why.chars().take(REASON_CHARACTERS).collect())
         });
-        let breaches = reasons.map(|why| Breach {
+        let breaches = reasons.map(|why| ContractViolation {
             version: ready.version,
             mode: ready.mode,
             why,

@@ -188,12 +188,12 @@ fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
             "DeliveryPolicy: only subscriptions of web servers can have this attribute",
         ),
         TopicError::DeadLetterQueueOfOtherType => {
-            let place = match operation {
+            let prefix = match operation {
                 Operation::Subscribe => "Attributes Reason: ",
                 _ => "",
             };
             Error::invalid(format!(
-                "{place}RedrivePolicy: must use a FIFO queue as DLQ for a FIFO Subscription to a FIFO Topic."
+                "{prefix}RedrivePolicy: must use a FIFO queue as DLQ for a FIFO Subscription to a FIFO Topic."
             ))
         }
     }

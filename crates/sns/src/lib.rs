@@ -4,7 +4,7 @@
 //! [`Call`] or an error with AWS's message. SNS only has the query protocol.
 //!
 //! Start with [`decode`], then read `operation` (the list of operations), `topics`, `subscriptions`, `permissions`
-//! and `publish` (their input and validation), and `answer` (responses). [`web`] builds the requests that subscribed
+//! and `publish` (their input and validation), and `answer` (responses). [`http_delivery`] builds the requests that subscribed
 //! web servers receive.
 
 mod answer;
@@ -12,7 +12,9 @@ mod arn;
 mod call;
 mod contract;
 mod delivery_policy;
+mod endpoint_url;
 mod error;
+pub mod http_delivery;
 mod message;
 mod operation;
 mod parameters;
@@ -20,11 +22,9 @@ mod permissions;
 mod publish;
 mod subscriptions;
 mod topics;
-pub mod web;
-mod web_url;
 
 pub use call::{Call, Failure, decode, is_asked};
-pub use contract::{Breach, Contracts};
+pub use contract::{ContractViolation, Contracts};
 pub use delivery_policy::DeliveryPolicy;
+pub use endpoint_url::{EndpointUrl, without_password};
 pub use operation::Operation;
-pub use web_url::{WebUrl, without_password};

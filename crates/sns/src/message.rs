@@ -12,7 +12,7 @@ use zonemq_queue::message::{
 };
 use zonemq_queue::topics::command::{Part, Publication};
 use zonemq_queue::topics::endpoint::Scheme;
-use zonemq_sqs::shared::{CalledBy, is_number};
+use zonemq_sqs::shared::{RequestCaller, is_number};
 
 use crate::error::{Error, Kind};
 use crate::parameters::Parameters;
@@ -23,13 +23,13 @@ const SUBJECT_CHARACTERS: usize = 100;
 const ATTRIBUTE_NAME_BYTES: usize = 256;
 
 /// Reads a message from `Publish` or from an entry of a batch, and the separate texts for web servers if there are
-/// any. `place` is its position in the request, for error messages. The maximum size depends on the topic and is not
+/// any. `prefix` is its position in the request, for error messages. The maximum size depends on the topic and is not
 /// checked here.
 pub(crate) fn publications(
     input: &Parameters,
-    place: &str,
+    prefix: &str,
     topic: &TopicKey,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<Vec<Publication>, Error> {
     let message = input
         .given("Message")
@@ -56,7 +56,7 @@ pub(crate) fn publications(
         ));
     }
     let attributes = input.entries("MessageAttributes").into_iter();
-    let attributes = attributes.map(|entry| attribute(&entry, place));
+    let attributes = attributes.map(|entry| attribute(&entry, prefix));
     let attributes = attributes.collect::<Result<MessageAttributes, _>>()?;
     let message = NewMessage {
         content: Content {
@@ -121,12 +121,12 @@ fn texts(message: &str) -> Result<(String, Vec<(Scheme, String)>), Error> {
     Ok((for_queues.to_owned(), others.collect()))
 }
 
-fn attribute(entry: &Parameters, place: &str) -> Result<(String, AttributeValue), Error> {
+fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue), Error> {
     let wrong = |message: String| Err(Error::new(Kind::ParameterValueInvalid, message));
     let name = entry.text("Name").unwrap_or_default();
     check_name(name)?;
     let Some(data_type) = entry.given("Value.DataType") else {
-        let path = format!("{place}messageAttributes.{name}.member.dataType");
+        let path = format!("{prefix}messageAttributes.{name}.member.dataType");
         return Err(Error::missing(&path));
     };
     let (base, label) = data_type.split_once('.').unwrap_or((data_type, "none"));

@@ -18,10 +18,10 @@ impl Parameters {
     }
 
     /// The elements below a prefix, in the order of their numbers.
-    fn numbered(&self, place: &str) -> Vec<Parameters> {
+    fn numbered(&self, path: &str) -> Vec<Parameters> {
         let mut found: BTreeMap<u32, Parameters> = BTreeMap::new();
         for (name, value) in &self.0 {
-            let rest = name.strip_prefix(place).and_then(|it| it.strip_prefix('.'));
+            let rest = name.strip_prefix(path).and_then(|it| it.strip_prefix('.'));
             let Some(rest) = rest else { continue };
             let (number, rest) = rest.split_once('.').unwrap_or((rest, ""));
             if let Ok(number) = number.parse() {

@@ -3,7 +3,7 @@
 use zonemq_policy::{Kind, Policy, PolicyError};
 use zonemq_queue::command::Command;
 use zonemq_queue::topics::command::TopicCommand;
-use zonemq_sqs::shared::CalledBy;
+use zonemq_sqs::shared::RequestCaller;
 
 use crate::answer::ResponseEncoder;
 use crate::error::Error;
@@ -28,7 +28,7 @@ const ACCOUNT_DIGITS: usize = 12;
 
 /// Rejects policies with unsupported elements. Where policies apply, also rejects condition keys that AWS does
 /// not have.
-pub(crate) fn check_policy(text: &str, caller: &CalledBy) -> Result<(), Error> {
+pub(crate) fn check_policy(text: &str, caller: &RequestCaller) -> Result<(), Error> {
     match Policy::read_new(Kind::Resource, text) {
         Ok(_) => Ok(()),
         Err(error @ PolicyError::ConditionKey { .. }) if caller.policies_apply => {
@@ -50,7 +50,7 @@ fn label(input: &Parameters) -> Result<String, Error> {
 
 pub(crate) fn add(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let (accounts, actions) = (input.texts("AWSAccountId"), input.texts("ActionName"));
     if !actions.iter().all(|it| ACTIONS.contains(&it.as_str())) {
@@ -75,7 +75,7 @@ pub(crate) fn add(
 
 pub(crate) fn remove(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let command = TopicCommand::RemovePermission {
         topic: the_topic(input, caller)?,

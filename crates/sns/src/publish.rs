@@ -6,7 +6,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::message::SentMessage;
 use zonemq_queue::topics::command::Publication;
-use zonemq_sqs::shared::CalledBy;
+use zonemq_sqs::shared::RequestCaller;
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
@@ -17,7 +17,7 @@ use crate::parameters::Parameters;
 const MAX_ENTRIES: usize = 10;
 const ID_CHARACTERS: usize = 80;
 
-fn topic(input: &Parameters, caller: &CalledBy) -> Result<TopicKey, Error> {
+fn topic(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
     if input.given("PhoneNumber").is_some() {
         return Err(Error::invalid(
             "PhoneNumber Reason: SMS is not supported, only topics with queues and web servers as subscribers",
@@ -53,7 +53,7 @@ fn sent(answered: ResultXml, sent: &SentMessage) -> ResultXml {
 
 pub(crate) fn one(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let targets = ["PhoneNumber", "TargetArn", "TopicArn"];
     if targets.iter().all(|name| input.text(name).is_none()) {
@@ -75,7 +75,7 @@ pub(crate) fn one(
 
 pub(crate) fn batch(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = topic(input, caller)?;
     let entries = input.list("PublishBatchRequestEntries");
@@ -104,9 +104,9 @@ pub(crate) fn batch(
             "Two or more batch entries in the request have the same Id.",
         );
     }
-    let places = (1..).map(|number| format!("publishBatchRequestEntries.{number}.member."));
-    let messages = entries.iter().zip(places);
-    let messages = messages.map(|(entry, place)| publications(entry, &place, &topic, caller));
+    let paths = (1..).map(|number| format!("publishBatchRequestEntries.{number}.member."));
+    let messages = entries.iter().zip(paths);
+    let messages = messages.map(|(entry, path)| publications(entry, &path, &topic, caller));
     let messages = messages.collect::<Result<Vec<_>, _>>()?.concat();
     let answer = ResponseEncoder::of(move |outcome| {
         let Outcome::Sent(results) = outcome else {

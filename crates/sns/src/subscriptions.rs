@@ -15,16 +15,16 @@ use zonemq_queue::topics::subscription::{
     DeliveryFormat, Filter, FilterScope, SubscriptionOptions,
 };
 use zonemq_sqs::shared::{
-    CalledBy, arn_of_queue, arn_of_topic, name_in_emulator_url, queue_of_arn,
+    RequestCaller, arn_of_queue, arn_of_topic, name_in_emulator_url, queue_of_arn,
 };
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
 use crate::delivery_policy::validation;
+use crate::endpoint_url::{EndpointUrl, URL_BYTES, without_password};
 use crate::error::{Error, filter_policy};
 use crate::parameters::Parameters;
 use crate::topics::{PAGE, after, asked, encode};
-use crate::web_url::{URL_BYTES, WebUrl, without_password};
 
 const DELIVERY_POLICY_BYTES: usize = 4 << 10;
 /// Limits the size of snapshots, which contain all filter policies.
@@ -32,7 +32,7 @@ const FILTER_POLICY_BYTES: usize = 128 << 10;
 
 pub(crate) fn subscribe(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)?;
     let endpoint = endpoint(input, &topic, caller)?;
@@ -69,7 +69,11 @@ pub(crate) fn subscribe(
 }
 
 /// Reads the endpoint of a subscription.
-fn endpoint(input: &Parameters, topic: &TopicKey, caller: &CalledBy) -> Result<Endpoint, Error> {
+fn endpoint(
+    input: &Parameters,
+    topic: &TopicKey,
+    caller: &RequestCaller,
+) -> Result<Endpoint, Error> {
     let wanted = input.text("Endpoint").unwrap_or_default();
     let refuse = |why: String| Err(Error::invalid(why));
     match input.text("Protocol").unwrap_or_default() {
@@ -98,7 +102,7 @@ fn endpoint(input: &Parameters, topic: &TopicKey, caller: &CalledBy) -> Result<E
             refuse("Protocol Reason: FIFO topics only deliver to queues".to_owned())
         }
         protocol @ ("http" | "https") => {
-            let url = WebUrl::parse(wanted).filter(|url| url.scheme.as_str() == protocol);
+            let url = EndpointUrl::parse(wanted).filter(|url| url.scheme.as_str() == protocol);
             let no_url = || Error::invalid("Endpoint must match the specified protocol");
             url.ok_or_else(no_url)
                 .map(|_| Endpoint::Http(wanted.to_owned()))
@@ -224,7 +228,7 @@ fn redrive_policy(text: &str) -> Result<Option<QueueKey>, String> {
 /// `ConfirmSubscription`, which is called through the link in the confirmation request or by an operator.
 pub(crate) fn confirm(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = arn::topic(input.text("TopicArn"), "Topic", &caller.region);
     let topic = topic.map_err(|_| Error::invalid("Topic"))?;
@@ -249,14 +253,14 @@ pub(crate) fn confirm(
 
 fn the_subscription(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(TopicKey, SubscriptionId), Error> {
     arn::subscription(input.given("SubscriptionArn"), &caller.region)
 }
 
 pub(crate) fn unsubscribe(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let (topic, subscription) = the_subscription(input, caller)?;
     let command = TopicCommand::Unsubscribe {
@@ -268,7 +272,7 @@ pub(crate) fn unsubscribe(
 
 pub(crate) fn set(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let (topic, subscription) = the_subscription(input, caller)?;
     let name = input.text("AttributeName").unwrap_or_default();
@@ -283,7 +287,7 @@ pub(crate) fn set(
 
 pub(crate) fn describe(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let (topic, id) = the_subscription(input, caller)?;
     let command = TopicCommand::DescribeSubscription {
@@ -368,7 +372,7 @@ fn attributes(subscriber: &Subscriber) -> Vec<(&'static str, String)> {
 
 pub(crate) fn list(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let of = SubscriptionsOf::Account {
         account: caller.account.clone(),
@@ -379,7 +383,7 @@ pub(crate) fn list(
 
 pub(crate) fn list_by_topic(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)?;
     page(SubscriptionsOf::Topic(topic), input, caller)
@@ -388,7 +392,7 @@ pub(crate) fn list_by_topic(
 fn page(
     of: SubscriptionsOf,
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let after = input.given("NextToken").map(|token| {
         let last = after(token)?;

@@ -9,7 +9,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::queues::access_policy::of_topic;
 use zonemq_queue::topics::command::{TopicAttributes, TopicCommand, TopicOutcome};
-use zonemq_sqs::shared::{CalledBy, arn_of_topic};
+use zonemq_sqs::shared::{RequestCaller, arn_of_topic};
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
@@ -45,21 +45,21 @@ pub(crate) fn asked(command: TopicCommand) -> Command {
 
 /// Encodes a [`TopicOutcome`].
 pub(crate) fn encode(
-    tell: impl FnOnce(TopicOutcome) -> Option<ResultXml> + Send + Sync + 'static,
+    to_xml: impl FnOnce(TopicOutcome) -> Option<ResultXml> + Send + Sync + 'static,
 ) -> ResponseEncoder {
     ResponseEncoder::of(|outcome| match outcome {
-        Outcome::Topic(outcome) => tell(*outcome).ok_or_else(Error::unexpected_reply),
+        Outcome::Topic(outcome) => to_xml(*outcome).ok_or_else(Error::unexpected_reply),
         _ => Err(Error::unexpected_reply()),
     })
 }
 
-pub(crate) fn the_topic(input: &Parameters, caller: &CalledBy) -> Result<TopicKey, Error> {
+pub(crate) fn the_topic(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
     arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)
 }
 
 pub(crate) fn create(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let mut attributes = input.map("Attributes");
     for (name, value) in &mut attributes {
@@ -120,7 +120,7 @@ fn check_attribute(
     name: &str,
     value: &str,
     unknown: &str,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(), Error> {
     let is_known = ATTRIBUTES.contains(&name)
         || topic.is_fifo() && OF_FIFO_TOPICS.contains(&name)
@@ -151,14 +151,14 @@ fn check_attribute(
     Err(Error::invalid(format!("{name} Reason: {complaint}")))
 }
 
-/// Checks the members of a delivery policy, if the attribute is one. `place` begins the error message.
-fn check_delivery_policy(name: &str, value: &str, place: &str) -> Result<(), Error> {
+/// Checks the members of a delivery policy, if the attribute is one. `path` begins the error message.
+fn check_delivery_policy(name: &str, value: &str, path: &str) -> Result<(), Error> {
     let policy = (name == "DeliveryPolicy").then(|| serde_json::from_str(value));
     let Some(Ok(policy)) = policy else {
         return Ok(());
     };
     let checked = validation::of_topic(&policy);
-    checked.map_err(|why| Error::invalid(format!("{place}DeliveryPolicy: {why}")))
+    checked.map_err(|why| Error::invalid(format!("{path}DeliveryPolicy: {why}")))
 }
 
 /// Whether the attribute configures delivery logs, such as `SQSSuccessFeedbackRoleArn`.
@@ -212,7 +212,7 @@ fn tags(input: &Parameters) -> Result<BTreeMap<String, String>, Error> {
 
 pub(crate) fn delete(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_topic(input, caller)?;
     Ok((
@@ -223,7 +223,7 @@ pub(crate) fn delete(
 
 pub(crate) fn list(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let (account, region) = (caller.account.clone(), caller.region.clone());
     let command = TopicCommand::List {
@@ -269,7 +269,7 @@ pub(crate) fn after(token: &str) -> Result<String, Error> {
 
 pub(crate) fn describe(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_topic(input, caller)?;
     let command = TopicCommand::Describe {
@@ -324,7 +324,7 @@ fn with_defaults(
 
 pub(crate) fn set(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_topic(input, caller)?;
     let name = input.text("AttributeName").unwrap_or_default();
@@ -345,13 +345,13 @@ pub(crate) fn set(
     Ok((asked(command), ResponseEncoder::done()))
 }
 
-fn the_resource(input: &Parameters, caller: &CalledBy) -> Result<TopicKey, Error> {
+fn the_resource(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
     arn::topic(input.text("ResourceArn"), "ResourceArn", &caller.region)
 }
 
 pub(crate) fn tag(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     if !input.has_list("Tags") {
         return Err(Error::missing("tags"));
@@ -365,7 +365,7 @@ pub(crate) fn tag(
 
 pub(crate) fn untag(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     if !input.has_list("TagKeys") {
         return Err(Error::missing("tagKeys"));
@@ -379,7 +379,7 @@ pub(crate) fn untag(
 
 pub(crate) fn list_tags(
     input: &Parameters,
-    caller: &CalledBy,
+    caller: &RequestCaller,
 ) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_resource(input, caller)?;
     let answer = ResponseEncoder::of(|outcome| match outcome {

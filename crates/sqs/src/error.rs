@@ -181,12 +181,13 @@ impl Error {
     /// The same, with the first places at which a queue of that name exists.
     pub(crate) fn queue_is_elsewhere(others: &[zonemq_queue::ids::QueueKey]) -> Error {
         const NAMED: usize = 3;
-        let places = others.iter().take(NAMED);
-        let places = places.map(|it| format!("region {} of account {}", it.region, it.account));
-        let places = places.collect::<Vec<_>>().join(", and in ");
+        let locations = others.iter().take(NAMED);
+        let locations =
+            locations.map(|it| format!("region {} of account {}", it.region, it.account));
+        let locations = locations.collect::<Vec<_>>().join(", and in ");
         let mut error = Error::queue_does_not_exist();
         error.message = format!(
-            "{} A queue of this name exists in {places}: set the region and the account of your client to match.",
+            "{} A queue of this name exists in {locations}: set the region and the account of your client to match.",
             error.message
         );
         error

@@ -22,7 +22,7 @@ pub use crate::topic_signatures::{
 
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CalledBy {
+pub struct RequestCaller {
     /// The account id, twelve digits.
     pub account: String,
     /// The region, for example `us-east-1`.
@@ -40,9 +40,13 @@ pub struct CalledBy {
 }
 
 /// The caller of this request.
-pub fn called_by(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> CalledBy {
+pub fn called_by(
+    request: &Request<Bytes>,
+    defaults: &Defaults,
+    identity: &Identity,
+) -> RequestCaller {
     let caller = Caller::of(request, true, defaults, identity);
-    CalledBy {
+    RequestCaller {
         account: caller.account.to_owned(),
         region: caller.region.to_owned(),
         endpoint: caller.endpoint().to_string(),

@@ -158,9 +158,9 @@ impl EntryIndex {
         let segment = self.segments.get(&id)?;
         let mut groups = BTreeMap::new();
         for (group, last_index) in &segment.last_indexes {
-            let places = self.groups.get(group)?;
-            let runs = places.runs.iter().filter(|(_, run)| run.segment == id);
-            let kept = places
+            let entries = self.groups.get(group)?;
+            let runs = entries.runs.iter().filter(|(_, run)| run.segment == id);
+            let kept = entries
                 .kept
                 .iter()
                 .filter(|(_, location)| location.segment == id);
@@ -301,72 +301,72 @@ mod tests {
 
     const GROUP: GroupId = GroupId(1);
 
-    fn places(records: &[(u64, usize)]) -> EntryIndex {
-        let mut places = EntryIndex::default();
+    fn entries(records: &[(u64, usize)]) -> EntryIndex {
+        let mut entries = EntryIndex::default();
         for (index, offset) in records {
-            note(&mut places, *index, *index / 10, *offset);
+            note(&mut entries, *index, *index / 10, *offset);
         }
-        places
+        entries
     }
 
-    fn note(places: &mut EntryIndex, index: u64, segment: u64, offset: usize) {
+    fn note(entries: &mut EntryIndex, index: u64, segment: u64, offset: usize) {
         let record = Record::Entry {
             group: GROUP,
             term: 1,
             index,
             payload: Bytes::new(),
         };
-        places.note(&record, SegmentId(segment), offset);
+        entries.note(&record, SegmentId(segment), offset);
     }
 
-    fn found(places: &EntryIndex, index: u64) -> Option<(u64, u32)> {
-        let location = places.locate(GROUP, index)?.location();
+    fn found(entries: &EntryIndex, index: u64) -> Option<(u64, u32)> {
+        let location = entries.locate(GROUP, index)?.location();
         Some((location.segment.0, location.offset))
     }
 
     #[test]
     fn entries_are_found_in_their_segment() {
-        let places = places(&[(8, 100), (9, 200), (10, 50), (11, 60)]);
-        assert_eq!(found(&places, 9), Some((0, 200)));
-        assert_eq!(found(&places, 10), Some((1, 50)));
-        assert_eq!(found(&places, 7), None);
-        assert_eq!(found(&places, 12), None);
+        let entries = entries(&[(8, 100), (9, 200), (10, 50), (11, 60)]);
+        assert_eq!(found(&entries, 9), Some((0, 200)));
+        assert_eq!(found(&entries, 10), Some((1, 50)));
+        assert_eq!(found(&entries, 7), None);
+        assert_eq!(found(&entries, 12), None);
     }
 
     #[test]
     fn rewritten_entries_replace_truncated_ones() {
-        let mut places = places(&[(8, 100), (9, 200), (10, 50)]);
+        let mut entries = entries(&[(8, 100), (9, 200), (10, 50)]);
         let truncate = Record::TruncateAfter {
             group: GROUP,
             index: Some(8),
         };
-        places.note(&truncate, SegmentId(1), 0);
-        assert_eq!(found(&places, 9), None);
-        note(&mut places, 9, 1, 70);
-        assert_eq!(found(&places, 9), Some((1, 70)));
-        assert_eq!(found(&places, 10), None);
+        entries.note(&truncate, SegmentId(1), 0);
+        assert_eq!(found(&entries, 9), None);
+        note(&mut entries, 9, 1, 70);
+        assert_eq!(found(&entries, 9), Some((1, 70)));
+        assert_eq!(found(&entries, 10), None);
     }
 
     #[test]
     fn retained_records_replace_their_entry() {
-        let mut places = places(&[(8, 100), (10, 50)]);
+        let mut entries = entries(&[(8, 100), (10, 50)]);
         let kept = Record::Retained {
             group: GROUP,
             index: 8,
             parts: Vec::new(),
         };
-        places.note(&kept, SegmentId(1), 90);
-        places.forget(&[SegmentId(0)]);
+        entries.note(&kept, SegmentId(1), 90);
+        entries.forget(&[SegmentId(0)]);
         let location = RecordLocation {
             segment: SegmentId(1),
             offset: 90,
         };
         assert_eq!(
-            places.locate(GROUP, 8),
+            entries.locate(GROUP, 8),
             Some(EntryLocation::Retained(location))
         );
-        places.forget(&[SegmentId(1)]);
-        assert_eq!(places.locate(GROUP, 8), None);
-        assert_eq!(places.locate(GROUP, 10), None);
+        entries.forget(&[SegmentId(1)]);
+        assert_eq!(entries.locate(GROUP, 8), None);
+        assert_eq!(entries.locate(GROUP, 10), None);
     }
 }

@@ -103,8 +103,8 @@ mod tests {
         bytes.resize(end + 512, 0);
         let bytes = Bytes::from(bytes);
         let name = SegmentId(3).file_name();
-        let told = regions(&name, &bytes).unwrap();
-        let what: Vec<RegionKind> = told.iter().map(|region| region.what.clone()).collect();
+        let found = regions(&name, &bytes).unwrap();
+        let what: Vec<RegionKind> = found.iter().map(|region| region.what.clone()).collect();
         let vote = RegionKind::Record(vote());
         let header = RegionKind::Header;
         assert_eq!(
@@ -119,14 +119,14 @@ mod tests {
                 RegionKind::End
             ]
         );
-        let from_records = &told[2..];
+        let from_records = &found[2..];
         assert_eq!(from_records[0].bytes.start, start);
         assert_eq!(from_records[4].bytes.end, end);
         let is_padded = |pair: &[Region]| {
             let padding = pair[0].bytes.end..pair[1].bytes.start;
             padding.len() < ALIGNMENT && bytes[padding].iter().all(|byte| *byte == 0)
         };
-        assert!(from_records.windows(2).all(is_padded), "{told:?}");
+        assert!(from_records.windows(2).all(is_padded), "{found:?}");
         assert_eq!(
             from_records[1].bytes.len(),
             HEADER_BYTES + b"a message".len()

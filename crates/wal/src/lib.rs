@@ -88,7 +88,7 @@ struct Readers {
 
 /// The view of the log, independent of the type of its files.
 trait Map: std::fmt::Debug + Send + Sync {
-    fn read_cached(&self, group: GroupId, place: PartLocation) -> Option<Bytes>;
+    fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes>;
     fn segment_of(&self, group: GroupId, index: u64) -> Option<SegmentId>;
     fn current(&self) -> SegmentId;
     fn sealed(&self, group: GroupId) -> Vec<SealedSegment>;
@@ -96,21 +96,21 @@ trait Map: std::fmt::Debug + Send + Sync {
 }
 
 impl<D: Disk> Map for LogView<D> {
-    fn read_cached(&self, group: GroupId, place: PartLocation) -> Option<Bytes> {
-        reader::read_cached(self, group, place)
+    fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes> {
+        reader::read_cached(self, group, location)
     }
 
     fn segment_of(&self, group: GroupId, index: u64) -> Option<SegmentId> {
-        let place = self.index().places.locate(group, index)?;
-        Some(place.location().segment)
+        let entry = self.index().entry_index.locate(group, index)?;
+        Some(entry.location().segment)
     }
 
     fn current(&self) -> SegmentId {
-        self.index().places.current()
+        self.index().entry_index.current()
     }
 
     fn sealed(&self, group: GroupId) -> Vec<SealedSegment> {
-        self.index().places.sealed(group)
+        self.index().entry_index.sealed(group)
     }
 
     fn missing(&self) -> Pin<Box<dyn Future<Output = Option<PathBuf>> + Send + '_>> {
@@ -206,12 +206,12 @@ impl Wal {
     pub async fn read_parts(
         &self,
         group: GroupId,
-        places: Vec<PartLocation>,
+        locations: Vec<PartLocation>,
     ) -> Result<Vec<Result<Bytes, ReadError>>, ReadError> {
         let (reply, parts) = oneshot::channel();
         let question = ReadRequest::Parts {
             group,
-            places,
+            locations,
             reply,
         };
         self.ask(question).await?;
@@ -219,8 +219,8 @@ impl Wal {
     }
 
     /// Reads a part if it is in the page cache. Never blocks.
-    pub fn read_cached(&self, group: GroupId, place: PartLocation) -> Option<Bytes> {
-        self.map.read_cached(group, place)
+    pub fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes> {
+        self.map.read_cached(group, location)
     }
 
     async fn ask(&self, question: ReadRequest) -> Result<(), ReadError> {

@@ -20,7 +20,7 @@ pub(crate) struct LogView<D: Disk> {
 
 /// Everything behind one lock, so that a read takes it only once.
 pub(crate) struct Index<F> {
-    pub(crate) places: EntryIndex,
+    pub(crate) entry_index: EntryIndex,
     pub(crate) files: OpenFiles<F>,
 }
 
@@ -35,14 +35,14 @@ impl<D: Disk> LogView<D> {
     pub(crate) fn new(
         disk: &D,
         directory: PathBuf,
-        places: EntryIndex,
+        entry_index: EntryIndex,
         open_segments: usize,
     ) -> Self {
         let files = OpenFiles::new(open_segments);
         LogView {
             disk: disk.clone(),
             directory,
-            index: RwLock::new(Index { places, files }),
+            index: RwLock::new(Index { entry_index, files }),
         }
     }
 
@@ -58,7 +58,7 @@ impl<D: Disk> LogView<D> {
     pub(crate) fn begin(&self, current: &Current<D::File>) {
         let mut index = self.index_mut();
         let seed = current.header.seed();
-        index.places.add_segment(current.id(), seed);
+        index.entry_index.add_segment(current.id(), seed);
         index.files.write(current.id(), current.file.clone());
     }
 
@@ -71,7 +71,7 @@ impl<D: Disk> LogView<D> {
     /// Removes segments.
     pub(crate) fn forget(&self, segments: &[SegmentId]) {
         let mut index = self.index_mut();
-        index.places.forget(segments);
+        index.entry_index.forget(segments);
         for id in segments {
             index.files.forget(*id);
         }
@@ -83,7 +83,7 @@ impl<D: Disk> LogView<D> {
         let opened = self.disk.open(&path, OpenMode::Read).await;
         let mut index = self.index_mut();
         // The segment may have been removed since the lookup.
-        let seed = index.places.seed(id)?;
+        let seed = index.entry_index.seed(id)?;
         Some(opened.map(|file| index.files.read(id, Readable { file, seed })))
     }
 

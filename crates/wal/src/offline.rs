@@ -47,12 +47,12 @@ impl<W: World> OfflineLog<W> {
         let sealed = position.sealed.iter().map(|sealed| sealed.length);
         let current = position.current.iter().map(|current| current.length);
         let lengths: Vec<u64> = sealed.chain(current).collect();
-        let (disk, places) = (world.disk(), position.places);
+        let (disk, entry_index) = (world.disk(), position.entry_index);
         Ok(OfflineLog {
             recovered,
             segments: lengths.len(),
             bytes: lengths.iter().sum(),
-            view: LogView::new(disk, directory.to_owned(), places, OPEN_SEGMENTS),
+            view: LogView::new(disk, directory.to_owned(), entry_index, OPEN_SEGMENTS),
         })
     }
 
@@ -71,8 +71,8 @@ impl<W: World> OfflineLog<W> {
     pub async fn read_parts(
         &self,
         group: GroupId,
-        places: &[PartLocation],
+        locations: &[PartLocation],
     ) -> Vec<Result<Bytes, ReadError>> {
-        reader::read_parts(&self.view, group, places).await
+        reader::read_parts(&self.view, group, locations).await
     }
 }

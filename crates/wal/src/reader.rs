@@ -56,7 +56,7 @@ pub(crate) enum ReadRequest {
     },
     Parts {
         group: GroupId,
-        places: Vec<PartLocation>,
+        locations: Vec<PartLocation>,
         reply: oneshot::Sender<Vec<Result<Bytes, ReadError>>>,
     },
 }
@@ -78,10 +78,10 @@ pub(crate) async fn run<D: Disk>(view: Arc<LogView<D>>, mut requests: mpsc::Rece
             }
             ReadRequest::Parts {
                 group,
-                places,
+                locations,
                 reply,
             } => {
-                let _ = reply.send(read_parts(&view, group, &places).await);
+                let _ = reply.send(read_parts(&view, group, &locations).await);
             }
         }
     }
@@ -94,18 +94,21 @@ async fn locate<D: Disk>(
     find: impl Fn(&EntryIndex) -> Option<EntryLocation>,
 ) -> Result<(EntryLocation, Arc<Readable<D::File>>), ReadError> {
     let not_here = || ReadError::NotHere(entry);
-    let (place, open) = {
+    let (entry_location, open) = {
         let index = view.index();
-        let place = find(&index.places).ok_or_else(not_here)?;
-        (place, index.files.get(place.location().segment))
+        let entry_location = find(&index.entry_index).ok_or_else(not_here)?;
+        (
+            entry_location,
+            index.files.get(entry_location.location().segment),
+        )
     };
     if let Some(segment) = open {
-        return Ok((place, segment));
+        return Ok((entry_location, segment));
     }
-    let opened = view.open(place.location().segment).await;
+    let opened = view.open(entry_location.location().segment).await;
     let segment = opened.ok_or_else(not_here)?;
-    let segment = segment.map_err(|error| damaged(place.location(), &error))?;
-    Ok((place, segment))
+    let segment = segment.map_err(|error| damaged(entry_location.location(), &error))?;
+    Ok((entry_location, segment))
 }
 
 async fn locate_entry<D: Disk>(
@@ -113,9 +116,13 @@ async fn locate_entry<D: Disk>(
     group: GroupId,
     index: u64,
 ) -> Result<(RecordLocation, Arc<Readable<D::File>>), ReadError> {
-    let entry = |places: &EntryIndex| places.locate_entry(group, index).map(EntryLocation::Entry);
-    let (place, segment) = locate(view, index, entry).await?;
-    Ok((place.location(), segment))
+    let entry = |entry_index: &EntryIndex| {
+        entry_index
+            .locate_entry(group, index)
+            .map(EntryLocation::Entry)
+    };
+    let (entry_location, segment) = locate(view, index, entry).await?;
+    Ok((entry_location.location(), segment))
 }
 
 pub(crate) async fn read_entries<D: Disk>(
@@ -199,13 +206,13 @@ pub(crate) async fn read_parts<D: Disk>(
     for wanted in wanted.chunk_by(|one, next| one.index == next.index) {
         let located = async {
             let index = wanted[0].index;
-            let find_place = |places: &EntryIndex| places.locate(group, index);
-            let (place, segment) = locate(view, index, find_place).await?;
-            let found = find(&segment, place, wanted).await?;
-            Ok((place, segment, found))
+            let find_location = |entry_index: &EntryIndex| entry_index.locate(group, index);
+            let (entry_location, segment) = locate(view, index, find_location).await?;
+            let found = find(&segment, entry_location, wanted).await?;
+            Ok((entry_location, segment, found))
         };
         match located.await {
-            Ok((place, segment, found)) => {
+            Ok((entry_location, segment, found)) => {
                 for side_by_side in found.chunk_by(FoundPart::is_followed_by) {
                     // A part that was not retained may still be in the entry.
                     if let [FoundPart { part, start: None }] = side_by_side
@@ -214,7 +221,9 @@ pub(crate) async fn read_parts<D: Disk>(
                         let found = FoundPart::in_entry(location, *part);
                         parts.extend(read_found(&segment, location, &[found]).await);
                     } else {
-                        parts.extend(read_found(&segment, place.location(), side_by_side).await);
+                        parts.extend(
+                            read_found(&segment, entry_location.location(), side_by_side).await,
+                        );
                     }
                 }
             }
@@ -232,7 +241,7 @@ pub(crate) fn read_cached<D: Disk>(
 ) -> Option<Bytes> {
     let (location, segment) = {
         let index = view.index();
-        match index.places.locate(group, wanted.index)? {
+        match index.entry_index.locate(group, wanted.index)? {
             EntryLocation::Entry(location) => (location, index.files.get(location.segment)?),
             // Retained parts are old, and a table would have to be read first.
             EntryLocation::Retained(_) => return None,
@@ -297,11 +306,11 @@ async fn read_found<F: DiskFile>(
 /// Finds the positions of parts of one entry.
 async fn find<F: DiskFile>(
     segment: &Readable<F>,
-    place: EntryLocation,
+    entry_location: EntryLocation,
     wanted: &[PartLocation],
 ) -> Result<Vec<FoundPart>, ReadError> {
     let wanted = wanted.iter().copied();
-    match place {
+    match entry_location {
         EntryLocation::Entry(location) => Ok(wanted
             .map(|part| FoundPart::in_entry(location, part))
             .collect()),
@@ -326,7 +335,7 @@ fn payload_start(location: RecordLocation) -> u64 {
 }
 
 /// One of the parts in a record of retained parts.
-struct Kept {
+struct RetainedPart {
     /// Its offset in the original entry.
     offset: u32,
     length: usize,
@@ -337,7 +346,7 @@ struct Kept {
 async fn read_kept_table<F: DiskFile>(
     segment: &Readable<F>,
     location: RecordLocation,
-) -> Result<Vec<Kept>, ReadError> {
+) -> Result<Vec<RetainedPart>, ReadError> {
     let header = read_header(segment, location).await?;
     let payload = payload_start(location);
     let read = |length: usize| async move {
@@ -360,7 +369,7 @@ async fn read_kept_table<F: DiskFile>(
         .ok_or_else(|| damaged(location, "the table of parts is damaged"))?;
     let mut start = start as u64;
     let table = table.into_iter().map(|(offset, length)| {
-        let kept = Kept {
+        let kept = RetainedPart {
             offset,
             length,
             start,

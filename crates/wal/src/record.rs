@@ -216,7 +216,7 @@ fn put_segments(segments: &[SegmentId], into: &mut Vec<u8>) {
 }
 
 /// Appends a payload.
-type Put<'r> = &'r dyn Fn(&mut Vec<u8>);
+type PayloadWriter<'r> = &'r dyn Fn(&mut Vec<u8>);
 
 /// The fields of a header that depend on the kind.
 #[derive(Clone, Copy, Debug)]
@@ -236,7 +236,7 @@ pub(crate) fn encode(stored: &Stored, seed: Seed, write_start: u64, into: &mut V
         index,
     };
     let none = GroupId(0);
-    let (fields, put): (Fields, Put<'_>) = match stored {
+    let (fields, put): (Fields, PayloadWriter<'_>) = match stored {
         Stored::Opening {
             previous_end,
             segments,
@@ -290,7 +290,7 @@ pub(crate) fn encode_as(
     fields: Fields,
     seed: Seed,
     write_start: u64,
-    put: Put<'_>,
+    put: PayloadWriter<'_>,
     into: &mut Vec<u8>,
 ) {
     let start = into.len();

@@ -42,7 +42,7 @@ pub(crate) struct Position<F> {
     pub(crate) current: Option<Current<F>>,
     /// How far the segment before the current one was written.
     pub(crate) previous_end: u64,
-    pub(crate) places: EntryIndex,
+    pub(crate) entry_index: EntryIndex,
     /// Encoded summaries that were missing.
     pub(crate) summaries: Vec<(SegmentId, Vec<u8>)>,
 }
@@ -50,12 +50,12 @@ pub(crate) struct Position<F> {
 type File<W> = <<W as World>::Disk as Disk>::File;
 
 /// What is known of a segment before its records are read.
-struct Begun {
+struct SegmentStart {
     id: SegmentId,
     header: SegmentHeader,
     length: u64,
     /// Whether both copies of the header are intact.
-    header_is_whole: bool,
+    header_is_intact: bool,
     /// `None` if the opening cannot be read, or does not exist yet.
     opening: Option<Opening>,
 }
@@ -86,7 +86,7 @@ pub(crate) async fn recover<W: World>(
             sealed: Vec::new(),
             current: None,
             previous_end: 0,
-            places: EntryIndex::default(),
+            entry_index: EntryIndex::default(),
             summaries: Vec::new(),
         },
         latest: None,
@@ -95,7 +95,7 @@ pub(crate) async fn recover<W: World>(
     };
     let mut segments = VecDeque::new();
     for id in ids {
-        segments.push_back(recovery.look_at(id).await?);
+        segments.push_back(recovery.read_head(id).await?);
     }
     let latest = segments.back().and_then(|latest| latest.opening.as_ref());
     let purged = latest.map_or_else(BTreeMap::new, |opening| opening.purged.clone());
@@ -105,7 +105,7 @@ pub(crate) async fn recover<W: World>(
     let mut all_is_purged = access == Access::ReadWrite;
     while let Some(segment) = segments.pop_front() {
         let (id, length) = (segment.id, segment.length);
-        if !segment.header_is_whole && access == Access::ReadOnly {
+        if !segment.header_is_intact && access == Access::ReadOnly {
             let (segment, offset) = (id, 0);
             let damage = &mut recovery.recovered.damage;
             damage.push(DamagedWrite { segment, offset });
@@ -171,7 +171,11 @@ async fn list_segments<W: World>(
 }
 
 /// Loads the summary of a segment, if there is a valid one.
-async fn load_summary<W: World>(world: &W, directory: &Path, segment: &Begun) -> Option<Summary> {
+async fn load_summary<W: World>(
+    world: &W,
+    directory: &Path,
+    segment: &SegmentStart,
+) -> Option<Summary> {
     let path = directory.join(segment.id.summary_name());
     let file = world.disk().open(&path, OpenMode::Read).await.ok()?;
     let length = usize::try_from(file.len().await.ok()?).ok()?;
@@ -188,7 +192,7 @@ fn is_purged(summary: &Summary, purged: &BTreeMap<GroupId, u64>) -> bool {
 impl<F> Position<F> {
     /// The same for a segment that was read.
     fn is_purged(&self, segment: SegmentId, purged: &BTreeMap<GroupId, u64>) -> bool {
-        let last_indexes = self.places.last_indexes(segment).into_iter().flatten();
+        let last_indexes = self.entry_index.last_indexes(segment).into_iter().flatten();
         last_indexes
             .into_iter()
             .all(|(group, last)| purged.get(group) >= Some(last))
@@ -256,7 +260,7 @@ impl<W: World> Recovery<'_, W> {
     }
 
     /// Reads the start of a segment.
-    async fn look_at(&self, id: SegmentId) -> Result<Begun, OpenError> {
+    async fn read_head(&self, id: SegmentId) -> Result<SegmentStart, OpenError> {
         let path = self.path(id);
         let load = async {
             let file = self.open(id).await?;
@@ -267,7 +271,7 @@ impl<W: World> Recovery<'_, W> {
             Ok((file, length, Bytes::from(begin)))
         };
         let (file, length, begin) = load.await.map_err(|source| DiskError::new(&path, source))?;
-        let (header, header_is_whole) =
+        let (header, header_is_intact) =
             SegmentHeader::decode(id, &begin).map_err(|error| match error {
                 HeaderError::NotASegment => OpenError::NotASegment { path: path.clone() },
                 HeaderError::Version(version) => OpenError::Version {
@@ -275,25 +279,27 @@ impl<W: World> Recovery<'_, W> {
                     version,
                 },
             })?;
-        if !header_is_whole && self.access == Access::ReadWrite {
+        if !header_is_intact && self.access == Access::ReadWrite {
             tracing::warn!(segment = %path.display(), "one copy of the header is damaged: restoring it");
-            let mend = async {
+            let repair = async {
                 file.write_at(0, &header.encode()).await?;
                 file.sync_data().await
             };
-            mend.await.map_err(|source| DiskError::new(&path, source))?;
+            repair
+                .await
+                .map_err(|source| DiskError::new(&path, source))?;
         }
-        Ok(Begun {
+        Ok(SegmentStart {
             id,
             header,
             length,
-            header_is_whole,
+            header_is_intact,
             opening: opening_of(&header, &begin),
         })
     }
 
     /// Replays the last segment, which will be continued.
-    async fn take_last(&mut self, segment: Begun) -> Result<(), OpenError> {
+    async fn take_last(&mut self, segment: SegmentStart) -> Result<(), OpenError> {
         let header = segment.header;
         let (file, last_write) = self.take(segment, Tail::MayBeTorn).await?;
         let Some(latest) = self.latest.take() else {
@@ -316,7 +322,7 @@ impl<W: World> Recovery<'_, W> {
     /// Replays a segment, which becomes the latest one.
     async fn take(
         &mut self,
-        segment: Begun,
+        segment: SegmentStart,
         tail: Tail,
     ) -> Result<(File<W>, LastWrite), OpenError> {
         let id = segment.id;
@@ -346,14 +352,14 @@ impl<W: World> Recovery<'_, W> {
     }
 
     /// Skips a segment that is not needed now.
-    fn pass(&mut self, segment: Begun, summary: Summary) {
+    fn pass(&mut self, segment: SegmentStart, summary: Summary) {
         let id = segment.id;
         self.begin(segment, summary.end);
-        self.position.places.note_summary(id, summary);
+        self.position.entry_index.note_summary(id, summary);
     }
 
     /// Makes a segment the latest one.
-    fn begin(&mut self, segment: Begun, end: u64) {
+    fn begin(&mut self, segment: SegmentStart, end: u64) {
         if let Some(opening) = segment.opening {
             self.expected = opening.segments.into_iter().collect();
             if self
@@ -367,7 +373,7 @@ impl<W: World> Recovery<'_, W> {
         }
         self.expected.insert(segment.id);
         let seed = segment.header.seed();
-        self.position.places.add_segment(segment.id, seed);
+        self.position.entry_index.add_segment(segment.id, seed);
         self.latest = Some(Sealed {
             id: segment.id,
             length: segment.length,
@@ -386,7 +392,7 @@ impl<W: World> Recovery<'_, W> {
                         }
                     }
                     Stored::Record(record) => {
-                        self.position.places.note(&record, segment, offset);
+                        self.position.entry_index.note(&record, segment, offset);
                         let log = self.recovered.groups.entry(record.group()).or_default();
                         log.replay(&record);
                     }
@@ -424,7 +430,7 @@ impl<W: World> Recovery<'_, W> {
     /// Removes retired segments. A crash may have happened between the record that retires a segment and the removal of
     /// its file.
     async fn remove_what_was_retired(&mut self) -> Result<(), OpenError> {
-        let is_there = |id: &SegmentId| self.position.places.seed(*id).is_some();
+        let is_there = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
         if let Some(missing) = self.expected.iter().find(|id| !is_there(id)) {
             return Err(OpenError::SegmentMissing {
                 path: self.path(*missing),
@@ -437,7 +443,7 @@ impl<W: World> Recovery<'_, W> {
         self.position.sealed = sealed;
         for segment in retired {
             let path = self.path(segment.id);
-            self.position.places.forget(&[segment.id]);
+            self.position.entry_index.forget(&[segment.id]);
             if self.access == Access::ReadWrite {
                 let removed = self.world.disk().remove(&path).await;
                 removed.map_err(|source| DiskError::new(&path, source))?;
@@ -449,11 +455,15 @@ impl<W: World> Recovery<'_, W> {
     /// Creates summaries that are missing because of a crash or damage.
     fn summarize(&mut self) {
         for header in std::mem::take(&mut self.without_summary) {
-            let Position { sealed, places, .. } = &mut self.position;
+            let Position {
+                sealed,
+                entry_index,
+                ..
+            } = &mut self.position;
             let Some(sealed) = sealed.iter().find(|sealed| sealed.id == header.id) else {
                 continue;
             };
-            let summary = places.summarize(header.id, sealed.length, sealed.end);
+            let summary = entry_index.summarize(header.id, sealed.length, sealed.end);
             let encoded = summary.map(|summary| (header.id, summary.encode(&header)));
             self.position.summaries.extend(encoded);
         }

@@ -39,7 +39,7 @@ const SPACE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The latest small records of a group. A new segment repeats them, because the previous segments may be removed.
 #[derive(Default)]
-struct Carried {
+struct RepeatedRecords {
     vote: Option<Bytes>,
     note: Option<Bytes>,
     purged: Option<(u64, Bytes)>,
@@ -57,7 +57,7 @@ pub(crate) struct Writer<W: World> {
     writes: u64,
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
-    carried: BTreeMap<GroupId, Carried>,
+    carried: BTreeMap<GroupId, RepeatedRecords>,
     view: Arc<LogView<W::Disk>>,
 }
 
@@ -90,24 +90,24 @@ impl<W: World> Writer<W> {
             },
             stats.clone(),
         )?;
-        let mut places = position.places;
+        let mut entry_index = position.entry_index;
         let current = if let Some(current) = position.current {
             current
         } else {
             let first = preallocator.take(&world, &directory, first_new, 0, Blocks::Written);
             let first = Current::from(first.await?);
-            places.add_segment(first.id(), first.header.seed());
+            entry_index.add_segment(first.id(), first.header.seed());
             first
         };
         let most_open = options.open_segments;
-        let view = LogView::new(world.disk(), directory.clone(), places, most_open);
+        let view = LogView::new(world.disk(), directory.clone(), entry_index, most_open);
         view.write_to(&current);
         let view = Arc::new(view);
         for (id, summary) in position.summaries {
             preallocator.summarize(id, summary);
         }
         let carried = recovered.groups.iter().map(|(group, log)| {
-            let carried = Carried {
+            let carried = RepeatedRecords {
                 vote: log.vote.clone(),
                 note: log.note.clone(),
                 purged: log.purged.clone(),
@@ -145,7 +145,7 @@ impl<W: World> Writer<W> {
             self.write(records).await?;
         }
         if !live.is_empty() {
-            self.view.index_mut().places.live.extend(live);
+            self.view.index_mut().entry_index.live.extend(live);
             self.retire_dead().await?;
         }
         Ok(())
@@ -198,7 +198,9 @@ impl<W: World> Writer<W> {
 
     fn summarize(&self, full: &Current<File<W>>) {
         let index = self.view.index();
-        let summary = index.places.summarize(full.id(), full.length, full.end);
+        let summary = index
+            .entry_index
+            .summarize(full.id(), full.length, full.end);
         drop(index);
         if let Some(summary) = summary {
             let encoded = summary.encode(&full.header);
@@ -315,10 +317,10 @@ impl<W: World> Writer<W> {
             }
         }
         let segment = self.current.id();
-        let places = &mut self.view.index_mut().places;
+        let entry_index = &mut self.view.index_mut().entry_index;
         for (stored, offset) in stored.iter().zip(offsets) {
             if let Stored::Record(record) = stored {
-                places.note(record, segment, *offset);
+                entry_index.note(record, segment, *offset);
             }
         }
     }
@@ -327,13 +329,13 @@ impl<W: World> Writer<W> {
     /// missing segment means damage.
     async fn retire_dead(&mut self) -> Result<(), DiskError> {
         let purged = |group| {
-            let carried: &Carried = self.carried.get(&group)?;
+            let carried: &RepeatedRecords = self.carried.get(&group)?;
             carried.purged.as_ref().map(|(index, _)| *index)
         };
         let is_garbage = |segment: &Sealed| {
-            let places = &self.view.index().places;
-            let last_indexes = places.last_indexes(segment.id);
-            last_indexes.is_some_and(|last| is_garbage(segment.id, last, &places.live, purged))
+            let entry_index = &self.view.index().entry_index;
+            let last_indexes = entry_index.last_indexes(segment.id);
+            last_indexes.is_some_and(|last| is_garbage(segment.id, last, &entry_index.live, purged))
         };
         let dead = self.sealed.iter().filter(|segment| is_garbage(segment));
         let segments: Vec<SegmentId> = dead.map(|segment| segment.id).collect();

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use zonemq_history::event::{Event, EventKind};
 use zonemq_report::{Call, CallEnd};
 
-use crate::words;
+use crate::descriptions;
 
 /// The calls of a history, ordered by start time. `zones` has the zone of each client.
 pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
     let mut calls: Vec<Call> = Vec::new();
-    let mut places: BTreeMap<u64, usize> = BTreeMap::new();
+    let mut positions: BTreeMap<u64, usize> = BTreeMap::new();
     for Event { at, kind } in events {
         let (call, end, told) = match kind {
             EventKind::Invoke {
@@ -18,13 +18,13 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
                 call,
                 operation,
             } => {
-                places.insert(*call, calls.len());
+                positions.insert(*call, calls.len());
                 calls.push(Call {
                     number: *call,
                     client: client.clone(),
                     zone: zones.get(client).cloned().unwrap_or_default(),
-                    operation: words::name(operation).to_owned(),
-                    words: words::input(operation),
+                    operation: descriptions::name(operation).to_owned(),
+                    words: descriptions::input(operation),
                     from: *at,
                     to: None,
                     end: CallEnd::Unknown,
@@ -32,7 +32,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
                 });
                 continue;
             }
-            EventKind::Ok { call, outcome } => (call, CallEnd::Ok, words::outcome(outcome)),
+            EventKind::Ok { call, outcome } => (call, CallEnd::Ok, descriptions::outcome(outcome)),
             EventKind::Failed { call, code } => (call, CallEnd::Failed, code.clone()),
             EventKind::Unknown { call, why } => (call, CallEnd::Unknown, why.clone()),
             EventKind::ClocksErr
@@ -42,7 +42,10 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,
         };
-        if let Some(call) = places.get(call).and_then(|place| calls.get_mut(*place)) {
+        if let Some(call) = positions
+            .get(call)
+            .and_then(|position| calls.get_mut(*position))
+        {
             call.to = Some(*at);
             call.end = end;
             call.told = told;

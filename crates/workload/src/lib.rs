@@ -7,12 +7,12 @@
 
 mod calls;
 mod client;
+mod descriptions;
 mod lesson_client;
 mod recorded_client;
 mod recorder;
 mod seeded;
 mod topic;
-mod words;
 mod worker;
 
 use std::time::Duration;

@@ -55,10 +55,10 @@ impl RandomSource for Seeded {
     }
 
     fn weighted(&mut self, weights: &[u32]) -> Option<usize> {
-        let places: Vec<usize> = (0..weights.len()).collect();
+        let indexes: Vec<usize> = (0..weights.len()).collect();
         let drawn = self.draw(|rng| {
-            places
-                .choose_weighted(rng, |place| weights[*place])
+            indexes
+                .choose_weighted(rng, |index| weights[*index])
                 .copied()
         });
         drawn.ok()

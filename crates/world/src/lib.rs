@@ -6,9 +6,9 @@
 
 mod address;
 pub mod faulty;
+mod os_errors;
 mod ownership;
 pub mod real;
-mod refusals;
 
 use std::future::Future;
 use std::io;
@@ -20,8 +20,8 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use address::{Address, Host, InvalidAddress};
+pub use os_errors::is_lack_of_space;
 pub use ownership::give_to_folder_owner;
-pub use refusals::is_lack_of_space;
 
 /// The four parts together. A node is generic over this parameter.
 pub trait World: Clone + Send + Sync + 'static {

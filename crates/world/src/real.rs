@@ -22,8 +22,8 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::time::sleep;
 
+use crate::os_errors::{has_no_folder_syncs, is_lack_of_files};
 use crate::ownership::give_to_folder_owner;
-use crate::refusals::{has_no_folder_syncs, is_lack_of_files};
 use crate::{
     Address, Clock, Disk, DiskFile, Host, Listener, Network, OpenMode, Random, Urgency, Usage,
     World,
@@ -168,7 +168,7 @@ impl Random for OsRandom {
 #[derive(Clone, Debug, Default)]
 pub struct FileSystem {
     /// Whether it was logged that directories cannot be synced.
-    is_told: Arc<AtomicBool>,
+    is_logged: Arc<AtomicBool>,
 }
 
 impl FileSystem {
@@ -185,7 +185,7 @@ impl FileSystem {
     pub fn sync_folder(&self, path: &Path) -> io::Result<()> {
         match File::open(path).and_then(|folder| folder.sync_all()) {
             Err(error) if has_no_folder_syncs(&error) => {
-                if !self.is_told.swap(true, Ordering::Relaxed) {
+                if !self.is_logged.swap(true, Ordering::Relaxed) {
                     tracing::warn!(
                         folder = %path.display(),
                         %error,
@@ -228,14 +228,14 @@ fn create_missing(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Retries an operation that opens a file while there are too many open files.
 async fn when_files_are_free<T>(mut open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-    let mut is_told = false;
+    let mut is_logged = false;
     loop {
         match open() {
             Err(error) if is_lack_of_files(&error) => {
-                if !is_told {
+                if !is_logged {
                     tracing::warn!(%error, "too many open files: waiting until one is closed");
                 }
-                is_told = true;
+                is_logged = true;
                 sleep(RETRY).await;
             }
             opened => return opened,

@@ -114,7 +114,7 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
     for delivered in &message.deliveries {
         let count = delivered.delivery.receive_count;
         let settings = messages.settings(delivered.queue);
-        let here = count.saturating_sub(before_it_came(message, delivered));
+        let here = count.saturating_sub(earlier_receives(message, delivered));
         if let Some(dead_letters) = &settings.dead_letters
             && here > dead_letters.max_receives
         {
@@ -149,7 +149,7 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
 }
 
 /// Maximum number of receives of a message before it came into this dead-letter queue; 0 for other messages.
-fn before_it_came(message: &Message<'_>, delivered: &Delivered<'_>) -> u64 {
+fn earlier_receives(message: &Message<'_>, delivered: &Delivered<'_>) -> u64 {
     if delivered.delivery.dead_letter_source.is_none() {
         return 0;
     }

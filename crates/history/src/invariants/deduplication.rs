@@ -84,13 +84,13 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
     {
         return;
     }
-    let told = message.sends.iter().filter_map(|send| {
+    let acknowledged = message.sends.iter().filter_map(|send| {
         let accepted = send.accepted?;
         Some((send.call.ended_at, accepted.message_id.as_str()))
     });
     let delivered = message.deliveries.iter();
     let delivered = delivered.map(|d| (d.call.ended_at, d.delivery.message_id.as_str()));
-    let mut seen: Vec<(u64, &str)> = told.chain(delivered).collect();
+    let mut seen: Vec<(u64, &str)> = acknowledged.chain(delivered).collect();
     seen.sort_unstable();
     let Some(&(_, id)) = seen.first() else {
         return;

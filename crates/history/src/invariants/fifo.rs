@@ -16,7 +16,7 @@ struct Response<'h> {
     group: Group<'h>,
     call: &'h Call,
     /// Their positions in the response, and in the group.
-    told: Vec<(usize, usize)>,
+    reported: Vec<(usize, usize)>,
 }
 
 /// A message of a group.
@@ -46,15 +46,18 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
         let (true, Some(group)) = (settings.fifo, send.message.group.as_deref()) else {
             continue;
         };
-        let told = message.sends.iter().filter_map(|send| send.accepted);
-        let ids: BTreeSet<&str> = told.clone().map(|told| told.message_id.as_str()).collect();
+        let reported = message.sends.iter().filter_map(|send| send.accepted);
+        let ids: BTreeSet<&str> = reported
+            .clone()
+            .map(|reported| reported.message_id.as_str())
+            .collect();
         if ids.len() > 1 {
             // It was sent again after its deduplication id had expired: receivers cannot distinguish the two
             // messages.
             continue;
         }
         let here = message.deliveries.iter().filter(|d| d.queue == send.queue);
-        let mut numbers = told
+        let mut numbers = reported
             .filter_map(|accepted| accepted.sequence_number.as_deref())
             .chain(
                 here.clone()
@@ -130,11 +133,15 @@ fn check_order<'h>(
         .map(|(group, members)| (group, latest_before(members)))
         .collect();
     for response in responses(messages, groups) {
-        let Response { group, call, told } = response;
-        let places: Vec<usize> = told.into_iter().map(|(_, place)| place).collect();
+        let Response {
+            group,
+            call,
+            reported,
+        } = response;
+        let positions: Vec<usize> = reported.into_iter().map(|(_, index)| index).collect();
         let members = &groups[&group];
-        let told: BTreeSet<usize> = places.iter().copied().collect();
-        if let Some(pair) = places.windows(2).find(|pair| pair[0] > pair[1]) {
+        let reported: BTreeSet<usize> = positions.iter().copied().collect();
+        if let Some(pair) = positions.windows(2).find(|pair| pair[0] > pair[1]) {
             let (later, earlier) = (&members[pair[0]], &members[pair[1]]);
             report.add(
                 Invariant::GroupOrder,
@@ -151,24 +158,24 @@ fn check_order<'h>(
                 ),
             );
         }
-        let Some(&first) = told.first() else {
+        let Some(&first) = reported.first() else {
             continue;
         };
         let before_first =
-            stays[&group][first].filter(|place| members[*place].gone_at >= call.ended_at);
+            stays[&group][first].filter(|index| members[*index].gone_at >= call.ended_at);
         // The message may not have been there, so the earlier ones must be checked.
         let before_first = before_first.and_then(|_| {
             (0..first)
                 .rev()
-                .find(|place| stays_through(&members[*place], call))
+                .find(|index| stays_through(&members[*index], call))
         });
-        let last = told.last().copied().unwrap_or(first);
+        let last = reported.last().copied().unwrap_or(first);
         let between = (first..last)
-            .find(|place| !told.contains(place) && stays_through(&members[*place], call));
-        if let Some(place) = before_first.or(between) {
-            let earlier = &members[place];
-            let later = told
-                .range(place..)
+            .find(|index| !reported.contains(index) && stays_through(&members[*index], call));
+        if let Some(index) = before_first.or(between) {
+            let earlier = &members[index];
+            let later = reported
+                .range(index..)
                 .next()
                 .map_or("", |later| members[*later].body);
             report.add(
@@ -199,10 +206,10 @@ fn stays_through(member: &Member<'_>, call: &Call) -> bool {
 fn latest_before(members: &[Member<'_>]) -> Vec<Option<usize>> {
     let mut latest: Option<usize> = None;
     let mut all = Vec::with_capacity(members.len());
-    for (place, member) in members.iter().enumerate() {
+    for (index, member) in members.iter().enumerate() {
         all.push(latest);
         if latest.is_none_or(|known| members[known].gone_at <= member.gone_at) {
-            latest = Some(place);
+            latest = Some(index);
         }
     }
     all
@@ -215,7 +222,7 @@ fn responses<'h>(
 ) -> Vec<Response<'h>> {
     let mut responses: BTreeMap<(Group<'h>, u64), Response<'h>> = BTreeMap::new();
     for (&group, members) in groups {
-        for (place, member) in members.iter().enumerate() {
+        for (index, member) in members.iter().enumerate() {
             for delivered in &messages.by_body[member.body].deliveries {
                 // Messages in dead-letter queues have the order of another queue.
                 if delivered.queue != group.0 {
@@ -227,15 +234,15 @@ fn responses<'h>(
                     .or_insert_with(|| Response {
                         group,
                         call,
-                        told: Vec::new(),
+                        reported: Vec::new(),
                     });
-                response.told.push((delivered.position, place));
+                response.reported.push((delivered.position, index));
             }
         }
     }
     let mut responses: Vec<Response<'h>> = responses.into_values().collect();
     for response in &mut responses {
-        response.told.sort_unstable();
+        response.reported.sort_unstable();
     }
     responses
 }

@@ -32,7 +32,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     for (body, message) in &messages.by_body {
         for pair in message.deliveries.windows(2) {
             let (first, second) = (&pair[0], &pair[1]);
-            if !came_back(messages, first, second) {
+            if !was_redelivered(messages, first, second) {
                 continue;
             }
             let own_group = first.delivery.group.as_deref();
@@ -64,7 +64,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 }
 
 /// Whether a message certainly became visible again between two deliveries, with a rules version that supports turns.
-fn came_back(messages: &Messages<'_>, first: &Delivered<'_>, second: &Delivered<'_>) -> bool {
+fn was_redelivered(messages: &Messages<'_>, first: &Delivered<'_>, second: &Delivered<'_>) -> bool {
     let settings = messages.settings(first.queue);
     messages.history.keeps(RULES, first.call)
         && settings.fifo

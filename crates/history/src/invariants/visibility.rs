@@ -6,13 +6,13 @@ use crate::verdict::Invariant;
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     for (body, message) in &messages.by_body {
-        for (place, first) in message.deliveries.iter().enumerate() {
+        for (index, first) in message.deliveries.iter().enumerate() {
             // Sorted by start time: if any receives overlap, successive ones do.
-            let Some(second) = message.deliveries.get(place + 1) else {
+            let Some(second) = message.deliveries.get(index + 1) else {
                 break;
             };
             let is_shown =
-                |between| shown_by_an_older_handle(messages, &message.deliveries[..place], between);
+                |between| shown_by_an_older_handle(messages, &message.deliveries[..index], between);
             if overlap(messages, first, second, is_shown) {
                 report.add(
                     Invariant::VisibilityExclusivity,

@@ -3,46 +3,50 @@
 use zonemq_history::Invariant;
 use zonemq_history::event::Settings;
 
-use crate::talk::{Talk, fifo, message, passes, violated};
+use crate::builder::{HistoryBuilder, fifo, message, passes, violated};
 
 #[test]
 fn a_group_comes_in_order() {
-    let mut talk = Talk::with("q", fifo());
+    let mut builder = HistoryBuilder::with("q", fifo());
     for number in 1..=3 {
-        talk.send_to_group("q", "g", &number.to_string(), number);
+        builder.send_to_group("q", "g", &number.to_string(), number);
     }
-    let one = talk.receive_from_group("q", "g", &[("1", 1)]);
-    talk.receive_from_group("q", "g", &[("2", 2)]);
-    assert_eq!(violated(&talk), [Invariant::GroupOrder], "1 is in flight");
+    let one = builder.receive_from_group("q", "g", &[("1", 1)]);
+    builder.receive_from_group("q", "g", &[("2", 2)]);
+    assert_eq!(
+        violated(&builder),
+        [Invariant::GroupOrder],
+        "1 is in flight"
+    );
     assert_eq!(one.len(), 1);
 }
 
 #[test]
 fn a_group_goes_on_when_its_first_message_is_deleted() {
-    let mut talk = Talk::with("q", fifo());
+    let mut builder = HistoryBuilder::with("q", fifo());
     for number in 1..=4 {
-        talk.send_to_group("q", "g", &number.to_string(), number);
+        builder.send_to_group("q", "g", &number.to_string(), number);
     }
-    let first = talk.receive_from_group("q", "g", &[("1", 1), ("2", 2)]);
-    talk.delete("q", &first[0]);
-    talk.try_to_delete("q", &first[1]);
-    let rest = talk.receive_from_group("q", "g", &[("3", 3), ("4", 4)]);
+    let first = builder.receive_from_group("q", "g", &[("1", 1), ("2", 2)]);
+    builder.delete("q", &first[0]);
+    builder.try_to_delete("q", &first[1]);
+    let rest = builder.receive_from_group("q", "g", &[("3", 3), ("4", 4)]);
     for handle in rest {
-        talk.delete("q", &handle);
+        builder.delete("q", &handle);
     }
-    talk.drained("q");
-    passes(&talk);
+    builder.drained("q");
+    passes(&builder);
 }
 
 #[test]
 fn one_answer_has_no_gap_and_no_turn() {
     for answer in [&[("1", 1), ("3", 3)][..], &[("2", 2), ("1", 1)]] {
-        let mut talk = Talk::with("q", fifo());
+        let mut builder = HistoryBuilder::with("q", fifo());
         for number in 1..=3 {
-            talk.send_to_group("q", "g", &number.to_string(), number);
+            builder.send_to_group("q", "g", &number.to_string(), number);
         }
-        talk.receive_from_group("q", "g", answer);
-        assert_eq!(violated(&talk), [Invariant::GroupOrder]);
+        builder.receive_from_group("q", "g", answer);
+        assert_eq!(violated(&builder), [Invariant::GroupOrder]);
     }
 }
 
@@ -54,136 +58,139 @@ fn what_comes_back_stands_behind_the_groups_that_waited() {
         // Earlier rules promise no turns.
         (2, false, &[]),
     ] {
-        let mut talk = Talk::with("q", fifo());
-        talk.rules(rules);
-        talk.send_to_group("q", "fails", "bad", 1);
-        talk.send_to_group("q", "waits", "good", 2);
-        talk.receive_from_group("q", "fails", &[("bad", 1)]);
+        let mut builder = HistoryBuilder::with("q", fifo());
+        builder.rules(rules);
+        builder.send_to_group("q", "fails", "bad", 1);
+        builder.send_to_group("q", "waits", "good", 2);
+        builder.receive_from_group("q", "fails", &[("bad", 1)]);
         let mut handles = Vec::new();
         if is_served {
-            handles = talk.receive_from_group("q", "waits", &[("good", 2)]);
+            handles = builder.receive_from_group("q", "waits", &[("good", 2)]);
         }
-        talk.wait(40_000);
-        handles.push(talk.receive_again("q", "fails", "bad", 2));
+        builder.wait(40_000);
+        handles.push(builder.receive_again("q", "fails", "bad", 2));
         if !is_served {
-            handles.extend(talk.receive_from_group("q", "waits", &[("good", 2)]));
+            handles.extend(builder.receive_from_group("q", "waits", &[("good", 2)]));
         }
         for handle in handles {
-            talk.delete("q", &handle);
+            builder.delete("q", &handle);
         }
-        talk.drained("q");
-        assert_eq!(violated(&talk), expected, "rules {rules}, {is_served}");
+        builder.drained("q");
+        assert_eq!(violated(&builder), expected, "rules {rules}, {is_served}");
     }
 }
 
 #[test]
 fn only_a_published_message_in_a_cluster_with_queue_groups_may_take_its_turn_late() {
     for (subscribed, has_queue_groups) in [(true, true), (true, false), (false, true)] {
-        let mut talk = Talk::with(
+        let mut builder = HistoryBuilder::with(
             "q",
             Settings {
                 subscribed,
                 ..fifo()
             },
         );
-        talk.rules(3);
+        builder.rules(3);
         if has_queue_groups {
-            talk.queue_groups();
+            builder.queue_groups();
         }
-        talk.send_to_group("q", "fails", "bad", 1);
-        talk.send_to_group("q", "waits", "good", 2);
-        talk.receive_from_group("q", "fails", &[("bad", 1)]);
-        talk.wait(40_000);
-        let again = talk.receive_again("q", "fails", "bad", 2);
-        talk.delete("q", &again);
-        let late = talk.receive_from_group("q", "waits", &[("good", 2)]);
-        talk.delete("q", &late[0]);
-        talk.drained("q");
-        assert_eq!(violated(&talk).is_empty(), subscribed && has_queue_groups);
+        builder.send_to_group("q", "fails", "bad", 1);
+        builder.send_to_group("q", "waits", "good", 2);
+        builder.receive_from_group("q", "fails", &[("bad", 1)]);
+        builder.wait(40_000);
+        let again = builder.receive_again("q", "fails", "bad", 2);
+        builder.delete("q", &again);
+        let late = builder.receive_from_group("q", "waits", &[("good", 2)]);
+        builder.delete("q", &late[0]);
+        builder.drained("q");
+        assert_eq!(
+            violated(&builder).is_empty(),
+            subscribed && has_queue_groups
+        );
     }
 }
 
 #[test]
 fn a_group_whose_first_message_is_in_flight_is_passed_over() {
-    let mut talk = Talk::with("q", fifo());
-    talk.rules(3);
-    talk.send_to_group("q", "fails", "bad", 1);
-    talk.send_to_group("q", "waits", "first", 2);
-    talk.send_to_group("q", "waits", "second", 3);
-    let first = talk.receive_from_group("q", "waits", &[("first", 2)]);
-    talk.receive_from_group("q", "fails", &[("bad", 1)]);
-    talk.wait(20_000);
-    talk.change_visibility("q", &first[0], 30_000);
-    talk.wait(20_000);
-    let bad = talk.receive_again("q", "fails", "bad", 2);
-    talk.delete("q", &first[0]);
-    let second = talk.receive_from_group("q", "waits", &[("second", 3)]);
-    talk.delete("q", &second[0]);
-    talk.delete("q", &bad);
-    talk.drained("q");
-    passes(&talk);
+    let mut builder = HistoryBuilder::with("q", fifo());
+    builder.rules(3);
+    builder.send_to_group("q", "fails", "bad", 1);
+    builder.send_to_group("q", "waits", "first", 2);
+    builder.send_to_group("q", "waits", "second", 3);
+    let first = builder.receive_from_group("q", "waits", &[("first", 2)]);
+    builder.receive_from_group("q", "fails", &[("bad", 1)]);
+    builder.wait(20_000);
+    builder.change_visibility("q", &first[0], 30_000);
+    builder.wait(20_000);
+    let bad = builder.receive_again("q", "fails", "bad", 2);
+    builder.delete("q", &first[0]);
+    let second = builder.receive_from_group("q", "waits", &[("second", 3)]);
+    builder.delete("q", &second[0]);
+    builder.delete("q", &bad);
+    builder.drained("q");
+    passes(&builder);
 }
 
 #[test]
 fn sequence_numbers_grow() {
-    let mut talk = Talk::with("q", fifo());
-    talk.send_to_group("q", "g", "a", 5);
-    talk.send_to_group("q", "g", "b", 5);
-    assert_eq!(violated(&talk), [Invariant::SequenceNumbers]);
+    let mut builder = HistoryBuilder::with("q", fifo());
+    builder.send_to_group("q", "g", "a", 5);
+    builder.send_to_group("q", "g", "b", 5);
+    assert_eq!(violated(&builder), [Invariant::SequenceNumbers]);
 }
 
 #[test]
 fn a_retry_is_told_the_number_of_its_first_try() {
-    let mut talk = Talk::with("q", fifo());
+    let mut builder = HistoryBuilder::with("q", fifo());
     let mut first = message("a");
     first.group = Some("g".to_owned());
     first.deduplication_id = Some("d".to_owned());
-    talk.try_to_send_message("q", first.clone());
-    talk.send_to_group("q", "g", "b", 2);
-    talk.send_message("q", first, "a", Some(1));
-    for handle in talk.receive_from_group("q", "g", &[("a", 1), ("b", 2)]) {
-        talk.delete("q", &handle);
+    builder.try_to_send_message("q", first.clone());
+    builder.send_to_group("q", "g", "b", 2);
+    builder.send_message("q", first, "a", Some(1));
+    for handle in builder.receive_from_group("q", "g", &[("a", 1), ("b", 2)]) {
+        builder.delete("q", &handle);
     }
-    talk.drained("q");
-    passes(&talk);
+    builder.drained("q");
+    passes(&builder);
 }
 
 #[test]
 fn what_is_sent_again_when_its_id_is_forgotten_has_a_place_of_its_own() {
-    let mut talk = Talk::with("q", fifo());
+    let mut builder = HistoryBuilder::with("q", fifo());
     let mut again = message("a");
     again.group = Some("g".to_owned());
     again.deduplication_id = Some("d".to_owned());
-    talk.send_message("q", again.clone(), "older", Some(1));
-    let first = talk.receive("q", "a", "older", 1);
-    talk.delete("q", &first);
-    talk.wait(301_000);
-    talk.send_to_group("q", "g", "b", 2);
-    talk.send_message("q", again, "a", Some(3));
-    for handle in talk.receive_from_group("q", "g", &[("b", 2), ("a", 3)]) {
-        talk.delete("q", &handle);
+    builder.send_message("q", again.clone(), "older", Some(1));
+    let first = builder.receive("q", "a", "older", 1);
+    builder.delete("q", &first);
+    builder.wait(301_000);
+    builder.send_to_group("q", "g", "b", 2);
+    builder.send_message("q", again, "a", Some(3));
+    for handle in builder.receive_from_group("q", "g", &[("b", 2), ("a", 3)]) {
+        builder.delete("q", &handle);
     }
-    talk.drained("q");
-    passes(&talk);
+    builder.drained("q");
+    passes(&builder);
 }
 
 #[test]
 fn one_deduplication_id_is_one_message_for_five_minutes() {
     for (pause_millis, expected) in [(1_000, &[Invariant::Deduplication][..]), (301_000, &[][..])] {
-        let mut talk = Talk::with("q", fifo());
+        let mut builder = HistoryBuilder::with("q", fifo());
         for (body, id) in [("a", "one"), ("b", "two")] {
             let mut sent = message(body);
             sent.group = Some("g".to_owned());
             sent.deduplication_id = Some("d".to_owned());
-            talk.send_message("q", sent, id, Some(talk.now()));
-            talk.wait(pause_millis);
+            builder.send_message("q", sent, id, Some(builder.now()));
+            builder.wait(pause_millis);
         }
         for (body, id) in [("a", "one"), ("b", "two")] {
-            let handle = talk.receive("q", body, id, 1);
-            talk.delete("q", &handle);
+            let handle = builder.receive("q", body, id, 1);
+            builder.delete("q", &handle);
         }
-        talk.drained("q");
-        assert_eq!(violated(&talk), expected);
+        builder.drained("q");
+        assert_eq!(violated(&builder), expected);
     }
 }
 
@@ -196,20 +203,20 @@ fn a_send_that_is_tried_again_under_its_deduplication_id_is_one_message() {
         // It was forgotten, and is sent anew.
         (&["another", "id"], 301_000, &[]),
     ] {
-        let mut talk = Talk::with("q", fifo());
+        let mut builder = HistoryBuilder::with("q", fifo());
         let mut sent = message("m");
         sent.group = Some("g".to_owned());
         sent.deduplication_id = Some("d".to_owned());
-        talk.try_to_send_message("q", sent.clone());
-        talk.wait(pause_millis);
-        talk.send_message("q", sent, "id", Some(1));
+        builder.try_to_send_message("q", sent.clone());
+        builder.wait(pause_millis);
+        builder.send_message("q", sent, "id", Some(1));
         for id in delivered {
-            let handle = talk.receive("q", "m", id, 1);
-            talk.delete("q", &handle);
+            let handle = builder.receive("q", "m", id, 1);
+            builder.delete("q", &handle);
         }
-        talk.drained("q");
+        builder.drained("q");
         assert_eq!(
-            violated(&talk),
+            violated(&builder),
             expected,
             "{delivered:?} after {pause_millis} ms"
         );

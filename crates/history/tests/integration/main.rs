@@ -1,6 +1,6 @@
 //! What the judge takes for a broken promise, what it must not, and how fast it is.
 
+mod builder;
 mod fifo;
-mod judging;
 mod speed;
-mod talk;
+mod standard;

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use crate::talk::{Talk, fifo};
+use crate::builder::{HistoryBuilder, fifo};
 use zonemq_history::{Verdict, judge};
 
 /// Three calls a message: 300,000. Only the optimised build is meant to be fast, and judged for it.
@@ -16,16 +16,16 @@ const CALLS_A_SECOND: f64 = 100_000.0;
 
 #[test]
 fn a_long_history_is_judged_in_seconds() {
-    let mut talk = Talk::with("q", fifo());
+    let mut builder = HistoryBuilder::with("q", fifo());
     for number in 0..MESSAGES {
         let body = format!("m{number}");
         let group = format!("g{}", number % GROUPS);
-        talk.send_to_group("q", &group, &body, number);
-        let handles = talk.receive_from_group("q", &group, &[(&body, number)]);
-        talk.delete("q", &handles[0]);
+        builder.send_to_group("q", &group, &body, number);
+        let handles = builder.receive_from_group("q", &group, &[(&body, number)]);
+        builder.delete("q", &handles[0]);
     }
-    talk.drained("q");
-    let history = talk.history();
+    builder.drained("q");
+    let history = builder.build();
     let started = Instant::now();
     let verdict = judge(&history);
     let took = started.elapsed();

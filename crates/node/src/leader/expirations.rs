@@ -43,7 +43,7 @@ fn expired(group: &Group) -> Vec<QueueKey> {
     let now = group.time().now();
     group.read(|state| {
         state
-            .queues_with_due_upkeep(now)
+            .queues_with_due_maintenance(now)
             .take(AT_ONCE)
             .cloned()
             .collect()

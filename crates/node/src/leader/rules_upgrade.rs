@@ -133,7 +133,7 @@ impl RulesUpgrade {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_queue::cluster::rules::Registered;
+    use zonemq_queue::cluster::rules::RegisteredBuild;
 
     use super::*;
     use crate::leader::bootstrap_barrier::BootstrapBarrier;
@@ -145,7 +145,7 @@ mod tests {
                 knows: RulesVersion(knows),
             };
             let since = Millis(1_000 * node);
-            (node, Registered { build, since })
+            (node, RegisteredBuild { build, since })
         };
         Cluster {
             rules: RulesVersion(1),

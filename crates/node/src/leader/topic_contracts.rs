@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::topics::command::Publication;
 use zonemq_queue::topics::contract::Mode;
-use zonemq_sns::{Breach, Contracts};
+use zonemq_sns::{ContractViolation, Contracts};
 use zonemq_world::World;
 
 /// Leaves processors to other requests while large messages are checked.
@@ -29,11 +29,11 @@ pub(crate) struct ContractChecker {
     threads: Threads,
 }
 
-type Validation = Box<dyn FnOnce() -> Vec<Breach> + Send>;
+type Validation = Box<dyn FnOnce() -> Vec<ContractViolation> + Send>;
 
 /// Threads of the world for validation.
 #[derive(Clone)]
-struct Threads(Arc<dyn Fn(Validation) -> BoxFuture<'static, Vec<Breach>> + Send + Sync>);
+struct Threads(Arc<dyn Fn(Validation) -> BoxFuture<'static, Vec<ContractViolation>> + Send + Sync>);
 
 impl Threads {
     fn of(world: &impl World) -> Threads {
@@ -98,7 +98,7 @@ impl ContractChecker {
                 of_topic.add(breach);
             }
         }
-        let Breach { version, mode, why } = first;
+        let ContractViolation { version, mode, why } = first;
         (mode == Mode::Enforce)
             .then(|| format!("{why} (contract of {}, version {version})", topic.name))
     }
@@ -110,7 +110,7 @@ impl ContractChecker {
 }
 
 impl TopicViolations {
-    fn add(&mut self, Breach { version, mode, why }: Breach) {
+    fn add(&mut self, ContractViolation { version, mode, why }: ContractViolation) {
         match mode {
             Mode::Observe => self.observed += 1,
             Mode::Enforce => self.refused += 1,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
-use zonemq_sns::WebUrl;
+use zonemq_sns::EndpointUrl;
 use zonemq_world::World;
 
 use super::concurrency_limit::{ConcurrencyLimit, Load, Round};
@@ -63,7 +63,7 @@ impl Hosts {
     }
 
     pub(super) fn of(&self, url: &str) -> Arc<Host> {
-        let origin = WebUrl::parse(url).map(|WebUrl { scheme, host, port }| {
+        let origin = EndpointUrl::parse(url).map(|EndpointUrl { scheme, host, port }| {
             format!("{}://{}:{port}", scheme.as_str(), host.to_lowercase())
         });
         let mut by_origin = locked(&self.by_origin);

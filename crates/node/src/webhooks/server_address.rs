@@ -11,7 +11,7 @@ use http_body_util::Full;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use zonemq_queue::topics::endpoint::Scheme;
-use zonemq_sns::{WebUrl, without_password};
+use zonemq_sns::{EndpointUrl, without_password};
 use zonemq_world::{Address, Network, World};
 
 use super::tls::{Authorities, Tls};
@@ -55,7 +55,7 @@ impl Server {
         let (world, config) = (&node.world, &node.config);
         let no_url = || AddressError::NoUrl(without_password(url));
         let uri: Uri = url.parse().map_err(|_| no_url())?;
-        let WebUrl { scheme, host, port } = WebUrl::parse(url).ok_or_else(no_url)?;
+        let EndpointUrl { scheme, host, port } = EndpointUrl::parse(url).ok_or_else(no_url)?;
         let named: Address = format!("{host}:{port}").parse().map_err(|_| no_url())?;
         let found = world.network().look_up(&named).await;
         let found = found.map_err(|error| AddressError::NoAddress {

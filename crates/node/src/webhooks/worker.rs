@@ -17,7 +17,7 @@ use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
 use zonemq_queue::topics::subscription::DeliveryFormat;
-use zonemq_sns::web::{self, Confirmation};
+use zonemq_sns::http_delivery::{self, Confirmation};
 use zonemq_sns::{DeliveryPolicy, without_password};
 use zonemq_sqs::shared::Links;
 use zonemq_world::{Clock, Random, World};
@@ -315,8 +315,14 @@ impl<W: World> Worker<W> {
             DeliveryFormat::Raw => None,
         };
         let (links, signature) = (&self.links, signature.as_ref());
-        let request =
-            web::notification(&received, id, form, &policy.content_type, links, signature);
+        let request = http_delivery::notification(
+            &received,
+            id,
+            form,
+            &policy.content_type,
+            links,
+            signature,
+        );
         if let Some(request) = request {
             let body = request.body().clone();
             let begun = Instant::now();

@@ -97,7 +97,7 @@ fn not_principal_must_list_a_user_and_its_account() {
         account: OTHER,
         name: "neighbour",
     };
-    let stranger = Caller::User {
+    let other_user = Caller::User {
         account: OWNER,
         name: "billing",
     };
@@ -118,7 +118,7 @@ fn not_principal_must_list_a_user_and_its_account() {
             (policy.clone(), let_through),
             (policy.legacy(), earlier_let_through),
         ] {
-            for caller in [USER, neighbour, root, stranger, Caller::Anonymous] {
+            for caller in [USER, neighbour, root, other_user, Caller::Anonymous] {
                 let request = Request {
                     caller,
                     action: "sqs:SendMessage",
@@ -359,7 +359,7 @@ fn policies_of_users_name_resources_and_no_principals() {
     let own = "arn:aws:sqs:us-east-1:111111111111:billing-in";
     assert_eq!(decision(own), Decision::Allow(None));
     assert_eq!(decision(QUEUE), Decision::Nothing);
-    for (statement, told) in [
+    for (statement, expected) in [
         (
             r#"{"Effect": "Allow", "Action": "*"}"#,
             "Resource in statement 1: it is missing",
@@ -370,7 +370,7 @@ fn policies_of_users_name_resources_and_no_principals() {
         ),
     ] {
         let refused = policy(statement).expect_err(statement).to_string();
-        assert!(refused.contains(told), "{refused}");
+        assert!(refused.contains(expected), "{refused}");
     }
 }
 
@@ -452,8 +452,8 @@ proptest! {
     fn no_text_is_a_panic(text in "\\PC{0,200}", value in "\\PC{0,40}") {
         let _ = Policy::parse(&text);
         let value = value.replace(['"', '\\'], "");
-        for place in ["Principal", "Action", "Resource"] {
-            let statement = format!(r#"{{"Statement": {{"Effect": "Deny", "{place}": "{value}", "Action": "*", "Principal": "*"}}}}"#);
+        for element in ["Principal", "Action", "Resource"] {
+            let statement = format!(r#"{{"Statement": {{"Effect": "Deny", "{element}": "{value}", "Action": "*", "Principal": "*"}}}}"#);
             if let Ok(policy) = Policy::parse(&statement) {
                 let _ = policy.evaluate(&Request { caller: USER, action: &value, resource: &value, context: &context });
             }

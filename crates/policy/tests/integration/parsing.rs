@@ -4,7 +4,7 @@ use zonemq_policy::{Kind, Policy, PolicyError};
 
 #[test]
 fn new_policies_with_unintended_effects_are_rejected() {
-    for (statement, told) in [
+    for (statement, expected) in [
         (
             r#"{"Effect": "Deny", "Effect": "Allow", "Principal": "*", "Action": "*"}"#,
             r#"the key "Effect" occurs twice in the same object"#,
@@ -25,7 +25,7 @@ fn new_policies_with_unintended_effects_are_rejected() {
     ] {
         let policy = format!(r#"{{"Version": "2012-10-17", "Statement": {statement}}}"#);
         let refused = Policy::read_new(Kind::Resource, &policy).expect_err(statement);
-        assert_eq!(refused.to_string(), told);
+        assert_eq!(refused.to_string(), expected);
         assert!(
             Policy::parse(&policy).is_ok(),
             "one in force stays: {statement}"
@@ -39,7 +39,7 @@ fn unsupported_elements_are_rejected_with_their_position() {
         let policy = format!(r#"{{"Statement": [{statement}]}}"#);
         Policy::parse(&policy).expect_err(statement).to_string()
     };
-    for (statement, told) in [
+    for (statement, expected) in [
         (
             r#"{"Effect": "allow", "Principal": "*", "Action": "*"}"#,
             "Effect in statement 1",
@@ -65,8 +65,8 @@ fn unsupported_elements_are_rejected_with_their_position() {
             "StringIs of a: there is no such operator",
         ),
     ] {
-        let said = refused(statement);
-        assert!(said.contains(told), "{said}");
+        let message = refused(statement);
+        assert!(message.contains(expected), "{message}");
     }
     assert!(matches!(Policy::parse("{"), Err(PolicyError::Json(_))));
     assert!(matches!(Policy::parse("{}"), Err(PolicyError::Shape(_))));
@@ -134,9 +134,9 @@ const OF_TOOLS: [(&str, &str); 9] = [
 
 #[test]
 fn policies_written_by_common_tools_are_accepted() {
-    for (who, policy) in OF_TOOLS {
+    for (tool, policy) in OF_TOOLS {
         let read = Policy::parse(policy);
-        assert!(read.is_ok(), "{who}: {read:?}");
+        assert!(read.is_ok(), "{tool}: {read:?}");
     }
 }
 

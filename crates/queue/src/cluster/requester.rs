@@ -75,7 +75,7 @@ impl VerifiedIdentity {
 const ACCOUNT: u8 = 0;
 const PRINCIPAL: u8 = 1;
 const ADDRESS: u8 = 2;
-const WHO: u8 = 3;
+const IDENTITY: u8 = 3;
 const TRANSPORT: u8 = 4;
 const USER_AGENT: u8 = 5;
 const REFERER: u8 = 6;
@@ -96,12 +96,12 @@ impl From<Requester> for Vec<(u8, String)> {
     fn from(by: Requester) -> Self {
         let principal = by.principal.map(|principal| (PRINCIPAL, principal));
         let address = by.address.map(|address| (ADDRESS, address.to_string()));
-        let who = by.verified.map(|who| (WHO, who.into_text()));
+        let identity = by.verified.map(|identity| (IDENTITY, identity.into_text()));
         let transport = (by.transport == Transport::Tls).then(|| (TRANSPORT, TLS.to_owned()));
         let user_agent = by.user_agent.map(|agent| (USER_AGENT, agent));
         let referer = by.referer.map(|referer| (REFERER, referer));
         let account = (ACCOUNT, by.account);
-        let first = [Some(account), principal, address, who, transport];
+        let first = [Some(account), principal, address, identity, transport];
         let all = first.into_iter().chain([user_agent, referer]);
         all.flatten().collect()
     }
@@ -115,7 +115,7 @@ impl From<Vec<(u8, String)>> for Requester {
                 ACCOUNT => by.account = text,
                 PRINCIPAL => by.principal = Some(text),
                 ADDRESS => by.address = text.parse().ok(),
-                WHO => by.verified = Some(VerifiedIdentity::read(&text)),
+                IDENTITY => by.verified = Some(VerifiedIdentity::read(&text)),
                 TRANSPORT if text == TLS => by.transport = Transport::Tls,
                 USER_AGENT => by.user_agent = Some(text),
                 REFERER => by.referer = Some(text),
@@ -163,7 +163,7 @@ mod tests {
         let mut texts = Vec::from(by.clone());
         texts.insert(1, (200, "new".to_owned()));
         assert_eq!(Requester::from(texts), by);
-        let told = "account 000000000000, key AKID of billing, from 127.0.0.1 over TLS";
-        assert_eq!(by.to_string(), told);
+        let expected = "account 000000000000, key AKID of billing, from 127.0.0.1 over TLS";
+        assert_eq!(by.to_string(), expected);
     }
 }

@@ -161,7 +161,7 @@ pub struct Build {
 
 /// The build of a node, as registered at its last start.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Registered {
+pub struct RegisteredBuild {
     /// The build.
     pub build: Build,
     /// When the node first registered this build.
@@ -174,7 +174,7 @@ pub struct Cluster {
     /// The current rules.
     pub rules: RulesVersion,
     /// Nodes by id.
-    pub nodes: BTreeMap<u64, Registered>,
+    pub nodes: BTreeMap<u64, RegisteredBuild>,
 }
 
 impl Cluster {
@@ -183,7 +183,8 @@ impl Cluster {
         let known = self.nodes.get(&node);
         if known.is_none_or(|known| known.build != *build) {
             let build = build.clone();
-            self.nodes.insert(node, Registered { build, since: now });
+            self.nodes
+                .insert(node, RegisteredBuild { build, since: now });
         }
     }
 

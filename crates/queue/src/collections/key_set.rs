@@ -42,19 +42,19 @@ type Page = Vec<(u8, u64)>;
 fn split(key: MessageKey) -> (u64, u8, u64) {
     let word = key.0 / KEYS_IN_A_WORD;
     // Less than 64.
-    let place = (word % WORDS_ON_A_PAGE) as u8;
-    (word / WORDS_ON_A_PAGE, place, 1 << (key.0 % KEYS_IN_A_WORD))
+    let slot = (word % WORDS_ON_A_PAGE) as u8;
+    (word / WORDS_ON_A_PAGE, slot, 1 << (key.0 % KEYS_IN_A_WORD))
 }
 
-fn find(page: &Page, place: u8) -> Result<usize, usize> {
-    page.binary_search_by_key(&place, |(place, _)| *place)
+fn find(page: &Page, slot: u8) -> Result<usize, usize> {
+    page.binary_search_by_key(&slot, |(slot, _)| *slot)
 }
 
 /// The keys of a page, in order.
 fn keys_on(number: u64, page: &Page) -> impl Iterator<Item = MessageKey> {
     let first = number * WORDS_ON_A_PAGE;
     page.iter()
-        .flat_map(move |(place, bits)| keys_in(first + u64::from(*place), *bits))
+        .flat_map(move |(slot, bits)| keys_in(first + u64::from(*slot), *bits))
 }
 
 /// The keys of a word, in order.
@@ -135,9 +135,9 @@ impl KeySet {
 
 impl PagedKeys {
     fn insert(&mut self, key: MessageKey) -> bool {
-        let (number, place, bit) = split(key);
+        let (number, slot, bit) = split(key);
         let page = Arc::make_mut(self.pages.entry(number).or_default());
-        let is_new = match find(page, place) {
+        let is_new = match find(page, slot) {
             Ok(at) => {
                 let (_, bits) = &mut page[at];
                 let is_new = *bits & bit == 0;
@@ -145,7 +145,7 @@ impl PagedKeys {
                 is_new
             }
             Err(at) => {
-                page.insert(at, (place, bit));
+                page.insert(at, (slot, bit));
                 true
             }
         };
@@ -154,11 +154,11 @@ impl PagedKeys {
     }
 
     fn remove(&mut self, key: MessageKey) -> bool {
-        let (number, place, bit) = split(key);
+        let (number, slot, bit) = split(key);
         let Some(page) = self.pages.get_mut(&number) else {
             return false;
         };
-        let Some(at) = find(page, place).ok().filter(|at| page[*at].1 & bit != 0) else {
+        let Some(at) = find(page, slot).ok().filter(|at| page[*at].1 & bit != 0) else {
             return false;
         };
         let page = Arc::make_mut(page);

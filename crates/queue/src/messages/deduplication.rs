@@ -10,7 +10,7 @@ use crate::ids::MessageId;
 use crate::message::{Content, NewMessage, SentMessage, SequenceNumber};
 use crate::messages::encrypted_body::sha256;
 use crate::queues::attributes::{DeduplicationScope, FifoAttributes};
-use crate::state::upkeep::Upkeep;
+use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
 
 const WINDOW: Seconds = Seconds(300);
@@ -136,10 +136,10 @@ pub(crate) struct Deduplication {
 
 impl Deduplication {
     /// Drops messages that are older than five minutes, as far as the upkeep of the batch allows.
-    pub(crate) fn advance(&mut self, now: Millis, upkeep: &mut Upkeep) {
+    pub(crate) fn advance(&mut self, now: Millis, budget: &mut WorkBudget) {
         while let Some((number, oldest)) = self.accepted.first()
             && !oldest.is_within_the_window(now)
-            && upkeep.take_step()
+            && budget.take_step()
         {
             let (number, digest) = (*number, oldest.key.digest());
             self.accepted.remove(&number);
@@ -261,7 +261,7 @@ mod tests {
                     }
                     Step::Wait(millis, steps) => {
                         now.0 += millis;
-                        memory.advance(now, &mut Upkeep::of(steps));
+                        memory.advance(now, &mut WorkBudget::of(steps));
                         accepted.retain(|(at, ..)| *at + WINDOW > now);
                     }
                 }

@@ -10,7 +10,7 @@ use super::stored_message::Visibility;
 use super::{Messages, Order};
 use crate::cluster::rules::RulesVersion;
 use crate::ids::MessageKey;
-use crate::state::upkeep::Upkeep;
+use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
 
 /// How a new message is delayed.
@@ -49,13 +49,13 @@ impl Messages {
         &mut self,
         now: Millis,
         delay: Seconds,
-        upkeep: &mut Upkeep,
+        budget: &mut WorkBudget,
         rules: RulesVersion,
     ) {
         if self.applies_new_delays(rules) {
             // Messages from before rules 8.
             while let Some((until, key)) = self.delayed.first().copied()
-                && upkeep.take_step()
+                && budget.take_step()
             {
                 self.delayed.remove(&(until, key));
                 self.waiting.insert(key);
@@ -66,13 +66,13 @@ impl Messages {
         }
         while let Some((until, key)) = self.delayed.first().copied()
             && until <= now
-            && upkeep.take_step()
+            && budget.take_step()
         {
             self.show(key, rules);
         }
         while let Some((until, key)) = self.first_waiting(delay)
             && until <= now
-            && upkeep.take_step()
+            && budget.take_step()
         {
             self.show(key, rules);
         }
@@ -127,10 +127,10 @@ mod tests {
         };
         send(&mut messages, 900);
         let no_delay = QueueAttributes::defaults_for(&queue);
-        messages.advance(now, &no_delay, &mut Upkeep::of(0), rules);
+        messages.advance(now, &no_delay, &mut WorkBudget::of(0), rules);
         send(&mut messages, 0);
         assert_eq!(messages.counts().delayed, 2);
-        messages.advance(now, &no_delay, &mut Upkeep::of(2), rules);
+        messages.advance(now, &no_delay, &mut WorkBudget::of(2), rules);
         assert_eq!(messages.counts().visible, 2);
         send(&mut messages, 0);
         assert_eq!(messages.counts().visible, 3);

@@ -29,15 +29,15 @@ impl Messages {
     }
 
     /// The result of a receive, with the data of notifications if there are any.
-    pub(crate) fn told(
+    pub(crate) fn with_notifications(
         &self,
         received: Vec<ReceivedMessage<ContentLocation>>,
     ) -> Outcome<ContentLocation> {
-        let tells = |message: &ReceivedMessage<ContentLocation>| {
+        let notification_of = |message: &ReceivedMessage<ContentLocation>| {
             let stored = self.by_key.get(message.receipt_handle.message);
             stored.is_some_and(|stored| stored.notification().is_some())
         };
-        if received.iter().any(tells) {
+        if received.iter().any(notification_of) {
             Outcome::Notified(self.notified(received))
         } else {
             Outcome::Received(received)

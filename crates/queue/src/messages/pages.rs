@@ -48,8 +48,8 @@ impl Page {
     /// The data of notifications on this page.
     pub(super) fn notifications(&self, number: PageNumber) -> Vec<(MessageKey, Arc<Notification>)> {
         let messages = keys_in(number.0, self.occupied).zip(&self.messages);
-        let told = messages.filter_map(|(key, it)| Some((key, Arc::clone(it.notification()?))));
-        told.collect()
+        let found = messages.filter_map(|(key, it)| Some((key, Arc::clone(it.notification()?))));
+        found.collect()
     }
 
     /// Whether the page is consistent and not empty.

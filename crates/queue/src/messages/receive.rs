@@ -18,7 +18,7 @@ const DEAD_LETTERS_IN_A_RECEIVE: usize = 1_000;
 pub(crate) struct Receipts {
     pub(crate) received: Vec<ReceivedMessage<ContentLocation>>,
     /// Whether any message is a notification of a topic.
-    pub(crate) tells_of_topics: bool,
+    pub(crate) has_notifications: bool,
     /// Removed from the queue, because they were received too often.
     pub(crate) dead_letters: Vec<Removed>,
 }
@@ -112,7 +112,7 @@ impl Messages {
         let Some(message) = self.by_key.get_mut(key) else {
             unreachable!("a visible message is in the queue");
         };
-        receipts.tells_of_topics |= message.notification().is_some();
+        receipts.has_notifications |= message.notification().is_some();
         let group = message.group().cloned();
         match (&mut self.order, message.visibility) {
             (Order::Standard(order), Visibility::Visible) => {
@@ -126,7 +126,7 @@ impl Messages {
             (Order::Fifo { order, .. }, Visibility::Visible | Visibility::VisibleAtTheBack(_)) => {
                 order.receive(key, group_of(group));
             }
-            (_, place) => unreachable!("only visible messages are received, not {place:?}"),
+            (_, state) => unreachable!("only visible messages are received, not {state:?}"),
         }
         if message.receive_count == 0 {
             message.first_received_at = now;

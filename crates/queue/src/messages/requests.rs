@@ -22,8 +22,8 @@ impl State {
         let (now, rules) = (self.clock.now(), self.cluster.rules);
         let partition = self.partitions.find_mut(key)?;
         let messages = &mut partition.messages;
-        messages.advance(now, &partition.attributes, context.upkeep, rules);
-        partition.deduplication.advance(now, context.upkeep);
+        messages.advance(now, &partition.attributes, context.budget, rules);
+        partition.deduplication.advance(now, context.budget);
         context.report_visible(key, partition.messages.take_became_receivable());
         Ok(partition)
     }
@@ -87,7 +87,7 @@ impl State {
                 .receive_again(partition.queue, now, timeout, attempt_id);
             if !again.is_empty() {
                 context.report_visible_at(key, clock.stamp_of(now + timeout));
-                return Ok(partition.messages.told(again));
+                return Ok(partition.messages.with_notifications(again));
             }
         }
         let wait_time = wait_time.unwrap_or(partition.attributes.receive_message_wait_time);
@@ -113,7 +113,7 @@ impl State {
         if !receipts.received.is_empty() {
             context.report_visible_at(key, clock.stamp_of(now + timeout));
         }
-        let told = if receipts.tells_of_topics {
+        let outcome = if receipts.has_notifications {
             Outcome::Notified(partition.messages.notified(receipts.received))
         } else {
             Outcome::Received(receipts.received)
@@ -122,7 +122,7 @@ impl State {
             let source = (key, partition.queue);
             self.move_dead_letters(source, target, receipts.dead_letters, context)?;
         }
-        Ok(told)
+        Ok(outcome)
     }
 
     pub(crate) fn delete_messages(

@@ -64,9 +64,9 @@ impl Messages {
             .chain(attempts.map(|(id, attempt)| MessagesPart::Attempt(id, attempt)))
             .chain(groups.map(|(name, memory)| MessagesPart::Group(name, memory)))
             .chain(pages.flat_map(|(number, page)| {
-                let told = page.notifications(number).into_iter();
-                let told = told.map(|(key, it)| MessagesPart::Notification(key, it));
-                std::iter::once(MessagesPart::Page(number, page)).chain(told)
+                let parts = page.notifications(number).into_iter();
+                let parts = parts.map(|(key, it)| MessagesPart::Notification(key, it));
+                std::iter::once(MessagesPart::Page(number, page)).chain(parts)
             }))
             .chain(
                 dead_letter_histories

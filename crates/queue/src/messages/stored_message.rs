@@ -27,12 +27,12 @@ pub(crate) struct StoredMessage {
     pub(super) first_received_at: Millis,
     pub(super) last_received_at: Millis,
     pub(super) receive_count: u32,
-    rare: Option<Box<Rare>>,
+    optional: Option<Box<OptionalFields>>,
 }
 
 /// Data that most messages of standard queues do not have.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Rare {
+struct OptionalFields {
     group: Option<Arc<str>>,
     /// For a dead letter: the queue from which it was moved.
     dead_letter_source: Option<Arc<QueueKey>>,
@@ -68,10 +68,10 @@ impl StoredMessage {
         content: ContentLocation,
         group: Option<Arc<str>>,
     ) -> StoredMessage {
-        let rare = group.map(|group| {
-            Box::new(Rare {
+        let optional = group.map(|group| {
+            Box::new(OptionalFields {
                 group: Some(group),
-                ..Rare::default()
+                ..OptionalFields::default()
             })
         });
         StoredMessage {
@@ -83,7 +83,7 @@ impl StoredMessage {
             first_received_at: now,
             last_received_at: now,
             receive_count: 0,
-            rare,
+            optional,
         }
     }
 
@@ -91,7 +91,7 @@ impl StoredMessage {
     pub(super) fn moved(&self, now: Millis, identity: Identity) -> StoredMessage {
         let mut moved = StoredMessage::new(now, identity, self.content, self.group().cloned());
         if let Some(id) = self.dead_letter_id() {
-            moved.rare().dead_letter_id = Some(Box::new(id));
+            moved.optional().dead_letter_id = Some(Box::new(id));
         }
         if let Some(notification) = self.notification() {
             moved.set_notification(Arc::clone(notification));
@@ -104,45 +104,45 @@ impl StoredMessage {
     }
 
     pub(super) fn group(&self) -> Option<&Arc<str>> {
-        self.rare.as_ref()?.group.as_ref()
+        self.optional.as_ref()?.group.as_ref()
     }
 
     pub(crate) fn dead_letter_source(&self) -> Option<&Arc<QueueKey>> {
-        self.rare.as_ref()?.dead_letter_source.as_ref()
+        self.optional.as_ref()?.dead_letter_source.as_ref()
     }
 
     fn dead_letter_id(&self) -> Option<MessageId> {
-        self.rare.as_ref()?.dead_letter_id.as_deref().copied()
+        self.optional.as_ref()?.dead_letter_id.as_deref().copied()
     }
 
     pub(super) fn notification(&self) -> Option<&Arc<Notification>> {
-        self.rare.as_ref()?.notification.as_ref()
+        self.optional.as_ref()?.notification.as_ref()
     }
 
     pub(super) fn set_notification(&mut self, notification: Arc<Notification>) {
-        self.rare().notification = Some(notification);
+        self.optional().notification = Some(notification);
     }
 
     pub(super) fn take_notification(&mut self) -> Option<Arc<Notification>> {
-        self.rare.as_mut()?.notification.take()
+        self.optional.as_mut()?.notification.take()
     }
 
-    fn rare(&mut self) -> &mut Rare {
-        self.rare.get_or_insert_default()
+    fn optional(&mut self) -> &mut OptionalFields {
+        self.optional.get_or_insert_default()
     }
 
     pub(super) fn set_group(&mut self, group: Arc<str>) {
-        self.rare().group = Some(group);
+        self.optional().group = Some(group);
     }
 
     pub(super) fn set_dead_letter_source(&mut self, source: Arc<QueueKey>) {
-        self.rare().dead_letter_source = Some(source);
+        self.optional().dead_letter_source = Some(source);
     }
 
     /// Makes the message id the deduplication id as well.
     pub(super) fn deduplicate_by_id(&mut self) {
         let id = self.id;
-        self.rare().dead_letter_id = Some(Box::new(id));
+        self.optional().dead_letter_id = Some(Box::new(id));
     }
 
     /// An upper estimate of the encoded size.

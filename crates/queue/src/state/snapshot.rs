@@ -45,7 +45,7 @@ enum ChunkPosition {
 /// nodes), sessions, then each queue with its messages. New variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Part {
-    Foundation(Box<Foundation>),
+    SnapshotMetadata(Box<SnapshotMetadata>),
     Sessions(SessionsPart),
     Queue(QueueKey, Arc<CatalogEntry>),
     Accepted(Accepted),
@@ -67,7 +67,7 @@ enum Part {
 
 /// Small parts of the state that are stored together.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Foundation {
+struct SnapshotMetadata {
     clock: QueueClock,
     move_tasks: MoveTasks,
     catalog: CatalogHead,
@@ -79,7 +79,7 @@ impl SnapshotChunk {
         let pages = self.parts.iter().filter_map(|part| match part {
             Part::Messages(MessagesPart::Page(_, page)) => Some(page),
             Part::Messages(_)
-            | Part::Foundation(_)
+            | Part::SnapshotMetadata(_)
             | Part::Sessions(_)
             | Part::Queue(..)
             | Part::Accepted(_)
@@ -104,7 +104,7 @@ impl Part {
     fn size_bytes(&self) -> usize {
         match self {
             // In a chunk of its own, so that a node that does not support the rules can stop reading there.
-            Part::Foundation(_) | Part::Cluster(_) => FULL_BYTES,
+            Part::SnapshotMetadata(_) | Part::Cluster(_) => FULL_BYTES,
             Part::Sessions(part) => part.size_bytes(),
             Part::Queue(_, entry) => entry.size_bytes(),
             Part::Accepted(accepted) => accepted.size_bytes(),
@@ -171,7 +171,7 @@ impl State {
             channels,
         } = self;
         let (catalog, entries) = catalog.into_parts();
-        let foundation = Foundation {
+        let metadata = SnapshotMetadata {
             clock,
             move_tasks,
             catalog,
@@ -184,7 +184,7 @@ impl State {
                 .chain(partition.messages.into_parts().map(Part::Messages))
         });
         let cluster = (cluster != Cluster::default()).then(|| Part::Cluster(Box::new(cluster)));
-        std::iter::once(Part::Foundation(Box::new(foundation)))
+        std::iter::once(Part::SnapshotMetadata(Box::new(metadata)))
             .chain(cluster)
             .chain(sessions.into_parts().map(Part::Sessions))
             .chain(topics.into_parts().map(Part::Topics))
@@ -205,8 +205,8 @@ impl State {
 #[derive(Debug, Default)]
 pub struct SnapshotAssembly {
     chunks: u64,
-    is_whole: bool,
-    foundation: Option<(QueueClock, MoveTasks, Catalog)>,
+    is_complete: bool,
+    metadata: Option<(QueueClock, MoveTasks, Catalog)>,
     sessions: Sessions,
     cluster: Cluster,
     partitions: Partitions,
@@ -250,7 +250,7 @@ impl SnapshotAssembly {
     /// Adds the next chunk. After an error, the assembly cannot be used any more.
     pub fn push(&mut self, chunk: SnapshotChunk) -> Result<(), AssemblyError> {
         let number = chunk.number;
-        if number != self.chunks || self.is_whole {
+        if number != self.chunks || self.is_complete {
             return Err(AssemblyError::OutOfOrder {
                 expected: self.chunks,
                 found: number,
@@ -261,7 +261,7 @@ impl SnapshotAssembly {
         parts
             .try_for_each(|part| self.take(part))
             .ok_or(AssemblyError::DoesNotFit { number })?;
-        self.is_whole = chunk.position == ChunkPosition::Last;
+        self.is_complete = chunk.position == ChunkPosition::Last;
         Ok(())
     }
 
@@ -272,14 +272,14 @@ impl SnapshotAssembly {
 
     fn take(&mut self, part: Part) -> Option<()> {
         match part {
-            Part::Foundation(foundation) => {
-                let Foundation {
+            Part::SnapshotMetadata(metadata) => {
+                let SnapshotMetadata {
                     clock,
                     move_tasks,
                     catalog,
-                } = *foundation;
+                } = *metadata;
                 let catalog = Catalog::restore(catalog);
-                let before = self.foundation.replace((clock, move_tasks, catalog));
+                let before = self.metadata.replace((clock, move_tasks, catalog));
                 before.is_none().then_some(())
             }
             Part::Cluster(cluster) => {
@@ -297,7 +297,7 @@ impl SnapshotAssembly {
                 self.finish_partition()?;
                 let partition = Partition::new(&key, entry.id, Arc::clone(&entry.attributes));
                 self.partition = Some((key.clone(), partition));
-                let (_, _, catalog) = self.foundation.as_mut()?;
+                let (_, _, catalog) = self.metadata.as_mut()?;
                 catalog.restore_entry(key, entry)
             }
             Part::Accepted(accepted) => {
@@ -321,7 +321,7 @@ impl SnapshotAssembly {
 
     /// The restored state, if all chunks have arrived.
     pub fn finish(mut self) -> Result<State, AssemblyError> {
-        if !self.is_whole {
+        if !self.is_complete {
             return Err(AssemblyError::Incomplete {
                 chunks: self.chunks,
             });
@@ -330,7 +330,7 @@ impl SnapshotAssembly {
             number: self.chunks - 1,
         };
         self.finish_partition().ok_or(last)?;
-        let (clock, move_tasks, catalog) = self.foundation.ok_or(last)?;
+        let (clock, move_tasks, catalog) = self.metadata.ok_or(last)?;
         Ok(State {
             clock,
             catalog,

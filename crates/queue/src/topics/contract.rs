@@ -72,7 +72,7 @@ impl Contract {
             Some(before) => {
                 let definitions_grow =
                     rules.extend_definitions() && !negates_a_reference(&before.schema, false);
-                let growth = Growth { definitions_grow };
+                let growth = AllowedChanges { definitions_grow };
                 growth.check(&before.schema, &self.schema, "")?;
                 before.version + 1
             }
@@ -96,20 +96,20 @@ fn negates_a_reference(schema: &Value, is_negated: bool) -> bool {
 
 /// How a schema may differ from its predecessor.
 #[derive(Clone, Copy)]
-struct Growth {
+struct AllowedChanges {
     definitions_grow: bool,
 }
 
-impl Growth {
+impl AllowedChanges {
     /// Checks that a schema only differs by new optional properties.
-    fn check(self, before: &Value, after: &Value, place: &str) -> Result<(), String> {
+    fn check(self, before: &Value, after: &Value, path: &str) -> Result<(), String> {
         let (Value::Object(before), Value::Object(after)) = (before, after) else {
             let is_same = before == after;
-            return is_same.then_some(()).ok_or_else(|| changed(place));
+            return is_same.then_some(()).ok_or_else(|| changed(path));
         };
         let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         for key in keys {
-            let place = format!("{place}/{key}");
+            let path = format!("{path}/{key}");
             let (old, new) = (before.get(key), after.get(key));
             match key.as_str() {
                 note if NOTES.contains(&note) => {}
@@ -119,14 +119,14 @@ impl Growth {
                     let is_new = |name: &&String| is_closed && !old.contains_key(*name);
                     if let Some(name) = new.keys().find(is_new) {
                         return Err(format!(
-                            "{place}/{name} is new, and additionalProperties is false"
+                            "{path}/{name} is new, and additionalProperties is false"
                         ));
                     }
-                    self.check_each(&old, &new, &place)?;
+                    self.check_each(&old, &new, &path)?;
                 }
                 // New definitions have no effect until they are referenced.
                 "$defs" | "definitions" if self.definitions_grow => {
-                    self.check_each(&members(old), &members(new), &place)?;
+                    self.check_each(&members(old), &members(new), &path)?;
                 }
                 "required" => {
                     let names = |value: Option<&Value>| -> BTreeSet<String> {
@@ -134,15 +134,15 @@ impl Growth {
                         names.filter_map(Value::as_str).map(str::to_owned).collect()
                     };
                     if names(old) != names(new) {
-                        return Err(changed(&place));
+                        return Err(changed(&path));
                     }
                 }
                 "items" if old.is_some() && new.is_some() => {
                     let (old, new) = (old.unwrap_or(&Value::Null), new.unwrap_or(&Value::Null));
-                    self.check(old, new, &place)?;
+                    self.check(old, new, &path)?;
                 }
                 _ if old == new => {}
-                _ => return Err(changed(&place)),
+                _ => return Err(changed(&path)),
             }
         }
         Ok(())
@@ -153,12 +153,12 @@ impl Growth {
         self,
         before: &Map<String, Value>,
         after: &Map<String, Value>,
-        place: &str,
+        path: &str,
     ) -> Result<(), String> {
         for (name, old) in before {
-            let place = format!("{place}/{name}");
-            let new = after.get(name).ok_or_else(|| changed(&place))?;
-            self.check(old, new, &place)?;
+            let path = format!("{path}/{name}");
+            let new = after.get(name).ok_or_else(|| changed(&path))?;
+            self.check(old, new, &path)?;
         }
         Ok(())
     }
@@ -169,8 +169,8 @@ fn members(value: Option<&Value>) -> Map<String, Value> {
     members.cloned().unwrap_or_default()
 }
 
-fn changed(place: &str) -> String {
-    format!("{place} is not as it was: a new version may only add properties that are not required")
+fn changed(path: &str) -> String {
+    format!("{path} is not as it was: a new version may only add properties that are not required")
 }
 
 #[cfg(test)]
@@ -230,20 +230,20 @@ mod tests {
         assert_eq!(first.version, 1);
         let again = after(order.clone(), Some(&first));
         assert_eq!(again.map(|it| it.version), Ok(1));
-        let with = |place: &str, value: Value| {
+        let with = |path: &str, value: Value| {
             let mut schema = order.clone();
-            let (parent, name) = place.rsplit_once('/').expect("a place");
+            let (parent, name) = path.rsplit_once('/').expect("a place");
             schema.pointer_mut(parent).expect(parent)[name] = value;
             after(schema, Some(&first)).map(|it| it.version)
         };
-        for (place, value) in [
+        for (path, value) in [
             ("/properties/price", json!({"type": "number"})),
             ("/properties/lines/items/properties/price", json!({})),
             ("/title", json!("Order")),
         ] {
-            assert_eq!(with(place, value), Ok(2), "{place}");
+            assert_eq!(with(path, value), Ok(2), "{path}");
         }
-        for (place, value) in [
+        for (path, value) in [
             ("/required", json!(["id", "price"])),
             ("/required", json!([])),
             ("/properties", json!({"id": {"type": "string"}})),
@@ -251,8 +251,8 @@ mod tests {
             ("/properties/id", json!({"type": "string", "maxLength": 3})),
             ("/additionalProperties", json!(false)),
         ] {
-            let refused = with(place, value).expect_err(place);
-            assert!(refused.starts_with(place), "{refused}");
+            let refused = with(path, value).expect_err(path);
+            assert!(refused.starts_with(path), "{refused}");
         }
         let closed =
             |properties: Value| json!({"additionalProperties": false, "properties": properties});

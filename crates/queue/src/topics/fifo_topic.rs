@@ -3,7 +3,7 @@
 use crate::ids::MessageId;
 use crate::message::{SentMessage, SequenceNumber};
 use crate::messages::deduplication::{Accepted, Deduplication, DeduplicationKey};
-use crate::state::upkeep::Upkeep;
+use crate::state::work_budget::WorkBudget;
 use crate::time::Millis;
 
 /// The sequence numbers and deduplication memory of a FIFO topic.
@@ -40,8 +40,8 @@ impl TopicOrder {
     }
 
     /// Drops deduplication ids that have expired, as far as the upkeep of the batch allows.
-    pub(crate) fn advance(&mut self, now: Millis, upkeep: &mut Upkeep) {
-        self.deduplication.advance(now, upkeep);
+    pub(crate) fn advance(&mut self, now: Millis, budget: &mut WorkBudget) {
+        self.deduplication.advance(now, budget);
     }
 
     /// Assigns a sequence number, unless the message is a duplicate.

@@ -40,7 +40,7 @@ impl State {
         let subscriptions = self.recipients(key);
         self.check_channels(key, &subscriptions, publications)?;
         if key.is_fifo() {
-            self.topics.order_of(key).advance(now, context.upkeep);
+            self.topics.order_of(key).advance(now, context.budget);
         }
         let topic = Arc::new(key.clone());
         let mut fan_out = FanOut::after(publications.len());
@@ -48,9 +48,9 @@ impl State {
         let texts: Vec<_> = publications.iter().zip(context.logged).collect();
         // Each message with its alternative texts.
         let published = texts.chunk_by(|_, (next, _)| !next.is_message());
-        for (place, texts) in published.enumerate() {
+        for (index, texts) in published.enumerate() {
             let (publication, logged) = texts[0];
-            let deduplication_id = ids.get(place).map(String::as_str);
+            let deduplication_id = ids.get(index).map(String::as_str);
             let mut accepted = SentMessage {
                 id: logged.identity.id,
                 sequence_number: None,

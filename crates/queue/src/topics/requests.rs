@@ -21,7 +21,7 @@ impl State {
         command: &TopicCommand,
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let told = |outcome| Outcome::Topic(Box::new(outcome));
+        let wrap = |outcome| Outcome::Topic(Box::new(outcome));
         let done = |()| Outcome::Done;
         let topics = &mut self.topics;
         let outcome = match command {
@@ -39,8 +39,8 @@ impl State {
                 region,
                 after,
                 limit,
-            } => Ok(told(topics.list(account, region, after.as_deref(), *limit))),
-            TopicCommand::Describe { topic } => topics.describe(topic).map(told),
+            } => Ok(wrap(topics.list(account, region, after.as_deref(), *limit))),
+            TopicCommand::Describe { topic } => topics.describe(topic).map(wrap),
             TopicCommand::Subscribe {
                 topic,
                 queue,
@@ -77,7 +77,7 @@ impl State {
             } => return self.unsubscribe(topic, *subscription, context),
             TopicCommand::ListSubscriptions { of, after, limit } => {
                 let page = topics.list_subscriptions(of, after.as_ref(), *limit);
-                page.map(told)
+                page.map(wrap)
             }
             TopicCommand::DescribeSubscription {
                 topic,
@@ -85,7 +85,7 @@ impl State {
             } => {
                 let subscriber = topics.subscriber(topic, *subscription);
                 let subscriber = subscriber.ok_or(TopicError::SubscriptionDoesNotExist);
-                subscriber.map(|it| told(TopicOutcome::Subscription(Box::new(it))))
+                subscriber.map(|it| wrap(TopicOutcome::Subscription(Box::new(it))))
             }
             TopicCommand::SetSubscription {
                 topic,

@@ -7,7 +7,7 @@ use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::message::{Content, NewMessage, SentMessage};
 use zonemq_queue::messages::encrypted_body::{BodyDigests, BodyHeader, sha256};
 use zonemq_queue::queues::attributes::{AttributeChanges, Tags};
-use zonemq_queue::testing::{self, Logged};
+use zonemq_queue::testing::{self, LoggedState};
 use zonemq_queue::time::Seconds;
 use zonemq_queue::topics::command::{Part, Publication, TopicCommand};
 
@@ -75,13 +75,13 @@ fn queue() -> QueueKey {
 }
 
 struct Fixture {
-    logged: Logged,
+    logged: LoggedState,
 }
 
 impl Fixture {
     fn new() -> Fixture {
         let mut fixture = Fixture {
-            logged: Logged::new(RulesVersion::NEWEST),
+            logged: LoggedState::new(RulesVersion::NEWEST),
         };
         let created = fixture.execute(testing::create_queue_with(
             queue(),

@@ -9,7 +9,7 @@ use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::message::{Content, NewMessage, ReceivedMessage, SentMessage};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
-use zonemq_queue::testing::{self, Logged, queue_key};
+use zonemq_queue::testing::{self, LoggedState, queue_key};
 use zonemq_queue::time::Seconds;
 
 const VISIBILITY_SECONDS: u64 = 10;
@@ -78,18 +78,18 @@ struct Message {
     hidden: Hidden,
     receive_count: u32,
     /// The position in the queue: when it was sent, or when it last became visible again.
-    place: u64,
+    rank: u64,
 }
 
 #[derive(Default)]
 struct Model {
     messages: Vec<Message>,
-    graves: Vec<String>,
+    dead_letters: Vec<String>,
     /// Deduplication id, time and reply.
     accepted: Vec<(u16, u64, SentMessage)>,
     delay_seconds: u32,
     applies_new_delays: bool,
-    places: u64,
+    ranks: u64,
 }
 
 impl Model {
@@ -117,19 +117,19 @@ impl Model {
 
     fn comes_back(&mut self, at: usize) {
         self.messages[at].hidden = Hidden::No;
-        self.messages[at].place = self.next_place();
+        self.messages[at].rank = self.next_rank();
     }
 
-    fn next_place(&mut self) -> u64 {
-        self.places += 1;
-        self.places
+    fn next_rank(&mut self) -> u64 {
+        self.ranks += 1;
+        self.ranks
     }
 
     fn receive(&mut self, now: u64, max: u8) -> Vec<(String, u32)> {
         self.touch(now);
         let mut received = Vec::new();
         let mut locked = BTreeSet::new();
-        let mut buried = BTreeSet::new();
+        let mut expected_letters = BTreeSet::new();
         // Groups by the place of their first message, each as far as its line is visible.
         let mut seen = BTreeSet::new();
         let is_in_line = |message: &&mut Message| {
@@ -140,7 +140,7 @@ impl Model {
         let mut turns = Vec::new();
         for message in in_line {
             if seen.insert(message.group) {
-                turns.push((message.place, message.group));
+                turns.push((message.rank, message.group));
             }
             by_group.entry(message.group).or_default().push(message);
         }
@@ -154,7 +154,7 @@ impl Model {
                     continue;
                 }
                 if message.receive_count >= MAX_RECEIVES {
-                    buried.insert(message.body.clone());
+                    expected_letters.insert(message.body.clone());
                     continue;
                 }
                 message.receive_count += 1;
@@ -163,12 +163,12 @@ impl Model {
             }
         }
         for message in &self.messages {
-            if buried.contains(&message.body) {
-                self.graves.push(message.body.clone());
+            if expected_letters.contains(&message.body) {
+                self.dead_letters.push(message.body.clone());
             }
         }
         self.messages
-            .retain(|message| !buried.contains(&message.body));
+            .retain(|message| !expected_letters.contains(&message.body));
         received
     }
 
@@ -214,7 +214,7 @@ impl Model {
 }
 
 struct Fixture {
-    logged: Logged,
+    logged: LoggedState,
     model: Model,
     given: Vec<(ReceiptHandle, String, u32)>,
 }
@@ -222,7 +222,7 @@ struct Fixture {
 impl Fixture {
     fn new(rules: RulesVersion) -> Fixture {
         let mut fixture = Fixture {
-            logged: Logged::new(rules),
+            logged: LoggedState::new(rules),
             model: Model {
                 applies_new_delays: rules.delay_waiting_messages(),
                 ..Model::default()
@@ -247,8 +247,8 @@ impl Fixture {
             .logged
             .execute(create(queue_key("graves.fifo"), None))
             .expect("created");
-        let with_graves = create(queue_key("orders.fifo"), Some(Change::Set(policy)));
-        fixture.logged.execute(with_graves).expect("created");
+        let with_redrive = create(queue_key("orders.fifo"), Some(Change::Set(policy)));
+        fixture.logged.execute(with_redrive).expect("created");
         fixture
     }
 
@@ -258,11 +258,11 @@ impl Fixture {
             Step::Receive { max } => {
                 let expected = self.model.receive(self.logged.now.0, *max);
                 let received = self.receive("orders.fifo", *max);
-                let told: Vec<(String, u32)> = received
+                let actual: Vec<(String, u32)> = received
                     .iter()
                     .map(|message| (body_of(message), message.receive_count))
                     .collect();
-                assert_eq!(told, expected);
+                assert_eq!(actual, expected);
                 for message in received {
                     let body = body_of(&message);
                     self.given
@@ -351,9 +351,9 @@ impl Fixture {
             return;
         }
         self.model.accepted.push((id, now, sent));
-        let place = self.model.next_place();
+        let rank = self.model.next_rank();
         self.model.messages.push(Message {
-            place,
+            rank,
             body,
             sent_at: now,
             group,
@@ -375,7 +375,7 @@ impl Fixture {
     }
 
     /// Each dead letter is in the dead-letter queue exactly once, in the order of its group.
-    fn dig_up(&mut self) -> Vec<String> {
+    fn drain_dead_letters(&mut self) -> Vec<String> {
         let mut found = Vec::new();
         loop {
             let received = self.receive("graves.fifo", 10);
@@ -411,10 +411,10 @@ proptest! {
         for step in &steps {
             fixture.take(step);
         }
-        let mut buried = fixture.model.graves.clone();
-        let mut found = fixture.dig_up();
-        buried.sort();
+        let mut expected_letters = fixture.model.dead_letters.clone();
+        let mut found = fixture.drain_dead_letters();
+        expected_letters.sort();
         found.sort();
-        prop_assert_eq!(found, buried);
+        prop_assert_eq!(found, expected_letters);
     }
 }

@@ -7,12 +7,12 @@ use zonemq_queue::cluster::members::{
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::GroupId;
-use zonemq_queue::testing::{self, Logged, queue_key};
+use zonemq_queue::testing::{self, LoggedState, queue_key};
 
 use crate::groups::create_topic;
 
 /// The cluster's own group, with three members.
-struct Cluster(Logged);
+struct Cluster(LoggedState);
 
 impl Cluster {
     fn new() -> Cluster {
@@ -22,7 +22,7 @@ impl Cluster {
             peer: "a:2".to_owned(),
         };
         let nodes = (1..=3).map(|id| (id, addresses.clone())).collect();
-        let mut cluster = Cluster(Logged::new(RulesVersion::NEWEST));
+        let mut cluster = Cluster(LoggedState::new(RulesVersion::NEWEST));
         cluster.member(MemberCommand::Bootstrap { nodes }).unwrap();
         cluster
     }

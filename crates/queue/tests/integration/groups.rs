@@ -7,7 +7,7 @@ use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Event, Reply};
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::GroupId;
-use zonemq_queue::testing::{self, Logged, queue_key, topic_key};
+use zonemq_queue::testing::{self, LoggedState, queue_key, topic_key};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::TopicCommand;
 use zonemq_queue::topics::endpoint::NewSubscriber;
@@ -15,14 +15,16 @@ use zonemq_queue::topics::subscription::{DeliveryFormat, SubscriptionOptions};
 
 pub(crate) struct Groups {
     pub(crate) directory: Directory,
-    pub(crate) by_number: BTreeMap<GroupId, Logged>,
+    pub(crate) by_number: BTreeMap<GroupId, LoggedState>,
 }
 
 impl Groups {
     /// A new cluster. Without queue groups, it has one group.
     pub(crate) fn new(rules: RulesVersion, queue_groups: u32) -> Groups {
         let directory = Directory::new(queue_groups);
-        let by_number = directory.groups().map(|group| (group, Logged::new(rules)));
+        let by_number = directory
+            .groups()
+            .map(|group| (group, LoggedState::new(rules)));
         let mut groups = Groups {
             directory: directory.clone(),
             by_number: by_number.collect(),
@@ -79,7 +81,7 @@ impl Groups {
 
     pub(crate) fn restore_from_snapshots(&mut self) {
         let groups = self.by_number.values_mut();
-        groups.for_each(Logged::restore_from_snapshot);
+        groups.for_each(LoggedState::restore_from_snapshot);
     }
 }
 

@@ -64,7 +64,7 @@ impl Script {
     }
 
     fn step(&mut self, step: &mut TestCase) -> String {
-        let mut told = match step.directive.as_str() {
+        let mut output = match step.directive.as_str() {
             "after" => self.after(step),
             // Only as the first step. The cluster stays at these rules.
             "by-rules" => {
@@ -111,8 +111,8 @@ impl Script {
         };
         self.groups.restore_from_snapshots();
         step.expect_empty().expect("all arguments have a meaning");
-        told.push('\n');
-        told
+        output.push('\n');
+        output
     }
 
     fn group_of(&self, queue: &QueueKey) -> GroupId {
@@ -275,13 +275,13 @@ impl Script {
     }
 
     /// Names messages by their places in the queue, a line for each: the first is 1.
-    fn return_dead_letters(&self, queue: QueueKey, places: &str) -> Command {
+    fn return_dead_letters(&self, queue: QueueKey, positions: &str) -> Command {
         let seen = self
             .state_of(&queue)
             .peek(&queue, None, 100)
             .expect("a queue");
-        let places = places.lines().map(str::parse::<usize>);
-        let messages = places.map(|place| &seen[place.expect("a place") - 1]);
+        let positions = positions.lines().map(str::parse::<usize>);
+        let messages = positions.map(|position| &seen[position.expect("a place") - 1]);
         let messages = messages.map(|message| (message.key, message.id)).collect();
         Command::ReturnDeadLetters { queue, messages }
     }
@@ -308,11 +308,11 @@ impl Script {
     fn apply_request(&mut self, group: GroupId, id: (u64, u64), command: Command) -> String {
         let stamp = self.now + self.skews.get(&group).copied().unwrap_or(Seconds(0));
         let (reply, events) = self.groups.apply(group, stamp, id, command);
-        let mut told = self.print_reply(reply);
+        let mut output = self.print_reply(reply);
         for event in &events {
-            write!(told, "\n  ({})", print_event(event)).expect("text has room");
+            write!(output, "\n  ({})", print_event(event)).expect("text has room");
         }
-        told
+        output
     }
 
     fn print_reply(&mut self, reply: Reply) -> String {
@@ -411,7 +411,7 @@ impl Script {
 fn print_each<T: Display, E: Display>(each: impl Iterator<Item = Result<T, E>>) -> String {
     let lines: Vec<String> = each
         .map(|each| match each {
-            Ok(told) => told.to_string(),
+            Ok(output) => output.to_string(),
             Err(error) => error.to_string(),
         })
         .collect();

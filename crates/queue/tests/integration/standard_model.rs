@@ -29,7 +29,7 @@ enum Hidden {
 
 /// A received message without its ids.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Told {
+pub(crate) struct ExpectedMessage {
     pub(crate) body: u64,
     pub(crate) sent_at: u64,
     pub(crate) first_received_at: u64,
@@ -88,7 +88,7 @@ impl Model {
 
     /// Makes a hidden message visible, at the back of the queue after three deliveries.
     fn show(&mut self, body: u64) {
-        let at = self.place(body).expect("it is there");
+        let at = self.index_of(body).expect("it is there");
         self.messages[at].hidden = Hidden::No;
         if self.messages[at].receive_count >= 3 {
             let message = self.messages.remove(at);
@@ -96,7 +96,7 @@ impl Model {
         }
     }
 
-    fn place(&self, body: u64) -> Option<usize> {
+    fn index_of(&self, body: u64) -> Option<usize> {
         self.messages
             .iter()
             .position(|message| message.body == body)
@@ -120,7 +120,12 @@ impl Model {
         }
     }
 
-    pub(crate) fn receive(&mut self, stamp: u64, max: u8, visibility: Option<u32>) -> Vec<Told> {
+    pub(crate) fn receive(
+        &mut self,
+        stamp: u64,
+        max: u8,
+        visibility: Option<u32>,
+    ) -> Vec<ExpectedMessage> {
         let now = self.touch(stamp);
         let seconds = visibility.unwrap_or(self.visibility_seconds);
         let visible = self.messages.iter_mut().filter(|m| m.hidden == Hidden::No);
@@ -132,7 +137,7 @@ impl Model {
             if message.receive_count == 1 {
                 message.first_received_at = now;
             }
-            received.push(Told {
+            received.push(ExpectedMessage {
                 body: message.body,
                 sent_at: message.sent_at,
                 first_received_at: message.first_received_at,
@@ -152,7 +157,7 @@ impl Model {
             let Some(delivery) = handle else {
                 return Err(CommandError::ReceiptHandleIsInvalid);
             };
-            let at = self.place(delivery.body);
+            let at = self.index_of(delivery.body);
             if at.is_some_and(|at| self.messages[at].last_received_at + 43_200_000 < now) {
                 return Err(CommandError::ReceiptHandleHasExpired);
             }
@@ -186,7 +191,7 @@ impl Model {
             return Err(CommandError::ReceiptHandleIsInvalid);
         };
         let at = self
-            .place(delivery.body)
+            .index_of(delivery.body)
             .ok_or(CommandError::MessageDoesNotExist)?;
         let message = &mut self.messages[at];
         if !matches!(message.hidden, Hidden::InFlightUntil(_)) {

@@ -9,10 +9,10 @@ use zonemq_queue::message::NewMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::AttributeChanges;
 use zonemq_queue::state::Readiness;
-use zonemq_queue::testing::{self, Logged};
+use zonemq_queue::testing::{self, LoggedState};
 use zonemq_queue::time::{Millis, Seconds};
 
-use crate::standard_model::{self, Model, Told};
+use crate::standard_model::{self, ExpectedMessage, Model};
 
 /// One step of a random story.
 #[derive(Clone, Debug)]
@@ -83,7 +83,7 @@ fn queue() -> QueueKey {
 
 /// Applies each step to the real state and to the model.
 struct Fixture {
-    logged: Logged,
+    logged: LoggedState,
     model: Model,
     /// The leader's clock.
     stamp: Millis,
@@ -97,7 +97,7 @@ struct Fixture {
 impl Fixture {
     fn new() -> Fixture {
         let mut fixture = Fixture {
-            logged: Logged::new(RulesVersion::NEWEST),
+            logged: LoggedState::new(RulesVersion::NEWEST),
             model: Model::new(1_000_000),
             stamp: Millis(1_000_000),
             sequence: 0,
@@ -136,7 +136,7 @@ impl Fixture {
             Step::Receive { max, visibility } => self.receive(*max, *visibility),
             Step::Delete { handles } => {
                 let handles: Vec<_> = handles.iter().map(|at| self.handle(*at)).collect();
-                let told = self.model.delete(
+                let predicted = self.model.delete(
                     self.stamp.0,
                     &handles.iter().map(|h| h.1).collect::<Vec<_>>(),
                 );
@@ -144,7 +144,7 @@ impl Fixture {
                     queue: queue(),
                     handles: handles.iter().map(|h| h.0).collect(),
                 });
-                assert_eq!(reply, Ok(Outcome::Each(told)));
+                assert_eq!(reply, Ok(Outcome::Each(predicted)));
             }
             Step::ChangeVisibility { changes } => {
                 let changes: Vec<_> = changes
@@ -152,7 +152,7 @@ impl Fixture {
                     .map(|(at, seconds)| (self.handle(*at), *seconds))
                     .collect();
                 let for_model: Vec<_> = changes.iter().map(|((_, d), s)| (*d, *s)).collect();
-                let told = self.model.change_visibility(self.stamp.0, &for_model);
+                let predicted = self.model.change_visibility(self.stamp.0, &for_model);
                 let reply = self.execute(Command::ChangeMessageVisibilities {
                     queue: queue(),
                     changes: changes
@@ -160,7 +160,7 @@ impl Fixture {
                         .map(|((h, _), s)| (*h, Seconds(*s)))
                         .collect(),
                 });
-                assert_eq!(reply, Ok(Outcome::Each(told)));
+                assert_eq!(reply, Ok(Outcome::Each(predicted)));
             }
             Step::SetAttributes {
                 visibility,
@@ -237,9 +237,9 @@ impl Fixture {
         let Ok(Outcome::Received(received)) = reply else {
             panic!("a receive is answered by what was received");
         };
-        let told: Vec<Told> = received
+        let predicted: Vec<ExpectedMessage> = received
             .iter()
-            .map(|message| Told {
+            .map(|message| ExpectedMessage {
                 body: String::from_utf8_lossy(&message.content.body)
                     .parse()
                     .expect("a number"),
@@ -248,15 +248,15 @@ impl Fixture {
                 receive_count: message.receive_count,
             })
             .collect();
-        assert_eq!(told, expected);
+        assert_eq!(predicted, expected);
         // Readiness does not look at retention: it may promise what has expired, never the reverse.
-        if !told.is_empty() {
+        if !predicted.is_empty() {
             assert_eq!(ready, Readiness::Now);
         }
-        for (message, told) in received.iter().zip(told) {
+        for (message, predicted) in received.iter().zip(predicted) {
             let delivery = standard_model::Delivery {
-                body: told.body,
-                receive_count: told.receive_count,
+                body: predicted.body,
+                receive_count: predicted.receive_count,
             };
             self.handles.push((message.receipt_handle, delivery));
         }
@@ -287,10 +287,13 @@ impl Fixture {
     fn compare(&mut self) {
         let expected = self.model.counts(self.stamp.0);
         let reply = self.execute(Command::GetQueueAttributes { queue: queue() });
-        let Ok(Outcome::Described(told)) = reply else {
+        let Ok(Outcome::Described(predicted)) = reply else {
             panic!("the queue exists");
         };
-        assert_eq!((told.visible, told.in_flight, told.delayed), expected);
+        assert_eq!(
+            (predicted.visible, predicted.in_flight, predicted.delayed),
+            expected
+        );
         let readiness = match self.model.next_visible_at(self.stamp.0) {
             _ if expected.0 > 0 => Readiness::Now,
             Some(moment) => Readiness::At(Millis(moment)),
@@ -331,7 +334,7 @@ proptest! {
         for step in &steps {
             fixture.take(step);
         }
-        let mut replica = Logged::new(RulesVersion::NEWEST);
+        let mut replica = LoggedState::new(RulesVersion::NEWEST);
         for batch in &fixture.batches {
             replica.apply(batch);
         }

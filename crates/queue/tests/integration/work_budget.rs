@@ -7,7 +7,7 @@ use zonemq_queue::command::{Command, CommandError, Cooldown, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::{Content, NewMessage, SentMessage};
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
-use zonemq_queue::testing::{self, Logged, queue_key};
+use zonemq_queue::testing::{self, LoggedState, queue_key};
 use zonemq_queue::time::Seconds;
 
 /// More than one batch performs, and less than two.
@@ -26,14 +26,14 @@ fn message(name: &str) -> NewMessage {
 
 /// One queue and its clients.
 struct Fixture {
-    logged: Logged,
+    logged: LoggedState,
     queue: QueueKey,
 }
 
 impl Fixture {
     fn new(queue: &str, changes: AttributeChanges) -> Fixture {
         let mut fixture = Fixture {
-            logged: Logged::new(RulesVersion::NEWEST),
+            logged: LoggedState::new(RulesVersion::NEWEST),
             queue: queue_key(queue),
         };
         let created = fixture
@@ -175,7 +175,7 @@ fn unused_queues_report_pending_maintenance() {
         let mut behind = fixture
             .logged
             .state
-            .queues_with_due_upkeep(fixture.logged.now);
+            .queues_with_due_maintenance(fixture.logged.now);
         behind.next().is_some()
     };
     for (passed, counts) in [(5_000, (1, 0)), (55_000, (0, 0))] {

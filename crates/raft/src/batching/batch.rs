@@ -94,10 +94,10 @@ impl PendingBatch {
         }
         let mut next_entry = PendingBatch::default();
         let requests = all.requests.into_iter().zip(all.replies).enumerate();
-        for (place, (request, reply)) in requests {
+        for (index, (request, reply)) in requests {
             let is_postponed = match &request.command {
                 Command::SendMessages { queue, .. } => {
-                    place >= all.postponed && visible_messages(queue) >= LONG_QUEUE_MESSAGES
+                    index >= all.postponed && visible_messages(queue) >= LONG_QUEUE_MESSAGES
                 }
                 _ => false,
             };
@@ -182,14 +182,14 @@ impl InFlight {
     /// Whether the next entry should be proposed now. While others are in flight, it waits until it is full, or has at
     /// least 1.5 times as many requests as they have.
     pub(crate) fn has_room_for(&self, next: &PendingBatch) -> bool {
-        let is_worth_it = match self.entries.len() {
+        let should_propose = match self.entries.len() {
             0 => true,
             entries => {
                 entries < ENTRIES_IN_FLIGHT
                     && (next.is_full(self) || 2 * next.requests.len() >= 3 * self.size.requests)
             }
         };
-        is_worth_it && !next.requests.is_empty()
+        should_propose && !next.requests.is_empty()
     }
 
     /// Adds an entry, which is in flight until `answered` resolves.

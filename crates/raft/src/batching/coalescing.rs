@@ -22,11 +22,11 @@ pub(crate) enum Added {
 }
 
 /// Polls until nothing new arrives. Returns at once if no other task is ready.
-pub(crate) async fn coalesce(mut look: impl FnMut() -> Added) {
+pub(crate) async fn coalesce(mut poll: impl FnMut() -> Added) {
     let mut quiet = 0;
     for _ in 0..MAX_POLLS {
         yield_now().await;
-        match look() {
+        match poll() {
             Added::Some => quiet = 0,
             Added::Nothing => quiet += 1,
             Added::Full => return,
@@ -42,28 +42,28 @@ mod tests {
     use super::*;
 
     /// Returns the number of polls if they find `seen`, and nothing after that.
-    async fn looks(seen: &[Added]) -> usize {
-        let mut looks = 0;
+    async fn count_polls(seen: &[Added]) -> usize {
+        let mut count_polls = 0;
         coalesce(|| {
-            let found = seen.get(looks).copied().unwrap_or(Added::Nothing);
-            looks += 1;
+            let found = seen.get(count_polls).copied().unwrap_or(Added::Nothing);
+            count_polls += 1;
             found
         })
         .await;
-        looks
+        count_polls
     }
 
     #[tokio::test]
     async fn coalescing_ends_after_a_few_polls_without_news() {
-        assert_eq!(looks(&[]).await, 4);
+        assert_eq!(count_polls(&[]).await, 4);
         let some = [Added::Nothing, Added::Nothing, Added::Nothing, Added::Some];
-        assert_eq!(looks(&some).await, 8);
+        assert_eq!(count_polls(&some).await, 8);
     }
 
     #[tokio::test]
     async fn coalescing_ends_when_there_is_no_room_or_no_end() {
-        assert_eq!(looks(&[Added::Some, Added::Full]).await, 2);
-        assert_eq!(looks(&[Added::Some; 1000]).await, 50);
+        assert_eq!(count_polls(&[Added::Some, Added::Full]).await, 2);
+        assert_eq!(count_polls(&[Added::Some; 1000]).await, 50);
     }
 
     #[tokio::test]
@@ -73,13 +73,13 @@ mod tests {
             let ask = ask.clone();
             tokio::spawn(async move { ask.send(()).await });
         }
-        let mut came = Vec::new();
+        let mut arrived = Vec::new();
         coalesce(|| {
             let mut now = 0;
             while asked.try_recv().is_ok() {
                 now += 1;
             }
-            came.push(now);
+            arrived.push(now);
             if now == 0 {
                 Added::Nothing
             } else {
@@ -87,6 +87,6 @@ mod tests {
             }
         })
         .await;
-        assert_eq!(came, [8, 0, 0, 0, 0]);
+        assert_eq!(arrived, [8, 0, 0, 0, 0]);
     }
 }

@@ -118,8 +118,8 @@ async fn propose(
         && let Ok((batch, logged)) = entry::decode_batch(&payload, 0)
     {
         let mut guess = applied::read(applied, Clone::clone);
-        let told = guess.apply(&batch, &logged).replies;
-        distribute(Ok(told), std::mem::take(&mut replies));
+        let predicted = guess.apply(&batch, &logged).replies;
+        distribute(Ok(predicted), std::mem::take(&mut replies));
     }
     let (responder, done) = ProgressResponder::complete_only();
     let handed_over = raft.client_write_ff(payload, Some(responder)).await;

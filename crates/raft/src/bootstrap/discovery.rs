@@ -31,7 +31,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The first and the longest pause between two rounds of questions. Each pause is twice as long as the one before it.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 /// Log what this node is waiting for after this time, and again each time the interval has doubled.
-const TELL_AFTER: Duration = Duration::from_secs(5);
+const LOG_AFTER: Duration = Duration::from_secs(5);
 
 /// A leader contacts its followers far more often than this, even if a few round trips are needed.
 const CALLED_WITHIN: Duration = Duration::from_secs(2);
@@ -104,8 +104,8 @@ impl Discovery {
 
     async fn search(&self) -> Result<(), WalFailed> {
         let [mut pause, longest_pause] = PAUSES;
-        let mut tell_after = TELL_AFTER;
-        let mut tell_at = Instant::now() + tell_after;
+        let mut log_after = LOG_AFTER;
+        let mut log_at = Instant::now() + log_after;
         let is_empty = self.voter.guard.completeness() == Completeness::Empty;
         let bootstrap = self.bootstrap && is_empty;
         let is_cluster = self.group == GroupId::CLUSTER;
@@ -151,10 +151,10 @@ impl Discovery {
                 }
                 Next::Wait => {}
             }
-            if Instant::now() >= tell_at {
-                tell_after *= 2;
-                tell_at += tell_after;
-                self.tell(&answers, is_empty);
+            if Instant::now() >= log_at {
+                log_after *= 2;
+                log_at += log_after;
+                self.log_waiting(&answers, is_empty);
             }
             sleep(pause).await;
             pause = longest_pause.min(pause * 2);
@@ -223,7 +223,7 @@ impl Discovery {
     }
 
     /// Logs what this node is waiting for, and what the operator can do.
-    fn tell(&self, answers: &Answers, is_empty: bool) {
+    fn log_waiting(&self, answers: &Answers, is_empty: bool) {
         let held = answers.iter().map(|(node, held)| match held {
             None => format!("n{node} does not answer"),
             Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_)) => {

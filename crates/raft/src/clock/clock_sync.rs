@@ -51,22 +51,22 @@ impl ClockSync {
             let leads = self.leads();
             led_since = leads.then(|| led_since.unwrap_or_else(Instant::now));
             let term = last_term(&self.raft);
-            let told = self.ask(term).await;
+            let samples = self.ask(term).await;
             let is_enough = || {
                 let others = self.membership.others().len();
-                let is_majority = told.len() > others.div_ceil(2);
+                let is_majority = samples.len() > others.div_ceil(2);
                 let is_slow = |since: Instant| since.elapsed() > SLOW_AFTER;
                 is_majority || (led_since.is_some_and(is_slow) && self.is_followed())
             };
-            if let Some(time) = known(&told) {
+            if let Some(time) = known(&samples) {
                 return self.time.settle(term, time);
             }
             if leads && is_enough() {
                 tracing::info!(
-                    ?told,
+                    ?samples,
                     "no node knows the queue time: it is set from the wall clocks"
                 );
-                return self.time.settle(term, agreed(&told));
+                return self.time.settle(term, agreed(&samples));
             }
             let pause = if leads { LEADER_PAUSE } else { FOLLOWER_PAUSE };
             tokio::select! {
@@ -77,7 +77,7 @@ impl ClockSync {
     }
 
     /// Returns the answers of the peers, followed by this node's own.
-    async fn ask(&self, term: u64) -> Vec<Heard> {
+    async fn ask(&self, term: u64) -> Vec<ClockSample> {
         let others = self.membership.others();
         let asked = others.iter().map(|node| async move {
             let request = codec::encode(&TimeRequest { term }).into();
@@ -87,17 +87,17 @@ impl ClockSync {
             let reply: TimeReply = codec::decode(&reply).ok()?;
             Some((reply, asked_at.elapsed(), Instant::now()))
         });
-        let told = join_all(asked).await.into_iter().flatten();
+        let samples = join_all(asked).await.into_iter().flatten();
         // Other peers may have taken longer to answer.
-        let told = told.map(|(reply, on_its_way, at)| Heard {
+        let samples = samples.map(|(reply, round_trip, at)| ClockSample {
             reply: reply.after(at.elapsed()),
-            on_its_way,
+            round_trip,
         });
-        let own = Heard {
-            reply: self.time.tell(),
-            on_its_way: Duration::ZERO,
+        let own = ClockSample {
+            reply: self.time.reply_to_peer(),
+            round_trip: Duration::ZERO,
         };
-        told.chain([own]).collect()
+        samples.chain([own]).collect()
     }
 
     /// Whether this node leads now. `Leadership` may still show the state from before its start.
@@ -135,11 +135,11 @@ pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> TimeReply
     } else {
         heard
     };
-    let told = time.tell();
+    let own = time.reply_to_peer();
     if asked.is_ok_and(|asked| asked.term > heard) {
-        told.of_an_earlier_leader()
+        own.of_an_earlier_leader()
     } else {
-        told
+        own
     }
 }
 
@@ -152,26 +152,27 @@ fn last_term(raft: &Raft) -> u64 {
 
 /// An answer, and how long its round trip took. The peer's time may be later by up to that much.
 #[derive(Clone, Copy, Debug)]
-struct Heard {
+struct ClockSample {
     reply: TimeReply,
-    on_its_way: Duration,
+    round_trip: Duration,
 }
 
 /// The queue time, if any node knows it. If they differ, the earliest one counts: a time that is too early is corrected
 /// by the next entry.
-fn known(told: &[Heard]) -> Option<Millis> {
-    told.iter().filter_map(|heard| heard.reply.queues).min()
+fn known(samples: &[ClockSample]) -> Option<Millis> {
+    samples.iter().filter_map(|heard| heard.reply.queues).min()
 }
 
 /// The median of the wall clocks. It is exact only to the round trip of the answers; within that range this node's own
 /// clock, the last one, counts.
-fn agreed(told: &[Heard]) -> Millis {
-    let earliest = median(told.iter().map(|heard| heard.reply.wall));
+fn agreed(samples: &[ClockSample]) -> Millis {
+    let earliest = median(samples.iter().map(|heard| heard.reply.wall));
     let latest = median(
-        told.iter()
-            .map(|heard| heard.reply.after(heard.on_its_way).wall),
+        samples
+            .iter()
+            .map(|heard| heard.reply.after(heard.round_trip).wall),
     );
-    let own = told.last().map_or(earliest, |heard| heard.reply.wall);
+    let own = samples.last().map_or(earliest, |heard| heard.reply.wall);
     own.clamp(earliest, latest)
 }
 
@@ -188,20 +189,20 @@ mod tests {
     use super::*;
 
     /// Wall clocks in milliseconds. All answers took 10 ms but the last, which is this node's own.
-    fn walls(walls: &[u64]) -> Vec<Heard> {
-        let told = walls.iter().enumerate().map(|(index, wall)| Heard {
+    fn walls(walls: &[u64]) -> Vec<ClockSample> {
+        let samples = walls.iter().enumerate().map(|(index, wall)| ClockSample {
             reply: TimeReply {
                 queues: None,
                 wall: Millis(*wall),
             },
-            on_its_way: Duration::from_millis(if index + 1 < walls.len() { 10 } else { 0 }),
+            round_trip: Duration::from_millis(if index + 1 < walls.len() { 10 } else { 0 }),
         });
-        told.collect()
+        samples.collect()
     }
 
     #[test]
     fn the_median_of_the_wall_clocks_counts() {
-        for (told, time) in [
+        for (samples, time) in [
             (&[500, 100, 101][..], 101),
             (&[0, 100, 101], 101),
             (&[100, 101, 500], 111),
@@ -210,7 +211,7 @@ mod tests {
             (&[100], 100),
             (&[500, 100, 101, 102], 102),
         ] {
-            assert_eq!(agreed(&walls(told)), Millis(time), "{told:?}");
+            assert_eq!(agreed(&walls(samples)), Millis(time), "{samples:?}");
         }
     }
 
@@ -221,9 +222,9 @@ mod tests {
 
     #[test]
     fn a_known_queue_time_outweighs_all_wall_clocks() {
-        let mut told = walls(&[500, 501, 502]);
-        assert_eq!(known(&told), None);
-        told[1].reply.queues = Some(Millis(100));
-        assert_eq!(known(&told), Some(Millis(100)));
+        let mut samples = walls(&[500, 501, 502]);
+        assert_eq!(known(&samples), None);
+        samples[1].reply.queues = Some(Millis(100));
+        assert_eq!(known(&samples), Some(Millis(100)));
     }
 }

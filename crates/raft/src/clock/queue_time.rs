@@ -150,7 +150,7 @@ impl QueueTime {
         let is_far = distance > wall_clock::FAR;
         let was_far = std::mem::replace(&mut self.locked().wall_is_far, is_far);
         if is_far != was_far {
-            wall_clock::tell(ahead > 0, distance.as_secs(), is_far);
+            wall_clock::log_offset(ahead > 0, distance.as_secs(), is_far);
         }
     }
 
@@ -191,7 +191,7 @@ impl QueueTime {
         let _ = self.0.is_known.set(());
     }
 
-    pub(crate) fn tell(&self) -> TimeReply {
+    pub(crate) fn reply_to_peer(&self) -> TimeReply {
         TimeReply {
             queues: self.is_known().then(|| self.now()),
             wall: millis(self.0.clocks.wall()),
@@ -201,9 +201,9 @@ impl QueueTime {
 
 impl fmt::Debug for QueueTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut told = f.debug_struct("QueueTime");
-        told.field("estimate", &*self.locked());
-        told.field("is_known", &self.is_known()).finish()
+        let mut debug = f.debug_struct("QueueTime");
+        debug.field("estimate", &*self.locked());
+        debug.field("is_known", &self.is_known()).finish()
     }
 }
 
@@ -444,13 +444,13 @@ mod tests {
         // The second node applies late, so it is behind when it becomes the leader. The third node never hears it.
         two.learn(1, EPOCH + seconds(1), || Duration::from_millis(1_700));
         let hidden_at = two.stamp(seconds(2), EPOCH);
-        let told = TimeReply {
+        let reported = TimeReply {
             queues: Some(millis(three.at(seconds(4)))),
             wall: Millis(0),
         };
-        let told = told.of_an_earlier_leader().queues.expect("it knows");
+        let reported = reported.of_an_earlier_leader().queues.expect("it knows");
         let mut one = Estimate::default();
-        one.settle(2, Duration::from_millis(told.0), seconds(4));
+        one.settle(2, Duration::from_millis(reported.0), seconds(4));
         let visible_at = one.stamp(seconds(5), EPOCH);
         assert!(span(hidden_at, visible_at) <= seconds(3));
         // The third node goes back with it once it hears of it.

@@ -6,7 +6,7 @@ use std::time::Duration;
 pub(super) const FAR: Duration = Duration::from_mins(1);
 
 /// Logs that the clock is wrong by this many seconds, or right again.
-pub(super) fn tell(is_ahead: bool, seconds: u64, is_far: bool) {
+pub(super) fn log_offset(is_ahead: bool, seconds: u64, is_far: bool) {
     if !is_far {
         tracing::info!("the clock of this machine agrees with the queue time again");
     } else if is_ahead {

@@ -29,22 +29,22 @@ use crate::types::{NodeId, RaftMetrics, Vote, VoteRequest, VoteResponse};
 
 /// The votes that this node has asked for and received. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Candidacy(Arc<Mutex<Option<Asked>>>);
+pub(crate) struct Candidacy(Arc<Mutex<Option<OpenRequest>>>);
 
 #[derive(Debug)]
-struct Asked {
+struct OpenRequest {
     request: VoteRequest,
     since: Instant,
     granted: BTreeSet<NodeId>,
 }
 
 impl Candidacy {
-    fn locked(&self) -> MutexGuard<'_, Option<Asked>> {
+    fn locked(&self) -> MutexGuard<'_, Option<OpenRequest>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn begin(&self, request: VoteRequest) {
-        *self.locked() = Some(Asked {
+        *self.locked() = Some(OpenRequest {
             request,
             since: Instant::now(),
             granted: BTreeSet::new(),
@@ -113,7 +113,7 @@ pub(crate) struct Candidate {
 impl Candidate {
     /// Runs for leader in the next term, waiting for each vote for at most this time. A pre-vote comes first, so a node
     /// that cannot win disturbs nothing.
-    pub(crate) async fn campaign(&self, patience: Duration) -> Round {
+    pub(crate) async fn campaign(&self, round_timeout: Duration) -> Round {
         self.follow_if_deposed().await;
         // A node with an empty log has not taken part in the bootstrap yet.
         let Some(last) = self.log.last() else {
@@ -121,12 +121,12 @@ impl Candidate {
         };
         let request = VoteRequest::new(self.next_vote(), Some(last));
         let heard_before = self.contact.borrow().last_heard;
-        let asked = self.ask(Service::PreVote, &request, patience).await;
+        let asked = self.ask(Service::PreVote, &request, round_timeout).await;
         if asked.is_none() || self.contact.borrow().last_heard > heard_before {
             return Round::Lost;
         }
         self.candidacy.begin(request.clone());
-        let granted = self.ask(Service::Vote, &request, patience).await;
+        let granted = self.ask(Service::Vote, &request, round_timeout).await;
         // In the meantime it may have voted for another node in a later term.
         let granted = granted.filter(|_| self.next_vote() == request.vote);
         let Some(granted) = granted else {
@@ -189,14 +189,14 @@ impl Candidate {
         &self,
         service: Service,
         request: &VoteRequest,
-        patience: Duration,
+        round_timeout: Duration,
     ) -> Option<BTreeSet<NodeId>> {
         let members = self.membership.now();
         let me = self.membership.me;
         let others = self.membership.other_voters().into_iter();
         let asked = others.map(|node| self.ask_one(node, service, request));
         let mut asked: FuturesUnordered<_> = asked.collect();
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + round_timeout;
         let mut granted = BTreeSet::new();
         let mut refused = BTreeSet::new();
         let mut highest = self.vote();
@@ -210,8 +210,8 @@ impl Candidate {
                 }
                 Ok(Some((node, response))) => {
                     refused.insert(node);
-                    let told = response.map(|response| response.vote);
-                    highest = told.filter(|vote| *vote > highest).unwrap_or(highest);
+                    let peer_vote = response.map(|response| response.vote);
+                    highest = peer_vote.filter(|vote| *vote > highest).unwrap_or(highest);
                 }
                 Ok(None) | Err(_) => break,
             }

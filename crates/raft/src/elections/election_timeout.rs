@@ -32,7 +32,7 @@ pub(crate) struct ElectionTimeout<C> {
 impl<C: Random> ElectionTimeout<C> {
     /// Watches one leader after the other until Raft ends.
     pub(crate) async fn run(self, mut leadership: watch::Receiver<Leadership>) {
-        let mut lost = Lost::default();
+        let mut lost = LostRounds::default();
         loop {
             let leader = leadership.borrow_and_update().leader;
             let changed = tokio::select! {
@@ -50,7 +50,7 @@ impl<C: Random> ElectionTimeout<C> {
     }
 
     /// Waits until this node should run for leader.
-    async fn until_due(&self, leader: Option<NodeId>, lost: &mut Lost) {
+    async fn until_due(&self, leader: Option<NodeId>, lost: &mut LostRounds) {
         let membership = &self.candidate.membership;
         if leader == Some(membership.me) {
             return std::future::pending().await;
@@ -120,15 +120,15 @@ fn is_behind(metrics: &RaftMetrics) -> bool {
 
 /// The election rounds that this node has lost since it last heard a leader.
 #[derive(Debug, Default)]
-struct Lost {
+struct LostRounds {
     rounds: u32,
     latest: Option<Instant>,
 }
 
-impl Lost {
+impl LostRounds {
     fn count(&mut self, round: Round) {
         match round {
-            Round::Won => *self = Lost::default(),
+            Round::Won => *self = LostRounds::default(),
             Round::Lost => {
                 self.rounds += 1;
                 self.latest = Some(Instant::now());
@@ -138,7 +138,7 @@ impl Lost {
 
     fn forget_before(&mut self, heard_leader: Instant) {
         if self.latest.is_some_and(|latest| latest < heard_leader) {
-            *self = Lost::default();
+            *self = LostRounds::default();
         }
     }
 }

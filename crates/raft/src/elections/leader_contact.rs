@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::timing::{
-    IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_PATIENCE, MAX_SCHEDULING_DELAY, extra_patience, millis,
+    IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT, MAX_SCHEDULING_DELAY, extra_timeout, millis,
 };
 
 /// When this node last had a reason to wait for another node.
@@ -47,8 +47,10 @@ impl LeaderContact {
     }
 
     /// This node does not run for leader for this long, or until it hears a leader.
-    pub(crate) fn defer(&mut self, patience: Duration) {
-        self.deferred_until = self.deferred_until.max(Some(Instant::now() + patience));
+    pub(crate) fn defer(&mut self, election_timeout: Duration) {
+        self.deferred_until = self
+            .deferred_until
+            .max(Some(Instant::now() + election_timeout));
     }
 
     /// A leader is there, so the election that this node has waited for is over.
@@ -83,17 +85,17 @@ pub(crate) struct SilenceTimer {
 
 impl SilenceTimer {
     /// Resolves when no leader has been heard for this long, plus an allowance if this node's timers fire late.
-    pub(crate) async fn lasts(&self, patience: Duration) {
+    pub(crate) async fn lasts(&self, election_timeout: Duration) {
         let mut was_paused_until = None;
         loop {
             let waits_since = Instant::now();
             let heard = self.contact.borrow().silent_since();
             let silent_since = was_paused_until.map_or(heard, |until| heard.max(until));
-            let due = silent_since + patience + extra_patience(self.scheduling_delay.get());
+            let due = silent_since + election_timeout + extra_timeout(self.scheduling_delay.get());
             sleep_until(due).await;
             // The last contact may be older than this wait, since a node does not wait while it leads or starts.
             let late = due.max(waits_since).elapsed();
-            if late > MAX_EXTRA_PATIENCE {
+            if late > MAX_EXTRA_TIMEOUT {
                 // No busy machine delays a timer this much, so the node was paused. Messages that arrived during the
                 // pause are still unread.
                 was_paused_until = Some(Instant::now());
@@ -101,7 +103,7 @@ impl SilenceTimer {
             }
             self.scheduling_delay.note(late);
             let is_due =
-                due >= silent_since + patience + extra_patience(self.scheduling_delay.get());
+                due >= silent_since + election_timeout + extra_timeout(self.scheduling_delay.get());
             if is_due && self.contact.borrow().silent_since() == heard {
                 return;
             }
@@ -118,10 +120,10 @@ mod tests {
     use crate::elections::timing::ELECTION_TIMEOUT;
 
     fn silence() -> (watch::Sender<LeaderContact>, SilenceTimer) {
-        let (told, contact) = watch::channel(LeaderContact::at_start(true));
+        let (sender, contact) = watch::channel(LeaderContact::at_start(true));
         let scheduling_delay = Arc::default();
         (
-            told,
+            sender,
             SilenceTimer {
                 contact,
                 scheduling_delay,
@@ -131,10 +133,10 @@ mod tests {
 
     /// How long it takes from the last contact until the leader counts as silent.
     async fn lasts_after_a_sign(
-        told: &watch::Sender<LeaderContact>,
+        sender: &watch::Sender<LeaderContact>,
         silence: &SilenceTimer,
     ) -> Duration {
-        told.send_modify(LeaderContact::heard_leader);
+        sender.send_modify(LeaderContact::heard_leader);
         let heard = Instant::now();
         silence.lasts(ELECTION_TIMEOUT).await;
         heard.elapsed()
@@ -142,20 +144,26 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn time_without_a_timer_does_not_count_as_delay() {
-        let (told, silence) = silence();
+        let (sender, silence) = silence();
         // The node leads for a minute, and then follows a leader that falls silent.
         advance(Duration::from_mins(1)).await;
         silence.lasts(ELECTION_TIMEOUT).await;
-        assert_eq!(lasts_after_a_sign(&told, &silence).await, ELECTION_TIMEOUT);
+        assert_eq!(
+            lasts_after_a_sign(&sender, &silence).await,
+            ELECTION_TIMEOUT
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_announced_pause_is_no_silence() {
-        let (told, silence) = silence();
-        told.send_modify(LeaderContact::expect_pause);
-        let waited = lasts_after_a_sign(&told, &silence).await;
+        let (sender, silence) = silence();
+        sender.send_modify(LeaderContact::expect_pause);
+        let waited = lasts_after_a_sign(&sender, &silence).await;
         assert_eq!(waited, IDLE_PAUSE + ELECTION_TIMEOUT);
-        assert_eq!(lasts_after_a_sign(&told, &silence).await, ELECTION_TIMEOUT);
+        assert_eq!(
+            lasts_after_a_sign(&sender, &silence).await,
+            ELECTION_TIMEOUT
+        );
     }
 
     /// Fires the node's timer this much too late, and returns how long the node waits after that.
@@ -173,19 +181,24 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_paused_node_restarts_its_election_timeout() {
-        let (told, silence) = silence();
+        let (sender, silence) = silence();
         let (waited, silence) = waits_on_after(Duration::from_mins(10), silence).await;
         assert_eq!(waited, ELECTION_TIMEOUT);
-        assert_eq!(lasts_after_a_sign(&told, &silence).await, ELECTION_TIMEOUT);
+        assert_eq!(
+            lasts_after_a_sign(&sender, &silence).await,
+            ELECTION_TIMEOUT
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn one_late_timer_extends_the_timeout_for_seconds_only() {
-        let (told, silence) = silence();
-        let (_, silence) = waits_on_after(MAX_EXTRA_PATIENCE, silence).await;
-        assert!(lasts_after_a_sign(&told, &silence).await > 2 * ELECTION_TIMEOUT);
+        let (sender, silence) = silence();
+        let (_, silence) = waits_on_after(MAX_EXTRA_TIMEOUT, silence).await;
+        assert!(lasts_after_a_sign(&sender, &silence).await > 2 * ELECTION_TIMEOUT);
         let woken = Instant::now();
-        while lasts_after_a_sign(&told, &silence).await > ELECTION_TIMEOUT + ELECTION_TIMEOUT / 4 {}
+        while lasts_after_a_sign(&sender, &silence).await > ELECTION_TIMEOUT + ELECTION_TIMEOUT / 4
+        {
+        }
         assert!(woken.elapsed() < Duration::from_secs(20));
     }
 

@@ -19,14 +19,14 @@ pub struct Leadership {
 }
 
 /// Reduces openraft's metrics to changes of leadership, and records the roles of this node.
-pub(crate) async fn tell_leadership(
+pub(crate) async fn publish_leadership(
     raft: Raft,
     group: GroupId,
-    told: watch::Sender<Leadership>,
+    sender: watch::Sender<Leadership>,
     recorder: Recorder,
 ) {
     let mut metrics = raft.server_metrics();
-    let mut told_role = None;
+    let mut recorded_role = None;
     loop {
         let (now, role) = {
             let metrics = metrics.borrow_and_update();
@@ -36,11 +36,11 @@ pub(crate) async fn tell_leadership(
             };
             (now, Role::from(metrics.state))
         };
-        if told_role != Some((role, now.term)) {
-            told_role = Some((role, now.term));
+        if recorded_role != Some((role, now.term)) {
+            recorded_role = Some((role, now.term));
             recorder.record(EventKind::Role(role.into(), now.term));
         }
-        told.send_if_modified(|known| {
+        sender.send_if_modified(|known| {
             let changed = *known != now;
             if changed && let Some(leader) = now.leader {
                 let group = (group != GroupId::CLUSTER).then_some(group.0);

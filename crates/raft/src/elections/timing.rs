@@ -61,15 +61,15 @@ const MAX_PAUSE: Duration = Duration::from_millis(1_200);
 /// On a busy machine, every step between the leader's timer and the follower's state may be late. So a follower whose
 /// own timers fire late waits longer: by this many times the delay, up to the limit below.
 const HOPS_OF_A_HEARTBEAT: u32 = 8;
-pub(crate) const MAX_EXTRA_PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const MAX_EXTRA_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Longer delays change nothing, so they are capped here and decay sooner.
 pub(crate) const MAX_SCHEDULING_DELAY: Duration =
-    Duration::from_millis(millis(MAX_EXTRA_PATIENCE) / HOPS_OF_A_HEARTBEAT as u64);
+    Duration::from_millis(millis(MAX_EXTRA_TIMEOUT) / HOPS_OF_A_HEARTBEAT as u64);
 
 /// How much longer than [`ELECTION_TIMEOUT`] a node waits if its timers fire this late.
-pub(crate) fn extra_patience(scheduling_delay: Duration) -> Duration {
-    (scheduling_delay * HOPS_OF_A_HEARTBEAT).min(MAX_EXTRA_PATIENCE)
+pub(crate) fn extra_timeout(scheduling_delay: Duration) -> Duration {
+    (scheduling_delay * HOPS_OF_A_HEARTBEAT).min(MAX_EXTRA_TIMEOUT)
 }
 
 /// How long a candidate waits for votes in a round; the first one is 0. A vote is durable before it is sent, so on slow
@@ -108,7 +108,7 @@ const _: () = {
     // A vote can arrive from the most distant node.
     assert!((millis(FIRST_ROUND) << MAX_DOUBLINGS) > 2 * millis(MAX_ROUND_TRIP));
     assert!(millis(STALL_LIMIT) > 2 * millis(QUORUM_LEASE));
-    assert!(millis(STEP_DOWN_PAUSE) > 2 * (millis(ELECTION_TIMEOUT) + millis(MAX_EXTRA_PATIENCE)));
+    assert!(millis(STEP_DOWN_PAUSE) > 2 * (millis(ELECTION_TIMEOUT) + millis(MAX_EXTRA_TIMEOUT)));
 };
 
 #[cfg(test)]
@@ -124,7 +124,7 @@ mod tests {
     #[test]
     fn busy_machines_extend_the_timeout_by_up_to_a_second() {
         let more =
-            [0, 5, 50, 500].map(|late| extra_patience(Duration::from_millis(late)).as_millis());
+            [0, 5, 50, 500].map(|late| extra_timeout(Duration::from_millis(late)).as_millis());
         assert_eq!(more, [0, 40, 400, 1_000]);
     }
 

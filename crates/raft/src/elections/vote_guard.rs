@@ -171,8 +171,8 @@ impl VoteGuard {
     pub(crate) async fn until_complete(&self) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
-        let whole = completeness.wait_for(|now| self.seen(*now) == Completeness::Complete);
-        let _ = whole.await;
+        let complete = completeness.wait_for(|now| self.seen(*now) == Completeness::Complete);
+        let _ = complete.await;
     }
 
     /// Waits until it is known which entries are missing, or until that is unknown again.
@@ -279,7 +279,7 @@ impl VoteGuard {
                     self.completeness.send_replace(Completeness::RolledBack);
                     step_down(&raft, &log, &repair.membership).await;
                 }
-                is_whole = self.fill(&raft, &repair) => if is_whole {
+                is_complete = self.fill(&raft, &repair) => if is_complete {
                     self.disk_times.until_rolled_back(self.group, is_news).await;
                 } else {
                     return;

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use super::candidate::Candidacy;
 use super::leader_contact::{LeaderContact, SchedulingDelay};
-use super::timing::{CANDIDATE_GRACE, LEADER_LEASE, MAX_TAKEOVER, QUORUM_LEASE, extra_patience};
+use super::timing::{CANDIDATE_GRACE, LEADER_LEASE, MAX_TAKEOVER, QUORUM_LEASE, extra_timeout};
 use crate::elections::vote_guard::VoteGuard;
 use crate::raft::Raft;
 use crate::storage::log_store::LogStore;
@@ -91,15 +91,15 @@ impl Voter {
         let response = voted.map_err(|ended| NoVote::Ended(ended.to_string()))?;
         if response.vote_granted {
             // If this disk is slow, the candidate's may be as well, and it has two records to write.
-            let patience = CANDIDATE_GRACE + 2 * self.log.vote_took();
-            self.defer(patience.min(MAX_TAKEOVER));
+            let grace = CANDIDATE_GRACE + 2 * self.log.vote_took();
+            self.defer(grace.min(MAX_TAKEOVER));
         }
         Ok(response)
     }
 
     /// Another node is running for leader: this one does not run for this long.
-    pub(crate) fn defer(&self, patience: Duration) {
-        self.contact.send_modify(|contact| contact.defer(patience));
+    pub(crate) fn defer(&self, grace: Duration) {
+        self.contact.send_modify(|contact| contact.defer(grace));
     }
 
     fn vote_now(&self) -> Vote {
@@ -110,7 +110,7 @@ impl Voter {
     /// heartbeats may be late; but a leader whose connection is closed sends none.
     fn is_led(&self) -> bool {
         let contact = *self.contact.borrow();
-        let doubt = extra_patience(self.scheduling_delay.get());
+        let doubt = extra_timeout(self.scheduling_delay.get());
         contact.last_heard.elapsed() < LEADER_LEASE
             || (contact.silent_since().elapsed() < LEADER_LEASE + doubt && !self.is_leader_lost())
     }

@@ -121,8 +121,8 @@ impl Membership {
         me: NodeId,
         voters: BTreeSet<NodeId>,
     ) -> (watch::Sender<Arc<GroupMembers>>, Membership) {
-        let (told, members) = watch::channel(Arc::new(GroupMembers::of_voters(voters)));
-        (told, Membership { me, members })
+        let (sender, members) = watch::channel(Arc::new(GroupMembers::of_voters(voters)));
+        (sender, Membership { me, members })
     }
 
     pub(crate) fn now(&self) -> Arc<GroupMembers> {

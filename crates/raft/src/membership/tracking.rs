@@ -38,13 +38,13 @@ pub(crate) async fn until_may_lead(raft: &Raft) {
 }
 
 /// Publishes each change of the membership until Raft ends.
-pub(crate) async fn follow(raft: Raft, told: watch::Sender<Arc<GroupMembers>>) {
+pub(crate) async fn follow(raft: Raft, sender: watch::Sender<Arc<GroupMembers>>) {
     let mut metrics = raft.server_metrics();
     loop {
         let now = GroupMembers::of(&metrics.borrow_and_update().membership_config);
         // An empty log has no members.
         if !now.all_voters().is_empty() {
-            told.send_if_modified(|known| {
+            sender.send_if_modified(|known| {
                 let has_changed = **known != now;
                 if has_changed {
                     *known = Arc::new(now);

@@ -133,7 +133,7 @@ impl ConsistencyCheck {
         snapshot_store: SnapshotStore,
     ) -> ConsistencyCheck {
         let (states, waiting) = mpsc::channel(1);
-        let (told, verdict) = watch::channel(None);
+        let (sender, verdict) = watch::channel(None);
         let hashes = Hashes::default();
         let work = Work {
             group,
@@ -141,7 +141,7 @@ impl ConsistencyCheck {
             membership,
             hashes: hashes.clone(),
             snapshot_store,
-            told,
+            sender,
         };
         worker.spawn(work.run(waiting));
         ConsistencyCheck {
@@ -157,10 +157,10 @@ impl ConsistencyCheck {
         // The first condition is cheap and nearly always false; the second counts the messages of all queues.
         if index.is_multiple_of(self.every)
             && is_due(index, self.every, state.messages())
-            && let Ok(place) = self.states.try_reserve()
+            && let Ok(permit) = self.states.try_reserve()
         {
             // A clone is cheap: pages of messages are copied on write.
-            place.send((index, Box::new(state.clone())));
+            permit.send((index, Box::new(state.clone())));
         }
     }
 
@@ -182,7 +182,7 @@ struct Work {
     membership: Membership,
     hashes: Hashes,
     snapshot_store: SnapshotStore,
-    told: watch::Sender<Option<String>>,
+    sender: watch::Sender<Option<String>>,
 }
 
 impl Work {
@@ -243,7 +243,7 @@ impl Work {
             let problem = format!("; its snapshot cannot be removed: {error}");
             reason.push_str(&problem);
         }
-        self.told.send_replace(Some(reason));
+        self.sender.send_replace(Some(reason));
     }
 }
 

@@ -23,8 +23,8 @@ use crate::types::NodeId;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// If no node has a body, the message may have been deleted meanwhile. This is checked this many times, with this
 /// pause.
-const DELETIONS_LOOKED_FOR: u32 = 10;
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const DELETION_CHECKS: u32 = 10;
+const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The most bodies that one request asks for.
 const LOCATIONS_PER_REQUEST: usize = 256;
 
@@ -104,7 +104,7 @@ impl ContentRepair {
         let (mut fetched, mut not_found) = (0, Vec::new());
         for location in missing {
             if self.is_wanted(location) {
-                tracing::debug!(?location, "fetching the content of a message");
+                tracing::debug!(place = ?location, "fetching the content of a message");
                 match self.restore(location).await {
                     Some(_) => fetched += 1,
                     None => not_found.push(location),
@@ -112,12 +112,12 @@ impl ContentRepair {
             }
         }
         // A node that was away or out of space may not have applied yet that these messages were deleted.
-        for _ in 0..DELETIONS_LOOKED_FOR {
+        for _ in 0..DELETION_CHECKS {
             not_found.retain(|location| self.is_wanted(*location));
             if not_found.is_empty() {
                 break;
             }
-            sleep(BETWEEN_LOOKS).await;
+            sleep(DELETION_CHECK_INTERVAL).await;
         }
         if fetched > 0 {
             tracing::info!(
@@ -162,7 +162,7 @@ impl ContentRepair {
             Some(Part { offset, bytes })
         });
         let parts = parts.collect();
-        if is_injected(Bug::MendedNotKept) {
+        if is_injected(Bug::RepairNotKept) {
             return;
         }
         if append_retained(&self.wal, self.group, vec![(index, parts)]).await {

@@ -43,7 +43,7 @@ impl Group {
 
     /// Waits until this peer would notice if the disk of this node was rolled back to its state before this process.
     pub async fn until_disk_time_is_known_by(&self, peer: NodeId) {
-        self.peers().me.disk_times.until_told(peer).await;
+        self.peers().me.disk_times.until_reported(peer).await;
     }
 
     /// The disk times that were reported to peers so far.
@@ -67,7 +67,7 @@ impl Group {
         let locations = self.read(|state| entry::in_log_order(state.content_locations()));
         let read = self.repair().log.contents_on_disk(&locations).await;
         for (location, read) in locations.iter().zip(read) {
-            let problem = match entry::whole_content(read) {
+            let problem = match entry::intact_content(read) {
                 Ok(bytes) => {
                     found.contents += 1;
                     let (index, offset) =

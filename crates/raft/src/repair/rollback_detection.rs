@@ -57,21 +57,21 @@ impl ReportedTime {
 struct Notes {
     /// Reports before this time no longer count, because the node has recovered from its loss since.
     recovered_at: DiskTime,
-    told: BTreeMap<NodeId, ReportedTime>,
+    sent: BTreeMap<NodeId, ReportedTime>,
     /// The latest disk time of each peer.
     heard: BTreeMap<NodeId, DiskTime>,
 }
 
 impl Notes {
-    fn told(&self, peer: NodeId) -> ReportedTime {
-        let told = self.told.get(&peer).copied();
-        told.unwrap_or(ReportedTime::at(self.recovered_at))
+    fn sent(&self, peer: NodeId) -> ReportedTime {
+        let sent = self.sent.get(&peer).copied();
+        sent.unwrap_or(ReportedTime::at(self.recovered_at))
     }
 
     /// Returns a disk time that is later than all reported ones.
     fn next(&self, now: DiskTime) -> DiskTime {
-        let told = self.told.values().map(|told| told.latest);
-        now.max(told.max().unwrap_or(0).max(self.recovered_at) + 1)
+        let sent = self.sent.values().map(|sent| sent.latest);
+        now.max(sent.max().unwrap_or(0).max(self.recovered_at) + 1)
     }
 
     fn record(&self) -> Record {
@@ -90,7 +90,7 @@ pub struct ReportedDiskTimes(Notes);
 impl ReportedDiskTimes {
     /// Whether this peer would notice if the disk went back to this moment from a later one.
     pub fn differs_for(&self, peer: NodeId, later: &ReportedDiskTimes) -> bool {
-        later.0.told(peer).confirmed > self.0.told(peer).latest
+        later.0.sent(peer).confirmed > self.0.sent(peer).latest
     }
 }
 
@@ -125,7 +125,7 @@ struct Shared {
     /// The peers with which this process has compared notes.
     met: watch::Sender<BTreeSet<NodeId>>,
     /// The peers that know a disk time of this process.
-    informed: watch::Sender<BTreeMap<NodeId, Informed>>,
+    informed: watch::Sender<BTreeMap<NodeId, LastReport>>,
 }
 
 impl DiskTimes {
@@ -177,15 +177,15 @@ impl DiskTimes {
 
     /// Compares the latest disk time that a peer has received from this node with the notes.
     pub(crate) fn compare(&self, peer: NodeId, heard: Option<DiskTime>) {
-        let told = {
+        let sent = {
             let mut notes = self.notes();
-            let told = notes.told(peer);
-            if heard == Some(told.latest) && told.confirmed < told.latest {
-                notes.told.insert(peer, ReportedTime::at(told.latest));
+            let sent = notes.sent(peer);
+            if heard == Some(sent.latest) && sent.confirmed < sent.latest {
+                notes.sent.insert(peer, ReportedTime::at(sent.latest));
             }
-            told
+            sent
         };
-        let forgotten = heard.filter(|heard| !told.includes(*heard));
+        let forgotten = heard.filter(|heard| !sent.includes(*heard));
         if let Some(forgotten) = forgotten.filter(|_| !is_injected(Bug::OlderDiskUnnoticed)) {
             let mut affected = self.affected();
             if self.0.forgotten.fetch_max(forgotten, Ordering::SeqCst) < forgotten {
@@ -234,7 +234,7 @@ impl DiskTimes {
     pub(crate) fn rolled_back_by(&self) -> Duration {
         let forgotten = self.0.forgotten.load(Ordering::SeqCst);
         let notes = self.notes();
-        let remembered = notes.told.values().map(|told| told.latest).max();
+        let remembered = notes.sent.values().map(|sent| sent.latest).max();
         let remembered = remembered.unwrap_or(0).max(notes.recovered_at);
         Duration::from_millis(forgotten.saturating_sub(remembered))
     }
@@ -268,7 +268,7 @@ impl DiskTimes {
             is_last = is_disk_affected && affected.values().all(|is_affected| !is_affected);
             if is_last {
                 notes.recovered_at = notes.next(now).max(forgotten + 1);
-                notes.told.clear();
+                notes.sent.clear();
             }
         })
         .await?;
@@ -280,7 +280,7 @@ impl DiskTimes {
     }
 
     /// Waits until this peer would notice if the disk was rolled back to its state before this process.
-    pub(crate) async fn until_told(&self, peer: NodeId) {
+    pub(crate) async fn until_reported(&self, peer: NodeId) {
         let mut informed = self.0.informed.subscribe();
         // The sender lives as long as `self`.
         let _ = informed
@@ -320,7 +320,7 @@ pub(crate) fn begin_anew<W: World>(world: &W) -> Record {
 
 /// When a disk time was last reported to a peer.
 #[derive(Debug)]
-struct Informed {
+struct LastReport {
     /// How many entries this process had written at that moment.
     entries: u64,
     at: Instant,
@@ -336,13 +336,13 @@ mod tests {
     const PEER: NodeId = 2;
 
     fn notes() -> Notes {
-        let told = ReportedTime {
+        let sent = ReportedTime {
             confirmed: 5,
             latest: 9,
         };
         Notes {
             recovered_at: 3,
-            told: BTreeMap::from([(PEER, told)]),
+            sent: BTreeMap::from([(PEER, sent)]),
             heard: BTreeMap::from([(4, 7)]),
         }
     }
@@ -415,7 +415,7 @@ mod tests {
         let times = DiskTimes::default();
         *times.notes() = notes();
         times.compare(PEER, Some(9));
-        assert_eq!(times.notes().told(PEER), ReportedTime::at(9));
+        assert_eq!(times.notes().sent(PEER), ReportedTime::at(9));
         assert!(!times.is_rolled_back());
     }
 

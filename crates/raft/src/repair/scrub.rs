@@ -178,9 +178,9 @@ impl Scrub {
             .iter()
             .zip(self.log.contents_on_disk(locations).await)
         {
-            let is_whole = read.is_ok_and(|bytes| entry::is_content(&bytes));
-            if !is_whole && self.repair.is_wanted(*location) {
-                tracing::error!(?location, "the content of a message is damaged");
+            let is_intact = read.is_ok_and(|bytes| entry::is_content(&bytes));
+            if !is_intact && self.repair.is_wanted(*location) {
+                tracing::error!(place = ?location, "the content of a message is damaged");
                 self.count_damage();
                 self.repair.restore(*location).await;
             }

@@ -73,7 +73,7 @@ pub(crate) const LEADERSHIP_PROOF_LASTS: Duration = LEADER_LEASE.saturating_sub(
 /// Returns the next append that is worth sending. An append without entries only reports what is committed, and so does
 /// the next one with entries. So it waits a moment for that one and is dropped if it arrives. Replies are cumulative,
 /// so none is missed.
-pub(super) async fn next_worth_sending(
+pub(super) async fn next_to_send(
     requests: &mut (impl Stream<Item = AppendRequest> + Unpin),
 ) -> Option<AppendRequest> {
     let mut latest = requests.next().await?;
@@ -169,13 +169,13 @@ mod tests {
 
     #[test]
     fn a_leader_is_never_deposed_by_a_vote_for_itself() {
-        let told = |vote| {
+        let result_for = |vote| {
             let reply: StreamAppendResult = Err(StreamAppendError::HigherVote(vote));
             decode_reply(&codec::encode(&reply), 2, 1).unwrap()
         };
         let higher = |term, node| Err(StreamAppendError::HigherVote(Vote::new(term, node)));
-        assert_eq!(told(Vote::new(6, 2)), higher(7, 1));
-        assert_eq!(told(Vote::new(6, 3)), higher(6, 3));
+        assert_eq!(result_for(Vote::new(6, 2)), higher(7, 1));
+        assert_eq!(result_for(Vote::new(6, 3)), higher(6, 3));
     }
 
     #[test]
@@ -206,10 +206,10 @@ mod tests {
             sender.send(request).unwrap();
         }
         let began = Instant::now();
-        let sent = next_worth_sending(&mut stream).await.unwrap();
+        let sent = next_to_send(&mut stream).await.unwrap();
         assert_eq!((sent.entries.len(), began.elapsed()), (2, Duration::ZERO));
         sender.send(append(&[11], 10)).unwrap();
-        let sent = next_worth_sending(&mut stream).await.unwrap();
+        let sent = next_to_send(&mut stream).await.unwrap();
         assert_eq!((sent.entries.len(), began.elapsed()), (1, Duration::ZERO));
     }
 
@@ -219,13 +219,13 @@ mod tests {
         let began = Instant::now();
         sender.send(append(&[], 7)).unwrap();
         sender.send(append(&[], 8)).unwrap();
-        let sent = next_worth_sending(&mut stream).await.unwrap();
+        let sent = next_to_send(&mut stream).await.unwrap();
         assert_eq!(sent.leader_commit.unwrap().index, 8);
         assert_eq!(began.elapsed(), COMMIT_PAUSE);
         sender.send(append(&[], 9)).unwrap();
         drop(sender);
-        let sent = next_worth_sending(&mut stream).await.unwrap();
+        let sent = next_to_send(&mut stream).await.unwrap();
         assert_eq!(sent.leader_commit.unwrap().index, 9);
-        assert!(next_worth_sending(&mut stream).await.is_none());
+        assert!(next_to_send(&mut stream).await.is_none());
     }
 }

@@ -31,7 +31,7 @@ use crate::repair::acknowledged_index::Acknowledged;
 use crate::replication::append_entries;
 use crate::replication::append_stream::{
     Appending, COMMIT_PAUSE, LAG_PAUSE, decode_reply, failed, is_dead_end, lacks_committed,
-    next_worth_sending,
+    next_to_send,
 };
 use crate::snapshots::file::Snapshot;
 use crate::snapshots::file::SnapshotFile;
@@ -258,7 +258,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                         sleep(COMMIT_PAUSE).await;
                         break;
                     }
-                    next = next_worth_sending(&mut input).await;
+                    next = next_to_send(&mut input).await;
                 }
                 sender.end().await
             };

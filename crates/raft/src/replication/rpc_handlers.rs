@@ -157,10 +157,10 @@ impl GroupService {
     /// Returns those message bodies that are intact here.
     async fn contents(&self, locations: &ContentsRequest) -> ContentsReply {
         let contents = self.log.contents(locations).await;
-        let is_whole = |bytes: &Bytes| entry::is_content(bytes);
+        let is_intact = |bytes: &Bytes| entry::is_content(bytes);
         contents
             .into_iter()
-            .map(|read| read.ok().filter(is_whole))
+            .map(|read| read.ok().filter(is_intact))
             .collect()
     }
 
@@ -185,7 +185,7 @@ impl GroupService {
             | Service::Time => Err(refusal("this service is a call, not a stream")),
         };
         match result {
-            Ok(()) => rpc.responder.say(FrameContent::End).await,
+            Ok(()) => rpc.responder.send_frame(FrameContent::End).await,
             Err(reason) => rpc.responder.refuse(reason).await,
         }
     }
@@ -331,14 +331,14 @@ impl Responder {
         message_trace::note(&self.recorder, step, self.node, self.service, number);
     }
 
-    async fn say(&self, content: FrameContent) {
+    async fn send_frame(&self, content: FrameContent) {
         let _ = self.frames.send(self.frame(content)).await;
     }
 
     /// Sends a message of a stream. More may follow.
     async fn reply(&self, message: impl Into<Bytes>) {
         self.note_reply();
-        self.say(FrameContent::Message(message.into())).await;
+        self.send_frame(FrameContent::Message(message.into())).await;
     }
 
     /// Sends the reply to a call.
@@ -346,14 +346,14 @@ impl Responder {
         match answer {
             Ok(message) => {
                 self.note_reply();
-                self.say(FrameContent::Reply(message)).await;
+                self.send_frame(FrameContent::Reply(message)).await;
             }
             Err(reason) => self.refuse(reason).await,
         }
     }
 
     pub(crate) async fn refuse(&self, reason: Refusal) {
-        self.say(FrameContent::Reset(reason.into())).await;
+        self.send_frame(FrameContent::Reset(reason.into())).await;
     }
 
     /// Refuses without waiting. If the queue is full, the connection is lost or the peer will time out.

@@ -210,11 +210,11 @@ async fn frame_bytes<F: DiskFile>(
     let content = header
         .first_chunk::<4>()
         .map_or(0, |length| u32::from_le_bytes(*length));
-    let whole = FRAME_HEADER_BYTES + content as usize;
-    if content as usize > FRAME_LIMIT || whole as u64 > rest {
+    let total = FRAME_HEADER_BYTES + content as usize;
+    if content as usize > FRAME_LIMIT || total as u64 > rest {
         return Err(SnapshotError::damaged("a frame is longer than the file"));
     }
-    Ok(Some(file.read_at(offset, whole).await?))
+    Ok(Some(file.read_at(offset, total).await?))
 }
 
 async fn check_file_header<F: DiskFile>(file: &F, length: u64) -> Result<(), SnapshotError> {
@@ -243,7 +243,7 @@ pub(crate) async fn read<F: DiskFile>(
     let mut offset = FILE_HEADER_BYTES;
     let mut begun = None;
     let mut assembly = SnapshotAssembly::default();
-    let mut is_whole = false;
+    let mut is_complete = false;
     while let Some(bytes) = frame_bytes(file, offset, length).await? {
         match decode_frame(&bytes, offset)? {
             Frame::Begin {
@@ -256,12 +256,12 @@ pub(crate) async fn read<F: DiskFile>(
                 // With newer rules, the following frames may have an unknown format.
                 NewerRules::check(assembly.rules(), RulesVersion::NEWEST)?;
             }
-            Frame::End => is_whole = true,
+            Frame::End => is_complete = true,
         }
         offset += bytes.len() as u64;
         progress.add_done(bytes.len() as u64);
     }
-    let (Some((id, last_applied, membership)), true) = (begun, is_whole) else {
+    let (Some((id, last_applied, membership)), true) = (begun, is_complete) else {
         return Err(SnapshotError::damaged("frames are missing"));
     };
     let applied = AppliedState {

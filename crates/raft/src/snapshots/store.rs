@@ -174,8 +174,8 @@ impl<W: World> Folder<W> {
         self.directory.join(format!("{}.incoming", self.name))
     }
 
-    fn open(&self, file: Arc<File<W>>, told: SnapshotInfo) -> SnapshotFile {
-        SnapshotFile::open(&self.reader, file, told)
+    fn open(&self, file: Arc<File<W>>, snapshot_info: SnapshotInfo) -> SnapshotFile {
+        SnapshotFile::open(&self.reader, file, snapshot_info)
     }
 
     async fn create(&self, path: &Path) -> io::Result<File<W>> {

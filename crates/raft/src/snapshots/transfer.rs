@@ -313,7 +313,7 @@ impl SnapshotReceiver {
             begun,
             number,
             resume,
-            is_whole: false,
+            is_complete: false,
         })
     }
 }
@@ -327,7 +327,7 @@ pub(crate) struct IncomingSnapshot<'a> {
     number: u64,
     /// What this node already has, for the sender.
     pub(crate) resume: Resume,
-    is_whole: bool,
+    is_complete: bool,
 }
 
 impl IncomingSnapshot<'_> {
@@ -361,14 +361,14 @@ impl IncomingSnapshot<'_> {
                 }
                 self.latest.contents_through = self.latest.contents_through.max(last);
             }
-            SnapshotMessage::End => self.is_whole = true,
+            SnapshotMessage::End => self.is_complete = true,
         }
         Ok(())
     }
 
     /// Ends the transfer. The snapshot can be installed if all its parts have arrived.
     pub(crate) async fn finish(self) -> Result<SnapshotFile, ReceiveError> {
-        if !self.is_whole {
+        if !self.is_complete {
             return Err(ReceiveError::BrokenOff);
         }
         Ok(self.receiver.snapshot_store.finish().await?)

@@ -5,32 +5,32 @@ use tokio::sync::mpsc;
 use zonemq_world::{Disk, Urgency, World};
 
 /// The number of values that may wait. If there are more, a value is freed by the caller.
-const WAITING_THINGS: usize = 16;
+const QUEUE_LENGTH: usize = 16;
 
 /// Takes large values that are no longer needed.
 #[derive(Clone, Debug)]
 pub(crate) struct BackgroundDrop {
-    things: mpsc::Sender<Thing>,
+    queue: mpsc::Sender<Garbage>,
 }
 
-type Thing = Box<dyn Send>;
+type Garbage = Box<dyn Send>;
 
 impl BackgroundDrop {
     pub(crate) fn start<W: World>(world: &W) -> std::io::Result<BackgroundDrop> {
-        let (things, mut waiting) = mpsc::channel::<Thing>(WAITING_THINGS);
+        let (queue, mut waiting) = mpsc::channel::<Garbage>(QUEUE_LENGTH);
         world
             .disk()
             .spawn("background-drop", Urgency::Background, async move {
-                while let Some(thing) = waiting.recv().await {
-                    drop(thing);
+                while let Some(value) = waiting.recv().await {
+                    drop(value);
                 }
             })?;
-        Ok(BackgroundDrop { things })
+        Ok(BackgroundDrop { queue })
     }
 
-    pub(crate) fn free(&self, thing: impl Send + 'static) {
+    pub(crate) fn free(&self, value: impl Send + 'static) {
         // If the queue is full, the error returns the value and it is freed here.
-        drop(self.things.try_send(Box::new(thing)));
+        drop(self.queue.try_send(Box::new(value)));
     }
 }
 
@@ -44,30 +44,30 @@ mod tests {
     use super::*;
 
     /// Reports the thread that has freed it.
-    struct Told(Option<oneshot::Sender<ThreadId>>);
+    struct DropProbe(Option<oneshot::Sender<ThreadId>>);
 
-    impl Drop for Told {
+    impl Drop for DropProbe {
         fn drop(&mut self) {
-            let told = self.0.take().expect("freed once");
-            let _ = told.send(thread::current().id());
+            let freed_on = self.0.take().expect("freed once");
+            let _ = freed_on.send(thread::current().id());
         }
     }
 
     #[tokio::test]
     async fn large_values_are_freed_on_another_thread() {
         let background_drop = BackgroundDrop::start(&RealWorld::new()).expect("a thread");
-        let (tell, told) = oneshot::channel();
-        background_drop.free(Told(Some(tell)));
-        assert_ne!(told.await.expect("freed"), thread::current().id());
+        let (sender, freed_on) = oneshot::channel();
+        background_drop.free(DropProbe(Some(sender)));
+        assert_ne!(freed_on.await.expect("freed"), thread::current().id());
     }
 
     #[tokio::test]
     async fn values_are_freed_at_once_if_the_queue_is_full() {
-        let (things, _nobody) = mpsc::channel(1);
-        let background_drop = BackgroundDrop { things };
+        let (queue, _nobody) = mpsc::channel(1);
+        let background_drop = BackgroundDrop { queue };
         background_drop.free(());
-        let (tell, mut told) = oneshot::channel();
-        background_drop.free(Told(Some(tell)));
-        assert_eq!(told.try_recv(), Ok(thread::current().id()));
+        let (sender, mut freed_on) = oneshot::channel();
+        background_drop.free(DropProbe(Some(sender)));
+        assert_eq!(freed_on.try_recv(), Ok(thread::current().id()));
     }
 }

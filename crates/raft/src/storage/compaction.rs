@@ -140,7 +140,7 @@ impl Work {
 
     /// Copies these message bodies. Returns whether all of them could be copied.
     async fn copy(&self, locations: &[ContentLocation]) -> bool {
-        let mut is_whole = true;
+        let mut is_complete = true;
         for locations in whole_entries(locations, COPY_BYTES) {
             let mut found = Vec::with_capacity(locations.len());
             for (location, read) in locations.iter().zip(self.log.contents(locations).await) {
@@ -156,11 +156,11 @@ impl Work {
                 });
             }
             let (kept, is_all) = to_rewrite(locations, found);
-            is_whole &= is_all;
-            is_whole &= append_retained(&self.wal, self.group, kept).await;
+            is_complete &= is_all;
+            is_complete &= append_retained(&self.wal, self.group, kept).await;
             self.pace.pause(COPY_PAUSE).await;
         }
-        is_whole
+        is_complete
     }
 }
 

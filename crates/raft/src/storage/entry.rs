@@ -400,7 +400,7 @@ pub(crate) fn is_content(bytes: &[u8]) -> bool {
 }
 
 /// Checks a content that was read from the disk.
-pub(crate) fn whole_content(read: Result<Bytes, ReadError>) -> Result<Bytes, String> {
+pub(crate) fn intact_content(read: Result<Bytes, ReadError>) -> Result<Bytes, String> {
     match read {
         Ok(bytes) if is_content(&bytes) => Ok(bytes),
         Ok(_) => Err("its checksum does not match".to_owned()),

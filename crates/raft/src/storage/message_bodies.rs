@@ -76,7 +76,7 @@ impl MessageBodies {
             return Ok(None);
         }
         tracing::error!(
-            ?location,
+            place = ?location,
             problem,
             "the content of a message cannot be read"
         );

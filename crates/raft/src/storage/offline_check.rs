@@ -222,7 +222,7 @@ impl StoredGroup {
             let read = log.read_parts(group, &parts).await;
             for (location, read) in of_one_entry.iter().zip(read) {
                 progress.add_done(location.length.into());
-                if let Err(reason) = entry::whole_content(read) {
+                if let Err(reason) = entry::intact_content(read) {
                     self.problems.push(StoredProblem::Content {
                         index: location.index,
                         offset: location.offset,

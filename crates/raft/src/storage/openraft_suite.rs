@@ -20,16 +20,18 @@ use crate::transport::identity::NodeIdentity;
 use crate::transport::peers::Peers;
 use crate::types::TypeConfig;
 
-struct OnFiles;
+struct FileStoreBuilder;
 
 /// Values that must live as long as the store under test.
-struct Kept {
+struct StoreGuard {
     _folder: TempDir,
     _events: mpsc::Receiver<Vec<Event>>,
 }
 
-impl StoreBuilder<TypeConfig, LogStore, StateMachine, Kept> for OnFiles {
-    async fn build(&self) -> Result<(Kept, LogStore, StateMachine), StorageError<TypeConfig>> {
+impl StoreBuilder<TypeConfig, LogStore, StateMachine, StoreGuard> for FileStoreBuilder {
+    async fn build(
+        &self,
+    ) -> Result<(StoreGuard, LogStore, StateMachine), StorageError<TypeConfig>> {
         let folder = tempfile::tempdir().unwrap();
         let world = RealWorld::new();
         let group = GroupId(0);
@@ -52,14 +54,14 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Kept> for OnFiles {
         };
         let groups = [group];
         let me = NodeIdentity::new("test", 1, &[]).unwrap();
-        let nobody = Peers::new(&world, &me);
-        let host = Host::start(&world, wal, nobody, &groups, 1 << 20)
+        let no_peers = Peers::new(&world, &me);
+        let host = Host::start(&world, wal, no_peers, &groups, 1 << 20)
             .await
             .unwrap();
         let store = GroupStore::open(&world, &host, owner, log, events_sender)
             .await
             .unwrap();
-        let kept = Kept {
+        let kept = StoreGuard {
             _folder: folder,
             _events: events,
         };
@@ -69,5 +71,5 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Kept> for OnFiles {
 
 #[tokio::test]
 async fn storage_passes_the_test_suite_of_openraft() {
-    Suite::test_all(OnFiles).await.unwrap();
+    Suite::test_all(FileStoreBuilder).await.unwrap();
 }

@@ -14,10 +14,10 @@ pub const MAX_RECENT_ENTRIES: u64 = 200;
 
 /// The cached summaries. Entries do not change until the log is truncated.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RecentEntries(Arc<Mutex<Seen>>);
+pub(crate) struct RecentEntries(Arc<Mutex<Cache>>);
 
 #[derive(Debug, Default)]
-struct Seen {
+struct Cache {
     truncations: u64,
     entries: BTreeMap<u64, EntrySummary>,
 }

@@ -65,14 +65,14 @@ pub(crate) struct Connector<N> {
     pub(crate) pending: Arc<PendingRpcs>,
     pub(crate) reach: Arc<Reachability>,
     /// Receives what the peer reports about this node.
-    pub(crate) told: watch::Sender<PeerReport>,
+    pub(crate) peer_report: watch::Sender<PeerReport>,
 }
 
 /// Whether the peer can be reached. Changes are logged for one connection to each peer only.
 #[derive(Debug)]
 pub(crate) struct Reachability {
     node: NodeId,
-    is_told: bool,
+    is_logged: bool,
     is_lost: AtomicBool,
     /// Whether the peer has answered the greeting on the current connection.
     is_met: AtomicBool,
@@ -83,7 +83,7 @@ impl Reachability {
     pub(crate) fn new(node: NodeId, class: TrafficClass) -> Reachability {
         Reachability {
             node,
-            is_told: class == TrafficClass::Control,
+            is_logged: class == TrafficClass::Control,
             is_lost: AtomicBool::new(false),
             is_met: AtomicBool::new(false),
             unanswered: Unanswered::default(),
@@ -101,7 +101,7 @@ impl Reachability {
     }
 
     fn lost(&self, peer: &PeerAddresses, error: &io::Error) {
-        if !self.is_lost.swap(true, Ordering::Relaxed) && self.is_told {
+        if !self.is_lost.swap(true, Ordering::Relaxed) && self.is_logged {
             let addresses: Vec<String> = peer.addresses().map(Address::to_string).collect();
             let address = addresses.join(", ");
             tracing::warn!(node = self.node, %address, %error, "cannot reach a node");
@@ -110,7 +110,7 @@ impl Reachability {
 
     fn met(&self) {
         self.is_met.store(true, Ordering::Relaxed);
-        if self.is_lost() && self.is_lost.swap(false, Ordering::Relaxed) && self.is_told {
+        if self.is_lost() && self.is_lost.swap(false, Ordering::Relaxed) && self.is_logged {
             tracing::info!(node = self.node, "the node can be reached again");
         }
     }
@@ -180,7 +180,7 @@ impl<N: Network> Connector<N> {
                     let (cluster, me) = (self.greeting.cluster(), self.greeting.from);
                     greeting.check(cluster, me).map_err(io::Error::other)?;
                     if greeting.status == MemberStatus::Removed {
-                        self.told.send_replace(PeerReport::Removed);
+                        self.peer_report.send_replace(PeerReport::Removed);
                         let from = me;
                         return Err(io::Error::other(GreetingError::Removed { from }));
                     }
@@ -190,7 +190,8 @@ impl<N: Network> Connector<N> {
                     }
                     self.disk_times.compare(greeting.from, greeting.heard);
                     if let Some(known_at) = greeting.known_at {
-                        self.told.send_if_modified(|told| told.known_at(known_at));
+                        self.peer_report
+                            .send_if_modified(|peer_report| peer_report.known_at(known_at));
                     }
                     self.reach.met();
                 }

@@ -24,7 +24,7 @@ const OLDEST_PROTOCOL: u16 = 6;
 const NEWEST_PROTOCOL: u16 = 6;
 
 /// How much of an unknown cluster's name is logged.
-const TOLD_CHARACTERS: usize = 64;
+const MAX_QUOTED_CHARACTERS: usize = 64;
 
 const CLUSTER: u16 = 1;
 const FROM: u16 = 2;
@@ -230,8 +230,8 @@ impl Greeting {
                 _ => {}
             }
         }
-        let said = cluster.zip(from).zip(to);
-        let ((cluster, from), to) = said.ok_or(GreetingError::Malformed)?;
+        let parsed = cluster.zip(from).zip(to);
+        let ((cluster, from), to) = parsed.ok_or(GreetingError::Malformed)?;
         Ok(Greeting {
             oldest,
             newest,
@@ -270,7 +270,7 @@ impl Greeting {
         } else if self.cluster != cluster {
             Err(GreetingError::Cluster {
                 from,
-                theirs: self.cluster.chars().take(TOLD_CHARACTERS).collect(),
+                theirs: self.cluster.chars().take(MAX_QUOTED_CHARACTERS).collect(),
                 ours: cluster.to_owned(),
             })
         } else if self.to != me {
@@ -403,9 +403,9 @@ mod tests {
         // The greeting of earlier releases: the version, the cluster, and the two nodes.
         let older = b"\x05\x04blue\x01\x02";
         assert_eq!(Greeting::decode(older), Err(GreetingError::OlderRelease));
-        let whole = GOLDEN.concat();
-        for length in 0..whole.len() {
-            assert!(Greeting::decode(&whole[..length]).is_err(), "{length}");
+        let complete = GOLDEN.concat();
+        for length in 0..complete.len() {
+            assert!(Greeting::decode(&complete[..length]).is_err(), "{length}");
         }
     }
 
@@ -418,9 +418,9 @@ mod tests {
         assert!(refused("green", 2).contains("green"));
         assert!(refused("blue", 3).contains("node 3"));
         let name = "a line\n".repeat(100);
-        let stranger = Greeting::new(&name, 1, 2).check("blue", 2);
-        let told = stranger.unwrap_err().to_string();
-        assert!(!told.contains('\n') && told.len() < 200, "{told}");
+        let other_cluster = Greeting::new(&name, 1, 2).check("blue", 2);
+        let message = other_cluster.unwrap_err().to_string();
+        assert!(!message.contains('\n') && message.len() < 200, "{message}");
     }
 
     #[test]

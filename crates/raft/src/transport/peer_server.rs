@@ -44,7 +44,7 @@ struct ServerContext {
 }
 
 impl ServerContext {
-    fn tell_of_refusal(&self, reason: &str) {
+    fn log_refusal(&self, reason: &str) {
         if self.refusals.admits(reason) {
             tracing::warn!(%reason, "refused a connection of a peer");
         }
@@ -150,7 +150,7 @@ where
                 // A connection that was merely closed is not worth a log line: the peer has stopped, or a port scan has
                 // looked in.
                 if matches!(error.get_ref(), Some(reason) if reason.is::<SecurityError>()) {
-                    server.tell_of_refusal(&error.to_string());
+                    server.log_refusal(&error.to_string());
                 }
                 return Err(error);
             }
@@ -168,8 +168,8 @@ where
     });
     let checked = match checked {
         Ok(greeting) if server.peers.me.security.was_removed(greeting.from) => {
-            let told = greeting.answer_to_removed().encode();
-            tell(&mut writer, FrameContent::Greeting(told)).await?;
+            let reply = greeting.answer_to_removed().encode();
+            write_frame(&mut writer, FrameContent::Greeting(reply)).await?;
             let from = greeting.from;
             Err(GreetingError::Removed { from })
         }
@@ -184,9 +184,9 @@ where
         Ok(greeting) => greeting,
         Err(reason) => {
             let reason = reason.to_string();
-            server.tell_of_refusal(&reason);
+            server.log_refusal(&reason);
             let refusal = FrameContent::Reset(Bytes::copy_from_slice(reason.as_bytes()));
-            tell(&mut writer, refusal).await?;
+            write_frame(&mut writer, refusal).await?;
             return Err(io::Error::other(reason));
         }
     };
@@ -218,15 +218,18 @@ where
 }
 
 /// Tells a peer why its connection is refused.
-async fn tell(writer: &mut (impl AsyncWrite + Unpin), content: FrameContent) -> io::Result<()> {
+async fn write_frame(
+    writer: &mut (impl AsyncWrite + Unpin),
+    content: FrameContent,
+) -> io::Result<()> {
     let mut outgoing = WriteBuffer::default();
     let rpc_id = 0;
     Frame { rpc_id, content }.write_to(&mut outgoing);
-    let told = async {
+    let reply = async {
         writer.write_all_buf(&mut outgoing).await?;
         writer.flush().await
     };
-    timeout(GREETING_TIMEOUT, told).await?
+    timeout(GREETING_TIMEOUT, reply).await?
 }
 
 async fn read(

@@ -34,7 +34,7 @@ pub struct Peers {
     known: Arc<RwLock<BTreeMap<NodeId, Peer>>>,
     start_client: Arc<StartClient>,
     runs_at: Arc<RunsAt>,
-    told: watch::Sender<PeerReport>,
+    peer_report: watch::Sender<PeerReport>,
 }
 
 /// Starts the RPC client for one kind of traffic to a node with these addresses.
@@ -70,7 +70,7 @@ impl fmt::Debug for Peers {
 impl Peers {
     /// Starts without any known peers.
     pub fn new<W: World>(world: &W, me: &NodeIdentity) -> Peers {
-        let told = watch::Sender::default();
+        let peer_report = watch::Sender::default();
         let me = NodeIdentity {
             incarnation: Some(Incarnation(world.random().next_u64())),
             ..me.clone()
@@ -78,7 +78,8 @@ impl Peers {
         let (network, identity) = (world.network().clone(), me.clone());
         let runs_at =
             move |address| duplicate_node::at(network.clone(), identity.clone(), address).boxed();
-        let (network, identity, tells) = (world.network().clone(), me.clone(), told.clone());
+        let (network, identity, reports) =
+            (world.network().clone(), me.clone(), peer_report.clone());
         let start_client = move |node, class, peer_addresses| {
             RpcClient::start(
                 network.clone(),
@@ -86,7 +87,7 @@ impl Peers {
                 node,
                 class,
                 peer_addresses,
-                tells.clone(),
+                reports.clone(),
             )
         };
         Peers {
@@ -94,7 +95,7 @@ impl Peers {
             known: Arc::default(),
             start_client: Arc::new(start_client),
             runs_at: Arc::new(runs_at),
-            told,
+            peer_report,
         }
     }
 
@@ -123,8 +124,11 @@ impl Peers {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(peer) = known.get(&node) {
             peer.addresses.send_modify(|now| now.heard = heard);
-            let places = &peer.addresses.borrow().known;
-            return Ok(places.first().filter(|_| !places.contains(at)).cloned());
+            let known_addresses = &peer.addresses.borrow().known;
+            return Ok(known_addresses
+                .first()
+                .filter(|_| !known_addresses.contains(at))
+                .cloned());
         }
         if known.values().filter(|peer| peer.has_only_called()).count() < MAX_CALLERS {
             known.insert(node, self.begin(node, Vec::new(), heard)?);
@@ -140,9 +144,9 @@ impl Peers {
         heard: Option<Address>,
     ) -> Result<Peer, LinkKeyError> {
         self.me.security.admit(node)?;
-        let (addresses, told) = watch::channel(PeerAddresses { known, heard });
+        let (addresses, peer_report) = watch::channel(PeerAddresses { known, heard });
         let clients = TrafficClass::ALL.into_iter().map(|class| {
-            let client = (self.start_client)(node, class, told.clone())?;
+            let client = (self.start_client)(node, class, peer_report.clone())?;
             Ok((class, Arc::new(client)))
         });
         let clients = clients.collect::<Result<_, LinkKeyError>>()?;
@@ -168,7 +172,7 @@ impl Peers {
 
     /// Records that this node itself was removed.
     pub fn note_removal(&self) {
-        self.told.send_replace(PeerReport::Removed);
+        self.peer_report.send_replace(PeerReport::Removed);
     }
 
     /// Records a peer with another cluster id. If this process has just bootstrapped its cluster alone, it must have
@@ -178,7 +182,8 @@ impl Peers {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         let is_alone = known.values().all(Peer::has_only_called);
         if is_alone && self.me.cluster_id.is_mine() {
-            self.told.send_replace(PeerReport::BootstrappedTwice(peer));
+            self.peer_report
+                .send_replace(PeerReport::BootstrappedTwice(peer));
         }
     }
 
@@ -206,9 +211,9 @@ impl Peers {
 
     /// Resolves when this process must leave the cluster.
     pub(crate) async fn exclusion(&self) -> Exclusion {
-        let mut told = self.told.subscribe();
+        let mut peer_report = self.peer_report.subscribe();
         loop {
-            let now = told.borrow_and_update().clone();
+            let now = peer_report.borrow_and_update().clone();
             match now {
                 PeerReport::Nothing => {}
                 PeerReport::KnownAt(at) => {
@@ -220,7 +225,7 @@ impl Peers {
                 PeerReport::BootstrappedTwice(peer) => return Exclusion::BootstrappedTwice(peer),
             }
             // The sender lives as long as `self`.
-            let _ = told.changed().await;
+            let _ = peer_report.changed().await;
         }
     }
 

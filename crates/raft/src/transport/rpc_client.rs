@@ -62,7 +62,7 @@ impl RpcClient {
         node: NodeId,
         class: TrafficClass,
         peer_addresses: watch::Receiver<PeerAddresses>,
-        told: watch::Sender<PeerReport>,
+        peer_report: watch::Sender<PeerReport>,
     ) -> Result<RpcClient, LinkKeyError> {
         let (frames, waiting) = mpsc::channel(WAITING_FRAMES);
         let pending = Arc::new(PendingRpcs::default());
@@ -79,7 +79,7 @@ impl RpcClient {
             disk_times: me.disk_times.clone(),
             pending: pending.clone(),
             reach: reach.clone(),
-            told,
+            peer_report,
         };
         tokio::spawn(connection.run(waiting));
         Ok(RpcClient {
@@ -220,15 +220,15 @@ pub(crate) struct StreamSender {
 impl StreamSender {
     /// Waits for room in the queue, not for delivery.
     pub(crate) async fn send(&self, message: Bytes) -> Result<(), RpcError> {
-        self.say(FrameContent::Message(message)).await
+        self.send_frame(FrameContent::Message(message)).await
     }
 
     /// Sends a message in parts, which the peer reads as one.
     pub(crate) async fn send_parts(&self, parts: Vec<Bytes>) -> Result<(), RpcError> {
-        self.say(FrameContent::Parts(parts)).await
+        self.send_frame(FrameContent::Parts(parts)).await
     }
 
-    async fn say(&self, message: FrameContent) -> Result<(), RpcError> {
+    async fn send_frame(&self, message: FrameContent) -> Result<(), RpcError> {
         let number = (self.rpc_id, self.sent.fetch_add(1, Ordering::Relaxed));
         self.client
             .note(MessageStep::Ask, self.service, self.group, number);

@@ -349,11 +349,11 @@ mod tests {
             inspections: forwarded.clone(),
             forwarded,
         };
-        let (frames, said) = mpsc::channel(1);
+        let (frames, written) = mpsc::channel(1);
         (
             RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default()),
             passed_on,
-            said,
+            written,
         )
     }
 
@@ -372,38 +372,38 @@ mod tests {
 
     #[tokio::test]
     async fn forwarded_calls_are_answered_by_their_handler() {
-        let (mut rpcs, mut passed_on, mut said) = rpcs();
+        let (mut rpcs, mut passed_on, mut written) = rpcs();
         forward(&mut rpcs, 7).await;
         let taken = passed_on.recv().await.unwrap();
         assert_eq!(taken.request, Bytes::from_static(b"request"));
         let answer = Bytes::from_static(b"answer");
         taken.reply.send(answer.clone()).await;
-        let frame = said.recv().await.unwrap();
+        let frame = written.recv().await.unwrap();
         assert_eq!(frame.rpc_id, 7);
         assert_eq!(frame.content, FrameContent::Reply(answer));
     }
 
     #[tokio::test]
     async fn handlers_notice_cancelled_calls() {
-        let (mut rpcs, mut passed_on, mut said) = rpcs();
+        let (mut rpcs, mut passed_on, mut written) = rpcs();
         forward(&mut rpcs, 7).await;
         let mut taken = passed_on.recv().await.unwrap();
         rpcs.reset(7);
         taken.reply.closed().await;
         drop(taken);
-        assert!(said.try_recv().is_err());
+        assert!(written.try_recv().is_err());
     }
 
     #[tokio::test]
     async fn calls_without_a_reply_are_refused() {
-        let (mut rpcs, mut passed_on, mut said) = rpcs();
+        let (mut rpcs, mut passed_on, mut written) = rpcs();
         forward(&mut rpcs, 7).await;
         drop(passed_on.recv().await.unwrap());
-        let refused = refusal(said.recv().await.unwrap());
+        let refused = refusal(written.recv().await.unwrap());
         assert!(refused.contains("shutting down"), "{refused}");
         let (message, service) = (Bytes::new(), Service::StateHash);
         rpcs.ask(8, service, GROUP, message).await;
-        let refused = refusal(said.recv().await.unwrap());
+        let refused = refusal(written.recv().await.unwrap());
         assert!(refused.contains("no group 0"), "{refused}");
     }
 
@@ -416,7 +416,7 @@ mod tests {
             forwarded,
             inspections,
         };
-        let (frames, _said) = mpsc::channel(1);
+        let (frames, _written) = mpsc::channel(1);
         let mut rpcs = RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default());
         for number in 0..10 {
             let service = Service::Inspect;
@@ -428,12 +428,12 @@ mod tests {
 
     #[tokio::test]
     async fn finished_calls_are_removed() {
-        let (mut rpcs, mut passed_on, mut said) = rpcs();
+        let (mut rpcs, mut passed_on, mut written) = rpcs();
         for number in 0..10_000 {
             forward(&mut rpcs, number).await;
             let taken = passed_on.recv().await.unwrap();
             taken.reply.send(Bytes::new()).await;
-            said.recv().await.unwrap();
+            written.recv().await.unwrap();
         }
         assert!(rpcs.by_number.len() <= FEW);
     }

@@ -23,7 +23,7 @@ async fn a_node_votes_again_once_lost_bodies_are_restored() {
     let snapshot = group.wait_for(|status| status.snapshot_index >= 30);
     timeout(TIMEOUT, snapshot).await.expect("a snapshot");
     assert_equal_state(&nodes).await;
-    let whole = nodes[&follower].group.check_disk().await;
+    let checked = nodes[&follower].group.check_disk().await;
     nodes.remove(&follower).unwrap().stop().await;
 
     let log = folder
@@ -42,7 +42,7 @@ async fn a_node_votes_again_once_lost_bodies_are_restored() {
     assert_eq!(again.problems, Vec::<String>::new());
     assert_eq!(
         (again.contents, again.contents_hash),
-        (58, whole.contents_hash)
+        (58, checked.contents_hash)
     );
     for (_, node) in nodes {
         node.stop().await;

@@ -65,8 +65,8 @@ async fn an_emptied_node_and_a_stale_one_elect_no_leader() {
     assert_eq!(nodes[&2].group.status().copy, CopyState::Empty);
 
     nodes.insert(1, start(1, &addresses, folder.path()).await);
-    let whole = nodes[&2].group.until_votes();
-    timeout(TIMEOUT, whole)
+    let complete = nodes[&2].group.until_votes();
+    timeout(TIMEOUT, complete)
         .await
         .expect("the log is complete again");
     assert_eq!(messages_at(&nodes).await, 10);
@@ -79,11 +79,11 @@ async fn an_emptied_node_does_not_trust_the_log_of_a_single_peer() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     ten_messages_that_node_3_lacks(&addresses, folder.path(), &[2]).await;
-    let mut told = addresses.clone();
-    told.remove(&1);
+    let mut configured = addresses.clone();
+    configured.remove(&1);
 
     let behind = start(3, &addresses, folder.path()).await;
-    let emptied = start(2, &told, folder.path()).await;
+    let emptied = start(2, &configured, folder.path()).await;
     assert_no_leader(&behind).await;
     assert_eq!(emptied.group.status().copy, CopyState::Empty);
     emptied.stop().await;
@@ -106,8 +106,8 @@ async fn an_operator_decides_after_a_majority_was_lost() {
     nodes[&1].group.recover_from(2).await.unwrap();
     assert_eq!(messages_at(&nodes).await, 10);
     for node in nodes.values() {
-        let whole = node.group.until_votes();
-        timeout(TIMEOUT, whole)
+        let complete = node.group.until_votes();
+        timeout(TIMEOUT, complete)
             .await
             .expect("the log is complete again");
     }

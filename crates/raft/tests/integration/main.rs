@@ -3,7 +3,7 @@
 mod damaged_data;
 mod empty_disks;
 mod many_groups;
-mod old_copies;
+mod rollbacks;
 mod silent_clients;
 
 use std::collections::{BTreeMap, BTreeSet};

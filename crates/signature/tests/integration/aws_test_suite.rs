@@ -19,12 +19,12 @@ const OF_OTHER_SERVICES: (&str, &str) = ("post-sts-header-after", "query");
 const NO_HTTP: [&str; 2] = ["get-space-normalized", "get-space-unnormalized"];
 
 fn suite() -> PathBuf {
-    let told = Command::new(env!("CARGO"))
+    let metadata = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--locked"])
         .output()
         .expect("cargo runs");
-    let told: Value = serde_json::from_slice(&told.stdout).expect("it writes JSON");
-    let packages = told["packages"].as_array().expect("a list");
+    let metadata: Value = serde_json::from_slice(&metadata.stdout).expect("it writes JSON");
+    let packages = metadata["packages"].as_array().expect("a list");
     let signer = packages
         .iter()
         .find(|package| package["name"] == "aws-sigv4");

@@ -76,11 +76,12 @@ fn set(request: &mut Request<Bytes>, name: &'static str, value: &'static str) {
 }
 
 /// Replaces a part of the Authorization header.
-fn say(request: &mut Request<Bytes>, what: &str, instead: &str) {
-    let said = request.headers()["authorization"].to_str().expect("text");
-    assert!(said.contains(what), "{said}");
-    let said = HeaderValue::from_str(&said.replacen(what, instead, 1)).expect("a header");
-    request.headers_mut().insert("authorization", said);
+fn edit_authorization(request: &mut Request<Bytes>, old: &str, instead: &str) {
+    let header_value = request.headers()["authorization"].to_str().expect("text");
+    assert!(header_value.contains(old), "{header_value}");
+    let header_value =
+        HeaderValue::from_str(&header_value.replacen(old, instead, 1)).expect("a header");
+    request.headers_mut().insert("authorization", header_value);
 }
 
 #[test]
@@ -93,7 +94,7 @@ fn one_changed_byte_in_any_signed_part_is_a_mismatch() {
         |request| set(request, "host", "localhost:9325"),
         |request| set(request, "x-amz-target", "AmazonSQS.DeleteQueue"),
         |request| set(request, "x-amz-date", "20270115T080001Z"),
-        |request| say(request, "eu-west-1", "eu-west-2"),
+        |request| edit_authorization(request, "eu-west-1", "eu-west-2"),
     ];
     for (index, change) in changes.into_iter().enumerate() {
         let refusal = refused(change);
@@ -102,10 +103,10 @@ fn one_changed_byte_in_any_signed_part_is_a_mismatch() {
             "{index}: {refusal}"
         );
     }
-    let told = refused(|request| set(request, "host", "proxy")).to_string();
+    let message = refused(|request| set(request, "host", "proxy")).to_string();
     assert!(
-        told.contains("host:proxy"),
-        "what a proxy has changed is seen: {told}"
+        message.contains("host:proxy"),
+        "what a proxy has changed is seen: {message}"
     );
 }
 
@@ -124,9 +125,9 @@ fn signatures_are_valid_for_fifteen_minutes_before_and_after() {
         assert_eq!(signer.is_ok(), is_taken, "{minutes} min: {signer:?}");
     }
     let at = |minutes: u64| signer(&request, UnixSeconds(NOW.0 + minutes * 60));
-    let told = at(16).expect_err("refused").to_string();
+    let message = at(16).expect_err("refused").to_string();
     assert_eq!(
-        told,
+        message,
         "Signature expired: 20270115T080000Z is now earlier than 20270115T080100Z (20270115T081600Z - 15 min.)"
     );
 }
@@ -139,13 +140,13 @@ fn missing_and_duplicate_parts_are_reported() {
         (("AWS4-HMAC-SHA256", "AWS3"), "Signature Version 4"),
         (("/aws4_request", ""), "5 slash-delimited"),
     ] {
-        let refusal = refused(|request| say(request, change.0, change.1));
+        let refusal = refused(|request| edit_authorization(request, change.0, change.1));
         assert!(matches!(refusal, Refusal::Incomplete(_)), "{refusal}");
         assert!(refusal.to_string().contains(named), "{refusal}");
     }
     let twice = refused(|request| {
-        let said = request.headers()["authorization"].clone();
-        request.headers_mut().append("authorization", said);
+        let header_value = request.headers()["authorization"].clone();
+        request.headers_mut().append("authorization", header_value);
     });
     assert!(matches!(twice, Refusal::Incomplete(_)));
     let both = refused(|request| {
@@ -156,7 +157,7 @@ fn missing_and_duplicate_parts_are_reported() {
 
 #[test]
 fn signatures_for_another_scope_are_rejected() {
-    for ((what, instead), told) in [
+    for ((old, instead), message) in [
         (
             ("/sqs/", "/ec2/"),
             "Credential should be scoped to correct service: 'sqs'. ",
@@ -170,8 +171,8 @@ fn signatures_for_another_scope_are_rejected() {
             "'Host' or ':authority' must be a 'SignedHeader' in the AWS Authorization.",
         ),
     ] {
-        let refusal = refused(|request| say(request, what, instead));
-        assert_eq!(refusal, Refusal::Scope(told.to_owned()));
+        let refusal = refused(|request| edit_authorization(request, old, instead));
+        assert_eq!(refusal, Refusal::Scope(message.to_owned()));
     }
 }
 
@@ -223,9 +224,9 @@ proptest! {
         for authorization in [Some(authorization), None] {
             let mut request = signed("/", "{}");
             match authorization {
-                Some(said) => {
-                    let said = HeaderValue::from_str(&said).expect("a header");
-                    request.headers_mut().insert("authorization", said);
+                Some(header_value) => {
+                    let header_value = HeaderValue::from_str(&header_value).expect("a header");
+                    request.headers_mut().insert("authorization", header_value);
                 }
                 None => {
                     request.headers_mut().remove("authorization");

@@ -23,7 +23,7 @@ fn errors_equal_the_recorded_ones() {
     let mut lines = ANSWERS
         .lines()
         .filter(|it| !it.is_empty() && !it.starts_with('#'));
-    let mut told = 0;
+    let mut checked = 0;
     while let (Some(call), Some(expected)) = (lines.next(), lines.next()) {
         let call = call.replace("TOPIC:", &topics).replace("QUEUE:", &queues);
         let call = call.replace("{subscription}", &subscription);
@@ -34,7 +34,7 @@ fn errors_equal_the_recorded_ones() {
             .collect();
         let (_, _, message) = server.call(operation, &parameters).expect_err(&call);
         assert_eq!(message, expected.trim_start(), "{call}");
-        told += 1;
+        checked += 1;
     }
-    assert!(told > 40, "{told}");
+    assert!(checked > 40, "{checked}");
 }

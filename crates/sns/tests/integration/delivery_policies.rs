@@ -40,11 +40,11 @@ fn errors(retries: &Value) -> [Option<String>; 4] {
             &own,
         ),
     ];
-    operations.map(|(operation, mut input, [name, value, place], policy)| {
+    operations.map(|(operation, mut input, [name, value, prefix], policy)| {
         input.extend([(name, "DeliveryPolicy"), (value, policy.as_str())]);
         let (status, code, message) = server.call(operation, &input).err()?;
         assert_eq!((status, code.as_str()), (400, "InvalidParameter"));
-        let why = message.strip_prefix(&format!("Invalid parameter: {place}DeliveryPolicy: "));
+        let why = message.strip_prefix(&format!("Invalid parameter: {prefix}DeliveryPolicy: "));
         Some(why.expect(&message).to_owned())
     })
 }

@@ -78,8 +78,11 @@ const DIFFERENCES: &[Difference] = &[
         |server| {
             set(server, "TracingConfig", "Active");
             set(server, "SQSSuccessFeedbackSampleRate", "100");
-            let told = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
-            assert!(told.contains("key=TracingConfig value=Active"), "{told}");
+            let response = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
+            assert!(
+                response.contains("key=TracingConfig value=Active"),
+                "{response}"
+            );
         },
     ),
     ("an ArchivePolicy has no effect", |server| {
@@ -90,8 +93,8 @@ const DIFFERENCES: &[Difference] = &[
             ("AttributeValue", r#"{"MessageRetentionPeriod":"30"}"#),
         ];
         server.ok("SetTopicAttributes", &archive);
-        let told = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
-        assert!(told.contains("key=ArchivePolicy value={"), "{told}");
+        let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
+        assert!(response.contains("key=ArchivePolicy value={"), "{response}");
         server.ok("DeleteTopic", &[("TopicArn", FIFO)]);
     }),
     ("a ReplayPolicy is rejected", |server| {
@@ -141,16 +144,19 @@ const DIFFERENCES: &[Difference] = &[
     ("pending subscriptions can be deleted", |server| {
         let subscription = pending_subscription(server);
         server.ok("Unsubscribe", &[("SubscriptionArn", &subscription)]);
-        let told = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
-        assert!(told.contains("key=SubscriptionsPending value=0"), "{told}");
+        let response = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
+        assert!(
+            response.contains("key=SubscriptionsPending value=0"),
+            "{response}"
+        );
     }),
     ("subscriptions have no EffectiveDeliveryPolicy", |server| {
         let subscription = pending_subscription(server);
-        let told = server.ok(
+        let response = server.ok(
             "GetSubscriptionAttributes",
             &[("SubscriptionArn", &subscription)],
         );
-        assert!(!told.contains("EffectiveDeliveryPolicy"), "{told}");
+        assert!(!response.contains("EffectiveDeliveryPolicy"), "{response}");
     }),
     ("a topic has at most 1,000 subscriptions", |server| {
         for number in 0..1_000 {
@@ -232,8 +238,8 @@ fn pending_subscription(server: &mut Server) -> String {
         ("Endpoint", "http://zonemq.test"),
         ("ReturnSubscriptionArn", "true"),
     ];
-    let told = server.ok("Subscribe", &subscribe);
-    told.trim_start_matches("SubscriptionArn=").to_owned()
+    let response = server.ok("Subscribe", &subscribe);
+    response.trim_start_matches("SubscriptionArn=").to_owned()
 }
 
 fn fifo_topic(server: &mut Server) {
@@ -261,11 +267,11 @@ fn the_readme_lists_every_difference() {
     let (_, table) = readme
         .split_once("| Difference | AWS | Reason |\n|---|---|---|\n")
         .expect("the table of differences");
-    let told: BTreeSet<&str> = table
+    let documented: BTreeSet<&str> = table
         .lines()
         .take_while(|line| line.starts_with('|'))
         .filter_map(|line| line.split('|').nth(1).map(str::trim))
         .collect();
     let shown: BTreeSet<&str> = DIFFERENCES.iter().map(|(what, _)| *what).collect();
-    assert_eq!(told, shown);
+    assert_eq!(documented, shown);
 }

@@ -48,7 +48,7 @@ fn fifo_topics_keep_order_and_deduplicate() {
     publish_in_order(&mut server, "one", "g", Some("2"));
     assert_eq!(server.bodies("plain"), ["one", "two", "one"]);
     let received = server.receive("a.fifo");
-    let told = received.iter().map(|message| {
+    let response = received.iter().map(|message| {
         let attributes = &message["Attributes"];
         let text = |name: &str| attributes[name].as_str().expect(name).to_owned();
         let body = message["Body"].as_str().expect("a body").to_owned();
@@ -60,7 +60,7 @@ fn fifo_topics_keep_order_and_deduplicate() {
     };
     let expected = [("one", hash("one")), ("two", hash("two")), ("one", "2")];
     let expected = expected.map(|(body, id)| (body.to_owned(), "g".to_owned(), id.to_owned()));
-    assert_eq!(told.collect::<Vec<_>>(), expected);
+    assert_eq!(response.collect::<Vec<_>>(), expected);
     let in_envelopes = server.receive("b.fifo");
     assert_eq!(
         in_envelopes[0]["Attributes"]["MessageDeduplicationId"],
@@ -96,12 +96,12 @@ fn fifo_topics_accept_true_in_any_case_and_an_archive_policy() {
         r#"{"MessageRetentionPeriod":"365"}"#,
     ] {
         server.ok("SetTopicAttributes", &set("ArchivePolicy", policy));
-        let told = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
+        let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
         for expected in [
             "key=ContentBasedDeduplication value=true",
             &format!("key=ArchivePolicy value={policy}"),
         ] {
-            assert!(told.contains(expected), "{told}");
+            assert!(response.contains(expected), "{response}");
         }
     }
     for wrong in [
@@ -120,8 +120,8 @@ fn fifo_topics_accept_true_in_any_case_and_an_archive_policy() {
     for none in ["{}", ""] {
         server.ok("SetTopicAttributes", &set("ArchivePolicy", none));
     }
-    let told = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
-    assert!(!told.contains("ArchivePolicy"), "{told}");
+    let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
+    assert!(!response.contains("ArchivePolicy"), "{response}");
 }
 
 #[test]
@@ -141,12 +141,12 @@ fn fifo_topics_report_missing_parameters() {
         server.ok("CreateTopic", &fifo_attributes("false"));
         server.ok("CreateTopic", &fifo_attributes("false")[..3]);
     }
-    let told = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
+    let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
     for expected in [
         "key=FifoTopic value=true",
         "key=ContentBasedDeduplication value=false",
     ] {
-        assert!(told.contains(expected), "{told}");
+        assert!(response.contains(expected), "{response}");
     }
     let publish = [
         ("TopicArn", FIFO),

@@ -8,12 +8,12 @@ use roxmltree::{Document, Node};
 use serde_json::{Value, json};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Reply};
-use zonemq_queue::testing::{self, Logged};
+use zonemq_queue::testing::{self, LoggedState};
 use zonemq_queue::time::Millis;
 use zonemq_sqs::{Defaults, Identity};
 
 pub(crate) struct Server {
-    pub(crate) logged: Logged,
+    pub(crate) logged: LoggedState,
     pub(crate) defaults: Defaults,
     requests: u64,
 }
@@ -24,7 +24,7 @@ pub(crate) type Answer = Result<String, (u16, String, String)>;
 impl Server {
     pub(crate) fn new() -> Server {
         Server {
-            logged: Logged::new(RulesVersion::NEWEST),
+            logged: LoggedState::new(RulesVersion::NEWEST),
             defaults: Defaults::default(),
             requests: 0,
         }
@@ -71,7 +71,7 @@ impl Server {
         if response.status() == 200 {
             assert_eq!(root.tag_name().name(), format!("{operation}Response"));
             let result = child(root, &format!("{operation}Result"));
-            return Ok(result.map_or(String::new(), told));
+            return Ok(result.map_or(String::new(), flatten));
         }
         let error = child(root, "Error").expect("an error");
         let text = |name| {
@@ -177,8 +177,8 @@ impl Server {
             .iter()
             .map(|(a, b)| (a.as_str(), b.as_str()))
             .collect();
-        let told = self.ok("Subscribe", &parameters);
-        told.trim_start_matches("SubscriptionArn=").to_owned()
+        let response = self.ok("Subscribe", &parameters);
+        response.trim_start_matches("SubscriptionArn=").to_owned()
     }
 }
 
@@ -190,11 +190,11 @@ pub(crate) fn child<'a, 'i>(node: Node<'a, 'i>, name: &str) -> Option<Node<'a, '
 }
 
 /// Formats XML as `a=1 b=[c=2, c=3]`.
-pub(crate) fn told(node: Node<'_, '_>) -> String {
+pub(crate) fn flatten(node: Node<'_, '_>) -> String {
     let elements = node.children().filter(Node::is_element).map(|element| {
         let name = element.tag_name().name();
         if element.children().any(|child| child.is_element()) {
-            format!("{name}=[{}]", told(element))
+            format!("{name}=[{}]", flatten(element))
         } else {
             format!("{name}={}", element.text().unwrap_or_default())
         }

@@ -38,12 +38,12 @@ fn queues_receive_messages_that_match_their_filter() {
     assert_eq!(server.bodies("all").len(), 2);
     assert_eq!(server.bodies("london"), [r#"{"price":5}"#]);
     assert_eq!(server.bodies("dear"), [r#"{"price":500}"#]);
-    let told = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &dear)]);
+    let response = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &dear)]);
     for expected in [
         "key=PendingConfirmation value=false",
         "key=FilterPolicyScope value=MessageBody",
     ] {
-        assert!(told.contains(expected), "{told}");
+        assert!(response.contains(expected), "{response}");
     }
     let nested = [
         ("SubscriptionArn", dear.as_str()),
@@ -102,12 +102,12 @@ fn creating_and_deleting_topics_and_subscriptions_is_idempotent() {
     for _ in 0..2 {
         server.ok("Unsubscribe", &[("SubscriptionArn", &first)]);
     }
-    let told = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
+    let response = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
     for expected in [
         "key=SubscriptionsConfirmed value=0",
         "key=SubscriptionsDeleted value=1",
     ] {
-        assert!(told.contains(expected), "{told}");
+        assert!(response.contains(expected), "{response}");
     }
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", "to nobody")]);
     assert_eq!(server.bodies("q"), [""; 0]);
@@ -130,13 +130,13 @@ fn undeliverable_messages_go_to_the_dead_letter_queue() {
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", "m")]);
     let letter: Value = serde_json::from_str(&server.bodies("letters")[0]).expect("an envelope");
     assert_eq!(letter["Message"], "m");
-    let told = server.ok(
+    let response = server.ok(
         "GetSubscriptionAttributes",
         &[("SubscriptionArn", &subscription)],
     );
     assert!(
-        told.contains(&format!("key=RedrivePolicy value={policy}")),
-        "{told}"
+        response.contains(&format!("key=RedrivePolicy value={policy}")),
+        "{response}"
     );
     let set = |value| {
         [
@@ -162,8 +162,8 @@ fn web_servers_receive_nothing_until_they_confirm() {
     let mut server = server_with_a_topic();
     let url = "http://127.0.0.1:8080/orders";
     for _ in 0..2 {
-        let told = server.subscribe(TOPIC, "http", url, &[]);
-        assert_eq!(told, "pending confirmation");
+        let response = server.subscribe(TOPIC, "http", url, &[]);
+        assert_eq!(response, "pending confirmation");
     }
     let listed = server.ok("ListSubscriptions", &[]);
     assert!(
@@ -226,7 +226,7 @@ fn subscriptions_can_require_authentication_to_unsubscribe() {
         .to_string();
     let arn = format!("{TOPIC}:{}", subscriber.id);
     // A confirmation without the flag does not reset it.
-    for (flag, told) in [("false", "false"), ("true", "true"), ("false", "true")] {
+    for (flag, response) in [("false", "false"), ("true", "true"), ("false", "true")] {
         let confirm = [
             ("TopicArn", TOPIC),
             ("Token", &token),
@@ -235,8 +235,8 @@ fn subscriptions_can_require_authentication_to_unsubscribe() {
         server.ok("ConfirmSubscription", &confirm);
         server.logged.restore_from_snapshot();
         let attributes = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &arn)]);
-        let told = format!("key=ConfirmationWasAuthenticated value={told}");
-        assert!(attributes.contains(&told), "{attributes}");
+        let response = format!("key=ConfirmationWasAuthenticated value={response}");
+        assert!(attributes.contains(&response), "{attributes}");
     }
 }
 

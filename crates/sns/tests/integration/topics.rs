@@ -29,11 +29,11 @@ fn a_publish_reaches_all_queues_raw_or_in_an_envelope() {
     assert_eq!(raw.len(), 1);
     assert_eq!(raw[0]["Body"], "caf\u{e9} & <more>");
     assert_eq!(raw[0]["MessageAttributes"]["price"]["StringValue"], "12");
-    let told = server.receive("told");
-    assert_eq!(told.len(), 1);
-    assert_eq!(told[0].get("MessageAttributes"), None);
-    assert_ne!(told[0]["MessageId"], raw[0]["MessageId"]);
-    let envelope = told[0]["Body"].as_str().expect("text");
+    let response = server.receive("told");
+    assert_eq!(response.len(), 1);
+    assert_eq!(response[0].get("MessageAttributes"), None);
+    assert_ne!(response[0]["MessageId"], raw[0]["MessageId"]);
+    let envelope = response[0]["Body"].as_str().expect("text");
     let names = [
         "\"Type\"",
         "\"MessageId\"",
@@ -102,12 +102,12 @@ fn batches_return_a_result_for_each_entry() {
             .chain(pairs)
             .collect::<Vec<_>>()
     };
-    let told = server.ok("PublishBatch", &batch(["a", "b"]));
+    let response = server.ok("PublishBatch", &batch(["a", "b"]));
     assert!(
-        told.starts_with("Successful=[member=[Id=a MessageId="),
-        "{told}"
+        response.starts_with("Successful=[member=[Id=a MessageId="),
+        "{response}"
     );
-    assert!(told.ends_with("Failed="), "{told}");
+    assert!(response.ends_with("Failed="), "{response}");
     assert_eq!(server.bodies("q"), ["one", "two"]);
     let twice = "Two or more batch entries in the request have the same Id.";
     server.refuses(
@@ -127,17 +127,17 @@ fn permissions_are_statements_of_the_policy() {
         ("ActionName.member.1", "Publish"),
     ];
     server.ok("AddPermission", &add);
-    let told = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
+    let response = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
     for expected in ["__default_statement_ID", "arn:aws:iam::111111111111:root"] {
-        assert!(told.contains(expected), "{told}");
+        assert!(response.contains(expected), "{response}");
     }
     let why = "Invalid parameter: Statement already exists";
     server.refuses("AddPermission", &add, (400, "InvalidParameter", why));
     for _ in 0..2 {
         server.ok("RemovePermission", &add[..2]);
     }
-    let told = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
-    assert!(!told.contains("111111111111"), "{told}");
+    let response = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
+    assert!(!response.contains("111111111111"), "{response}");
 }
 
 #[test]

@@ -71,10 +71,10 @@ impl<'t> Padded<'t> {
     }
 
     /// Returns any block after the last one, for texts that are shorter than others.
-    fn block(&self, place: usize) -> &Block {
-        match self.whole.get(place) {
+    fn block(&self, index: usize) -> &Block {
+        match self.whole.get(index) {
             Some(block) => block,
-            None => &self.last[usize::from(place > self.whole.len())],
+            None => &self.last[usize::from(index > self.whole.len())],
         }
     }
 }
@@ -92,10 +92,10 @@ fn sums_of_some(texts: &[&[u8]]) -> Vec<Md5Sum> {
     let mut sums = vec![Md5Sum([0; 16]); texts.len()];
     let mut state = START.map(|word| [u32x4::splat(word); VECTORS]);
     let blocks = lanes.iter().map(Padded::blocks).max().unwrap_or(0);
-    for place in 0..blocks {
-        add_block(&mut state, &words(&lanes, place));
+    for index in 0..blocks {
+        add_block(&mut state, &words(&lanes, index));
         for (number, (lane, sum)) in lanes.iter().zip(&mut sums).enumerate() {
-            if place + 1 == lane.blocks() {
+            if index + 1 == lane.blocks() {
                 *sum = sum_of_lane(&state, number);
             }
         }
@@ -104,12 +104,12 @@ fn sums_of_some(texts: &[&[u8]]) -> Vec<Md5Sum> {
 }
 
 /// One block of each text, word by word.
-fn words(lanes: &[Padded<'_>; LANES], place: usize) -> [Word; 16] {
+fn words(lanes: &[Padded<'_>; LANES], index: usize) -> [Word; 16] {
     let mut words = [[u32x4::ZERO; VECTORS]; 16];
     for (vector, lanes) in lanes.as_chunks::<LANES_IN_VECTOR>().0.iter().enumerate() {
         let blocks = lanes
             .each_ref()
-            .map(|lane| lane.block(place).as_chunks::<16>().0);
+            .map(|lane| lane.block(index).as_chunks::<16>().0);
         for (part, words) in words.as_chunks_mut::<4>().0.iter_mut().enumerate() {
             let rows = blocks.map(|block| four_words(&block[part]));
             for (word, column) in words.iter_mut().zip(u32x4::transpose(rows)) {

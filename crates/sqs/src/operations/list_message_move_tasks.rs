@@ -72,11 +72,11 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
 
 pub(super) fn complete(source: &QueueKey, tasks: &[MoveTask]) -> Output {
     Output {
-        results: tasks.iter().map(|task| tell(source, task)).collect(),
+        results: tasks.iter().map(|task| to_output(source, task)).collect(),
     }
 }
 
-fn tell(source: &QueueKey, task: &MoveTask) -> ListedTask {
+fn to_output(source: &QueueKey, task: &MoveTask) -> ListedTask {
     let (status, failure_reason) = match task.status {
         MoveTaskStatus::Running => ("RUNNING", None),
         MoveTaskStatus::Completed => ("COMPLETED", None),

@@ -235,12 +235,12 @@ impl Selection {
             messages: messages
                 .into_iter()
                 .zip(sums)
-                .map(|(message, md5_of_body)| self.tell(message, md5_of_body))
+                .map(|(message, md5_of_body)| self.to_output(message, md5_of_body))
                 .collect(),
         }
     }
 
-    fn tell(&self, message: ReceivedMessage, md5_of_body: Md5Sum) -> Delivery {
+    fn to_output(&self, message: ReceivedMessage, md5_of_body: Md5Sum) -> Delivery {
         let attributes = self
             .system_attributes
             .iter()

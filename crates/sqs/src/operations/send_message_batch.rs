@@ -57,8 +57,8 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
         let checked = if entry.has_body() {
             entry.check(caller, &queue)
         } else {
-            let place = format!("{}.{}", send_message::Input::SHAPE, position + 1);
-            let sentence = format!("No Value Found for {place}.MessageBody.");
+            let path = format!("{}.{}", send_message::Input::SHAPE, position + 1);
+            let sentence = format!("No Value Found for {path}.MessageBody.");
             Err(Error::new(ErrorCode::EmptyValue, sentence))
         };
         let verdict = checked.map(|(message, attributes)| {

@@ -38,13 +38,13 @@ impl Selection {
         self.0
             .iter()
             .filter_map(|&attribute| {
-                Some((attribute.as_str(), tell(attribute, queue, description)?))
+                Some((attribute.as_str(), value_of(attribute, queue, description)?))
             })
             .collect()
     }
 }
 
-fn tell(
+fn value_of(
     attribute: QueueAttribute,
     queue: &QueueKey,
     description: &QueueDescription,

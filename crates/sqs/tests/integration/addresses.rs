@@ -133,11 +133,14 @@ fn queue_urls_have_the_path_of_aws_in_every_region_and_may_name_the_region() {
         };
         let queue = json!({"QueueName": "orders"});
         let urls = ["us-east-1", "eu-west-1"].map(|region| {
-            let told = ask("CreateQueue", &queue, Some(region))["QueueUrl"].take();
-            assert_eq!(ask("GetQueueUrl", &queue, Some(region))["QueueUrl"], told);
+            let returned = ask("CreateQueue", &queue, Some(region))["QueueUrl"].take();
+            assert_eq!(
+                ask("GetQueueUrl", &queue, Some(region))["QueueUrl"],
+                returned
+            );
             let listed = ask("ListQueues", &json!({}), Some(region));
-            assert_eq!(listed["QueueUrls"], json!([told]));
-            told
+            assert_eq!(listed["QueueUrls"], json!([returned]));
+            returned
         });
         let [here, elsewhere] = &urls;
         assert_eq!(here, elsewhere);
@@ -259,14 +262,14 @@ fn queue_url(defaults: &Defaults, headers: &[(&'static str, &str)]) -> String {
         let value = value.parse().expect("a header");
         create.headers_mut().insert(*name, value);
     }
-    told_url(&create, defaults)
+    returned_url(&create, defaults)
 }
 
-fn told_url(create: &Request<Bytes>, defaults: &Defaults) -> String {
+fn returned_url(create: &Request<Bytes>, defaults: &Defaults) -> String {
     let call = decode(create, defaults, &Identity::Unverified).expect("a call");
     let response = call.answer(Some(Ok(Outcome::Exists)), "request-1");
-    let told: Value = serde_json::from_slice(response.body()).expect("JSON");
-    let url = told["QueueUrl"].as_str().expect("a URL");
+    let returned: Value = serde_json::from_slice(response.body()).expect("JSON");
+    let url = returned["QueueUrl"].as_str().expect("a URL");
     let endpoint = url.strip_suffix("/000000000000/q");
     endpoint.expect("the queue's account and name").to_owned()
 }
@@ -315,7 +318,7 @@ fn queue_urls_keep_the_scheme() {
     create.extensions_mut().insert(Transport::Tls);
     let host = "queues.example:9324".parse().expect("a header");
     create.headers_mut().insert("host", host);
-    let url = told_url(&create, &Defaults::default());
+    let url = returned_url(&create, &Defaults::default());
     assert_eq!(url, "https://queues.example:9324");
 }
 
@@ -325,7 +328,7 @@ fn messages_keep_the_trace_header_of_their_request() {
         let queue = server.queue("q", &json!({}));
         let trace = "Root=1-5759e988-bd862e3fe1be46a994272793;Sampled=1";
         let own = json!({"AWSTraceHeader": {"DataType": "String", "StringValue": "Root=own"}});
-        for (attributes, told) in [(json!({}), trace), (own, "Root=own")] {
+        for (attributes, returned) in [(json!({}), trace), (own, "Root=own")] {
             let input = json!({
                 "QueueUrl": queue, "MessageBody": "m", "MessageSystemAttributes": attributes,
             });
@@ -335,7 +338,7 @@ fn messages_keep_the_trace_header_of_their_request() {
             server.send("SendMessage", &send).expect("sent");
             let asked = json!({"AttributeNames": ["AWSTraceHeader"]});
             let received = server.receive(&queue, &asked);
-            assert_eq!(received[0]["Attributes"]["AWSTraceHeader"], told);
+            assert_eq!(received[0]["Attributes"]["AWSTraceHeader"], returned);
         }
     });
 }

@@ -112,8 +112,8 @@ fn every_entry_has_a_result_with_its_id() {
             ids.push(sent["MessageId"].take());
         }
         let received = server.receive(&queue, &json!({}));
-        let told: Vec<Value> = received.iter().map(|it| it["MessageId"].clone()).collect();
-        assert_eq!(told, ids);
+        let received_ids: Vec<Value> = received.iter().map(|it| it["MessageId"].clone()).collect();
+        assert_eq!(received_ids, ids);
         assert_eq!(
             answer,
             json!({
@@ -217,7 +217,7 @@ fn a_batch_without_valid_entries_succeeds_if_its_queue_exists() {
 fn cancelled_entries_are_not_client_errors() {
     over_both(|server: &mut Server| {
         let reply = Ok(Outcome::Sent(vec![Err(CommandError::RequestAbandoned)]));
-        let answer = server.told("SendMessageBatch", &batch(&url("q"), &["a"]), reply);
+        let answer = server.respond_with("SendMessageBatch", &batch(&url("q"), &["a"]), reply);
         let failed = &answer.expect("an answer")["Failed"][0];
         assert_eq!(failed["SenderFault"], false);
         assert_eq!(failed["Code"], "ServiceUnavailable");

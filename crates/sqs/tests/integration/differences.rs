@@ -266,11 +266,11 @@ fn the_readme_lists_every_difference() {
     let (_, table) = readme
         .split_once("| Difference | AWS | Reason |\n|---|---|---|\n")
         .expect("the table of differences");
-    let told: BTreeSet<&str> = table
+    let documented: BTreeSet<&str> = table
         .lines()
         .take_while(|line| line.starts_with('|'))
         .filter_map(|line| line.split('|').nth(1).map(str::trim))
         .collect();
     let shown: BTreeSet<&str> = DIFFERENCES.iter().map(|(what, _)| *what).collect();
-    assert_eq!(told, shown);
+    assert_eq!(documented, shown);
 }

@@ -152,7 +152,7 @@ fn each_protocol_has_its_error_for_missing_queues() {
             Protocol::Json => "The specified queue does not exist.",
             Protocol::Query => "The specified queue does not exist for this wsdl version.",
         };
-        let told = (400, "AWS.SimpleQueueService.NonExistentQueue", text);
+        let expected = (400, "AWS.SimpleQueueService.NonExistentQueue", text);
         for operation in [
             "DeleteQueue",
             "GetQueueAttributes",
@@ -161,14 +161,14 @@ fn each_protocol_has_its_error_for_missing_queues() {
             "PurgeQueue",
             "ReceiveMessage",
         ] {
-            server.refuses(operation, &missing, told);
+            server.refuses(operation, &missing, expected);
         }
         server.refuses(
             "SendMessage",
             &send(missing["QueueUrl"].as_str().expect("text"), &json!({})),
-            told,
+            expected,
         );
-        server.refuses("GetQueueUrl", &json!({"QueueName": "missing"}), told);
+        server.refuses("GetQueueUrl", &json!({"QueueName": "missing"}), expected);
     });
 }
 
@@ -434,7 +434,8 @@ fn a_missing_deduplication_id_rejects_the_whole_batch() {
 fn cancelled_requests_can_be_retried() {
     over_both(|server| {
         let input = send(&url("q"), &json!({}));
-        let given_up = server.told("SendMessage", &input, Err(CommandError::RequestAbandoned));
+        let given_up =
+            server.respond_with("SendMessage", &input, Err(CommandError::RequestAbandoned));
         let unavailable = |text: &str| Refused {
             status: 503,
             code: "ServiceUnavailable".to_owned(),
@@ -445,8 +446,8 @@ fn cancelled_requests_can_be_retried() {
         let request = request(server.protocol, "SendMessage", &input);
         let call = decode(&request, &Defaults::default(), &Identity::Unverified).expect("a call");
         let response = call.unavailable("no leader", "request-1");
-        let told = read(server.protocol, "SendMessage", &response);
-        assert_eq!(told, Err(unavailable("no leader")));
+        let answer = read(server.protocol, "SendMessage", &response);
+        assert_eq!(answer, Err(unavailable("no leader")));
         let outcome = response.extensions().get();
         assert_eq!(outcome, Some(&OutcomeCode("ServiceUnavailable")));
     });
@@ -460,8 +461,8 @@ fn an_unexpected_reply_is_a_server_error() {
             ("SendMessage", send(&url("q"), &json!({}))),
             ("SendMessageBatch", batch),
         ] {
-            let told = server.told(operation, &input, Ok(Outcome::Done));
-            let refused = told.expect_err("no answer to a send");
+            let answer = server.respond_with(operation, &input, Ok(Outcome::Done));
+            let refused = answer.expect_err("no answer to a send");
             assert_eq!((refused.status, &*refused.code), (500, "InternalFailure"));
         }
     });

@@ -102,8 +102,8 @@ fn a_receive_returns_messages_of_a_group_in_order_and_locks_it() {
             send(server, &queue, "g", body);
         }
         let first = server.receive(&queue, &json!({}));
-        let told: Vec<&str> = first.iter().map(body).collect();
-        assert_eq!(told, bodies[..10]);
+        let actual: Vec<&str> = first.iter().map(body).collect();
+        assert_eq!(actual, bodies[..10]);
         assert_eq!(server.bodies(&queue), [""; 0]);
         send(server, &queue, "g", "late");
         send(server, &queue, "other", "free");
@@ -224,11 +224,11 @@ fn without_a_dead_letter_queue_a_message_blocks_its_group() {
 fn high_throughput_requires_both_attributes() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({}));
-        let told = server.attributes(&queue);
-        assert_eq!(told["FifoQueue"], "true");
-        assert_eq!(told["ContentBasedDeduplication"], "false");
-        assert_eq!(told["DeduplicationScope"], "queue");
-        assert_eq!(told["FifoThroughputLimit"], "perQueue");
+        let actual = server.attributes(&queue);
+        assert_eq!(actual["FifoQueue"], "true");
+        assert_eq!(actual["ContentBasedDeduplication"], "false");
+        assert_eq!(actual["DeduplicationScope"], "queue");
+        assert_eq!(actual["FifoThroughputLimit"], "perQueue");
         let set = |attributes: Value| json!({"QueueUrl": queue, "Attributes": attributes});
         let alone = set(json!({"FifoThroughputLimit": "perMessageGroupId"}));
         assert_eq!(

@@ -25,8 +25,8 @@ fn respond(request: &Request<Bytes>) -> Response<Bytes> {
 }
 
 fn refused(request: &Request<Bytes>) -> Refused {
-    let told = wire::read(Protocol::Json, "any", &respond(request));
-    told.expect_err("refused")
+    let result = wire::read(Protocol::Json, "any", &respond(request));
+    result.expect_err("refused")
 }
 
 /// The shape of the error with its namespace.
@@ -157,8 +157,8 @@ fn invalid_json_and_wrong_types_are_serialization_errors() {
         assert_eq!((refused.status, &*refused.code), (400, "MalformedInput"));
     }
     let invalid_utf8 = Bytes::from_static(b"{\"MessageBody\":\"\xff\"}");
-    let told = refused(&request("SendMessage", invalid_utf8));
-    assert_eq!(told.code, "MalformedInput");
+    let result = refused(&request("SendMessage", invalid_utf8));
+    assert_eq!(result.code, "MalformedInput");
     let text_for_number = refused(&request("ReceiveMessage", "{\"WaitTimeSeconds\":\"5\"}"));
     let sentence = "STRING_VALUE cannot be converted to Integer";
     assert_eq!(text_for_number.message, sentence);

@@ -6,18 +6,18 @@
 
 mod addresses;
 mod batches;
-mod deliveries;
 mod differences;
 mod errors;
 mod fifo;
 mod json;
 mod message_attributes;
-mod moves;
 mod never_panics;
 mod operations;
 mod query;
 mod queues;
+mod receipt_handles;
 mod receives;
+mod redrive;
 mod sends;
 mod server;
 mod wire;

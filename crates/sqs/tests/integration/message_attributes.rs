@@ -46,8 +46,8 @@ fn names_are_validated() {
                 &send(&queue, &json!({"MessageAttributes": attributes})),
             );
             let received = server.receive(&queue, &json!({"MessageAttributeNames": [name]}));
-            let told = received.iter().map(|message| &message["MessageAttributes"]);
-            assert!(told.into_iter().any(|told| *told == attributes));
+            let returned = received.iter().map(|message| &message["MessageAttributes"]);
+            assert!(returned.into_iter().any(|returned| *returned == attributes));
         }
         for (name, expected) in [
             (
@@ -75,12 +75,12 @@ fn names_are_validated() {
             assert_eq!(complaint(server, &queue, &attributes), expected);
         }
         for name in ["with space", "a/b", "a\u{a7}"] {
-            let told = complaint(server, &queue, &json!({name: string("v")}));
-            assert!(told.contains("can only contain upper and lower score characters"));
+            let returned = complaint(server, &queue, &json!({name: string("v")}));
+            assert!(returned.contains("can only contain upper and lower score characters"));
         }
         for name in ["AWS.a", "aws.a", "Amazon.a", "amazon.a"] {
-            let told = complaint(server, &queue, &json!({name: string("v")}));
-            assert!(told.starts_with("You can't use message attribute names beginning with"));
+            let returned = complaint(server, &queue, &json!({name: string("v")}));
+            assert!(returned.starts_with("You can't use message attribute names beginning with"));
         }
     });
 }

@@ -14,7 +14,7 @@ struct Conversation<'s> {
 }
 
 impl Conversation<'_> {
-    fn say(&mut self, operation: &'static str, input: &Value) -> Value {
+    fn call(&mut self, operation: &'static str, input: &Value) -> Value {
         let answer = self.server.ok(operation, input);
         let names = answer.as_object().expect("an object").keys().cloned();
         self.members.insert(operation, names.collect());
@@ -23,41 +23,41 @@ impl Conversation<'_> {
 
     fn about_queues(&mut self) {
         let tags = json!({"QueueName": "dead", "tags": {"a": "b"}});
-        self.say("CreateQueue", &tags);
+        self.call("CreateQueue", &tags);
         let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 1}).to_string();
         let live = self.server.queue("live", &json!({"RedrivePolicy": policy}));
         let live = live.as_str();
-        self.say("GetQueueUrl", &json!({"QueueName": "live"}));
-        self.say("ListQueues", &json!({"MaxResults": 1}));
+        self.call("GetQueueUrl", &json!({"QueueName": "live"}));
+        self.call("ListQueues", &json!({"MaxResults": 1}));
         let all = json!({"QueueUrl": live, "AttributeNames": ["All"]});
-        self.say("GetQueueAttributes", &all);
+        self.call("GetQueueAttributes", &all);
         let hide = json!({"QueueUrl": live, "Attributes": {"VisibilityTimeout": "0"}});
-        self.say("SetQueueAttributes", &hide);
+        self.call("SetQueueAttributes", &hide);
         let tags = json!({"QueueUrl": live, "Tags": {"k": "v", "l": "w"}});
-        self.say("TagQueue", &tags);
-        self.say("UntagQueue", &json!({"QueueUrl": live, "TagKeys": ["l"]}));
-        self.say("ListQueueTags", &json!({"QueueUrl": live}));
+        self.call("TagQueue", &tags);
+        self.call("UntagQueue", &json!({"QueueUrl": live, "TagKeys": ["l"]}));
+        self.call("ListQueueTags", &json!({"QueueUrl": live}));
         let permission = json!({
             "QueueUrl": live, "Label": "l", "AWSAccountIds": ["111111111111"], "Actions": ["*"],
         });
-        self.say("AddPermission", &permission);
+        self.call("AddPermission", &permission);
         let label = json!({"QueueUrl": live, "Label": "l"});
-        self.say("RemovePermission", &label);
+        self.call("RemovePermission", &label);
         let dead = json!({"QueueUrl": url("dead")});
-        self.say("ListDeadLetterSourceQueues", &dead);
+        self.call("ListDeadLetterSourceQueues", &dead);
     }
 
     fn about_move_tasks(&mut self) {
         let live = url("live");
         let letter = json!({"QueueUrl": live, "MessageBody": "letter"});
-        self.say("SendMessage", &letter);
+        self.call("SendMessage", &letter);
         self.server.bodies(&live);
         self.server.bodies(&live);
         let task = json!({"SourceArn": arn("dead"), "MaxNumberOfMessagesPerSecond": 1});
-        self.say("StartMessageMoveTask", &task);
-        let tasks = self.say("ListMessageMoveTasks", &json!({"SourceArn": arn("dead")}));
+        self.call("StartMessageMoveTask", &task);
+        let tasks = self.call("ListMessageMoveTasks", &json!({"SourceArn": arn("dead")}));
         let handle = &tasks["Results"][0]["TaskHandle"];
-        self.say("CancelMessageMoveTask", &json!({"TaskHandle": handle}));
+        self.call("CancelMessageMoveTask", &json!({"TaskHandle": handle}));
     }
 
     fn about_messages(&mut self) {
@@ -67,31 +67,31 @@ impl Conversation<'_> {
             {"Id": "b", "MessageBody": "2"},
             {"Id": "c", "MessageBody": "\u{1}"},
         ]);
-        self.say(
+        self.call(
             "SendMessageBatch",
             &json!({"QueueUrl": live, "Entries": entries}),
         );
         let receive = json!({"QueueUrl": live, "MaxNumberOfMessages": 10, "VisibilityTimeout": 30});
-        let messages = self.say("ReceiveMessage", &receive)["Messages"].take();
+        let messages = self.call("ReceiveMessage", &receive)["Messages"].take();
         let (first, second) = (&messages[0]["ReceiptHandle"], &messages[1]["ReceiptHandle"]);
         let delivery = json!({"QueueUrl": live, "ReceiptHandle": first, "VisibilityTimeout": 9});
-        self.say("ChangeMessageVisibility", &delivery);
+        self.call("ChangeMessageVisibility", &delivery);
         let entries = json!([
             {"Id": "a", "ReceiptHandle": second, "VisibilityTimeout": 9},
             {"Id": "b", "ReceiptHandle": "garbage", "VisibilityTimeout": 9},
         ]);
         let batch = json!({"QueueUrl": live, "Entries": entries});
-        self.say("ChangeMessageVisibilityBatch", &batch);
+        self.call("ChangeMessageVisibilityBatch", &batch);
         let delivery = json!({"QueueUrl": live, "ReceiptHandle": first});
-        self.say("DeleteMessage", &delivery);
+        self.call("DeleteMessage", &delivery);
         let entries = json!([
             {"Id": "a", "ReceiptHandle": second},
             {"Id": "b", "ReceiptHandle": "garbage"},
         ]);
         let batch = json!({"QueueUrl": live, "Entries": entries});
-        self.say("DeleteMessageBatch", &batch);
-        self.say("PurgeQueue", &json!({"QueueUrl": live}));
-        self.say("DeleteQueue", &json!({"QueueUrl": live}));
+        self.call("DeleteMessageBatch", &batch);
+        self.call("PurgeQueue", &json!({"QueueUrl": live}));
+        self.call("DeleteQueue", &json!({"QueueUrl": live}));
     }
 }
 

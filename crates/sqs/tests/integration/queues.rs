@@ -43,9 +43,9 @@ fn only_one_kind_of_encryption_can_be_enabled() {
         let queue = server.queue("q", &json!({}));
         let period = json!({"KmsDataKeyReusePeriodSeconds": "600"});
         server.ok("SetQueueAttributes", &set(&queue, &period));
-        let told = server.attributes(&queue);
+        let answer = server.attributes(&queue);
         assert_eq!(
-            told.get("KmsDataKeyReusePeriodSeconds"),
+            answer.get("KmsDataKeyReusePeriodSeconds"),
             None,
             "no key, no period"
         );
@@ -53,17 +53,17 @@ fn only_one_kind_of_encryption_can_be_enabled() {
             "SetQueueAttributes",
             &set(&queue, &json!({"KmsMasterKeyId": "alias/k"})),
         );
-        let told = server.attributes(&queue);
-        assert_eq!(told["KmsMasterKeyId"], "alias/k");
-        assert_eq!(told["KmsDataKeyReusePeriodSeconds"], "600");
-        assert_eq!(told["SqsManagedSseEnabled"], "false");
+        let answer = server.attributes(&queue);
+        assert_eq!(answer["KmsMasterKeyId"], "alias/k");
+        assert_eq!(answer["KmsDataKeyReusePeriodSeconds"], "600");
+        assert_eq!(answer["SqsManagedSseEnabled"], "false");
         server.ok(
             "SetQueueAttributes",
             &set(&queue, &json!({"KmsMasterKeyId": ""})),
         );
-        let told = server.attributes(&queue);
-        assert_eq!(told.get("KmsMasterKeyId"), None);
-        assert_eq!(told.get("KmsDataKeyReusePeriodSeconds"), None);
+        let answer = server.attributes(&queue);
+        assert_eq!(answer.get("KmsMasterKeyId"), None);
+        assert_eq!(answer.get("KmsDataKeyReusePeriodSeconds"), None);
         server.ok(
             "SetQueueAttributes",
             &set(&queue, &json!({"SqsManagedSseEnabled": "true"})),
@@ -126,13 +126,13 @@ fn invalid_attribute_values_are_reported_by_name() {
             ("VisibilityTimeout", "-1"),
         ] {
             let text = format!("Invalid value for the parameter {name}.");
-            let told = (400, "InvalidAttributeValue", text.as_str());
+            let expected = (400, "InvalidAttributeValue", text.as_str());
             server.refuses(
                 "SetQueueAttributes",
                 &set(&queue, &json!({name: value})),
-                told,
+                expected,
             );
-            server.refuses("CreateQueue", &create(name, value), told);
+            server.refuses("CreateQueue", &create(name, value), expected);
         }
         for name in [
             "All",
@@ -145,13 +145,13 @@ fn invalid_attribute_values_are_reported_by_name() {
             "QueueArn",
         ] {
             let text = format!("Unknown Attribute {name}.");
-            let told = (400, "InvalidAttributeName", text.as_str());
+            let expected = (400, "InvalidAttributeName", text.as_str());
             server.refuses(
                 "SetQueueAttributes",
                 &set(&queue, &json!({name: "1"})),
-                told,
+                expected,
             );
-            server.refuses("CreateQueue", &create(name, "1"), told);
+            server.refuses("CreateQueue", &create(name, "1"), expected);
         }
     });
 }
@@ -203,7 +203,7 @@ fn the_size_of_policies_is_limited() {
             statement("Principal", json!({"AWS": accounts}))
         };
         let long = |count| statement("Sid", json!("s".repeat(count)));
-        for (largest, too_large, told) in [
+        for (largest, too_large, answer) in [
             (
                 policy(&actions(1), 20),
                 policy(&actions(1), 21),
@@ -226,18 +226,22 @@ fn the_size_of_policies_is_limited() {
             ),
         ] {
             server.ok("SetQueueAttributes", &set(&queue, &largest));
-            let wanted = (403, "OverLimit", told);
+            let wanted = (403, "OverLimit", answer);
             server.refuses("SetQueueAttributes", &set(&queue, &too_large), wanted);
             let create = json!({"QueueName": "new", "Attributes": too_large});
-            server.refuses("CreateQueue", &create, (400, "InvalidParameterValue", told));
+            server.refuses(
+                "CreateQueue",
+                &create,
+                (400, "InvalidParameterValue", answer),
+            );
         }
         server.ok(
             "SetQueueAttributes",
             &set(&queue, &policy(&principals(50), 1)),
         );
-        let told = "Invalid value for the parameter 51 principals were found in a statement from the submitted \
+        let expected = "Invalid value for the parameter 51 principals were found in a statement from the submitted \
                     policy, max allowed is 50.";
-        let wanted = (400, "InvalidAttributeValue", told);
+        let wanted = (400, "InvalidAttributeValue", expected);
         let too_many = policy(&principals(51), 1);
         server.refuses("SetQueueAttributes", &set(&queue, &too_many), wanted);
     });
@@ -287,14 +291,14 @@ fn tags_can_be_added_changed_removed_and_listed() {
         let input = json!({"QueueName": "q", "tags": {"team": "blue", "empty": ""}});
         let queue = server.ok("CreateQueue", &input)["QueueUrl"].take();
         let named = json!({"QueueUrl": queue});
-        let told = server.ok("ListQueueTags", &named);
-        assert_eq!(told, json!({"Tags": {"team": "blue", "empty": ""}}));
+        let answer = server.ok("ListQueueTags", &named);
+        assert_eq!(answer, json!({"Tags": {"team": "blue", "empty": ""}}));
         let more = json!({"QueueUrl": queue, "Tags": {"team": "red", "Team": "green"}});
         server.ok("TagQueue", &more);
         let less = json!({"QueueUrl": queue, "TagKeys": ["empty", "never"]});
         server.ok("UntagQueue", &less);
-        let told = server.ok("ListQueueTags", &named);
-        assert_eq!(told, json!({"Tags": {"team": "red", "Team": "green"}}));
+        let answer = server.ok("ListQueueTags", &named);
+        assert_eq!(answer, json!({"Tags": {"team": "red", "Team": "green"}}));
         server.ok(
             "UntagQueue",
             &json!({"QueueUrl": queue, "TagKeys": ["team", "Team"]}),
@@ -321,7 +325,7 @@ fn tags_can_be_added_changed_removed_and_listed() {
             "Caller is an end user and not allowed to mutate system tags",
             "may only contain unicode letters, digits, whitespace, or one of these symbols: _ . : / = + - @",
         );
-        for (key, value, told) in [
+        for (key, value, answer) in [
             ("", "v", key_length),
             (&*"k".repeat(129), "v", key_length),
             ("k", &*"v".repeat(257), value_length),
@@ -332,11 +336,11 @@ fn tags_can_be_added_changed_removed_and_listed() {
         ] {
             let tagged = json!({"QueueName": "new", "tags": {key: value}});
             let refused = server.refused("CreateQueue", &tagged);
-            assert!(refused.message.ends_with(told), "{refused:?}");
+            assert!(refused.message.ends_with(answer), "{refused:?}");
         }
-        for (key, told) in [(&*"k".repeat(129), key_length), ("aws:k", reserved)] {
+        for (key, answer) in [(&*"k".repeat(129), key_length), ("aws:k", reserved)] {
             let untag = json!({"QueueUrl": queue, "TagKeys": [key]});
-            server.refuses("UntagQueue", &untag, (400, "InvalidParameterValue", told));
+            server.refuses("UntagQueue", &untag, (400, "InvalidParameterValue", answer));
         }
     });
 }
@@ -380,8 +384,10 @@ fn lists_of_queues_are_paginated() {
         // Without a page size there is no next page, as with AWS.
         let names = vec!["a".to_owned()];
         let more = Ok(Outcome::Queues { names, more: true });
-        let told = server.told("ListQueues", &json!({}), more).expect("a list");
-        assert_eq!(told.get("NextToken"), None);
+        let answer = server
+            .respond_with("ListQueues", &json!({}), more)
+            .expect("a list");
+        assert_eq!(answer.get("NextToken"), None);
     });
 }
 
@@ -410,8 +416,8 @@ fn queues_have_the_attributes_from_their_creation() {
         let queue = server.queue("q", &settings);
         let names: Vec<&String> = settings.as_object().expect("an object").keys().collect();
         let mut asked = json!({"QueueUrl": queue, "AttributeNames": names});
-        let told = server.ok("GetQueueAttributes", &asked);
-        assert_eq!(told["Attributes"], settings);
+        let answer = server.ok("GetQueueAttributes", &asked);
+        assert_eq!(answer["Attributes"], settings);
         // Attributes without a value are omitted, and so is an empty map.
         asked["AttributeNames"] = json!(["Policy"]);
         assert_eq!(server.ok("GetQueueAttributes", &asked), json!({}));
@@ -442,8 +448,8 @@ fn a_name_is_1_to_80_letters_digits_hyphens_and_underscores() {
             );
         }
         let missing = "The request must contain the parameter QueueName.";
-        let told = (400, "MissingParameter", missing);
-        server.refuses("CreateQueue", &json!({"QueueName": ""}), told);
+        let expected = (400, "MissingParameter", missing);
+        server.refuses("CreateQueue", &json!({"QueueName": ""}), expected);
     });
 }
 
@@ -460,7 +466,7 @@ fn a_queue_is_found_by_its_name_and_its_owner() {
         input["QueueOwnerAWSAccountId"] = json!("123456789012");
         let refused = server.refused("GetQueueUrl", &input);
         assert_eq!(refused.code, "AWS.SimpleQueueService.NonExistentQueue");
-        let found = server.told("GetQueueUrl", &input, Ok(Outcome::Exists));
+        let found = server.respond_with("GetQueueUrl", &input, Ok(Outcome::Exists));
         let expected = "http://sqs.test:9324/123456789012/q";
         assert_eq!(found, Ok(json!({"QueueUrl": expected})));
     });

@@ -106,8 +106,8 @@ fn unknown_attribute_names_are_ignored() {
         let names = json!(["All ", "Colour", "VisibilityTimeout", "SenderId"]);
         let asked = json!({"AttributeNames": names, "MessageSystemAttributeNames": names});
         let received = server.receive(&queue, &asked);
-        let told = json!({"SenderId": "000000000000"});
-        assert_eq!(received[0]["Attributes"], told);
+        let expected = json!({"SenderId": "000000000000"});
+        assert_eq!(received[0]["Attributes"], expected);
     });
 }
 
@@ -196,10 +196,10 @@ fn counters_are_exact() {
             send(server, &queue, &json!({}));
         }
         server.receive(&queue, &json!({"MaxNumberOfMessages": 2}));
-        let told = server.attributes(&queue);
-        assert_eq!(told["ApproximateNumberOfMessages"], "1");
-        assert_eq!(told["ApproximateNumberOfMessagesNotVisible"], "2");
-        assert_eq!(told["ApproximateNumberOfMessagesDelayed"], "1");
+        let returned = server.attributes(&queue);
+        assert_eq!(returned["ApproximateNumberOfMessages"], "1");
+        assert_eq!(returned["ApproximateNumberOfMessagesNotVisible"], "2");
+        assert_eq!(returned["ApproximateNumberOfMessagesDelayed"], "1");
     });
 }
 
@@ -265,7 +265,7 @@ fn short_polls_beyond_the_in_flight_limit_are_rejected() {
         let queue = server.queue("q", &json!({}));
         // The limit itself is tested in the crate `queue`.
         let reply = Err(CommandError::OverLimit);
-        let refused = server.told("ReceiveMessage", &json!({"QueueUrl": queue}), reply);
+        let refused = server.respond_with("ReceiveMessage", &json!({"QueueUrl": queue}), reply);
         let refused = refused.expect_err("refused");
         assert_eq!((refused.status, refused.code.as_str()), (403, "OverLimit"));
         let text = "The maximum number of in flight messages is reached.";
@@ -287,8 +287,8 @@ fn both_members_for_system_attributes_are_accepted() {
             json!({"SenderId": "000000000000", "ApproximateReceiveCount": "1"})
         );
         let all = json!({"AttributeNames": [], "MessageSystemAttributeNames": ["All"]});
-        let told = &server.receive(&queue, &all)[0]["Attributes"];
-        assert_eq!(told["ApproximateReceiveCount"], "2");
+        let returned = &server.receive(&queue, &all)[0]["Attributes"];
+        assert_eq!(returned["ApproximateReceiveCount"], "2");
     });
 }
 
@@ -325,8 +325,8 @@ fn message_attributes_are_selected_by_name_and_prefix_and_summed_as_selected() {
             (json!(["..foo"]), 0, Value::Null),
         ] {
             let received = server.receive(&queue, &json!({"MessageAttributeNames": names}));
-            let told = received[0].get("MessageAttributes");
-            let count = told
+            let returned = received[0].get("MessageAttributes");
+            let count = returned
                 .and_then(Value::as_object)
                 .map_or(0, serde_json::Map::len);
             assert_eq!(count, selected, "{names}");

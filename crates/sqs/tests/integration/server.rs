@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, Cooldown, Reply, Request};
-use zonemq_queue::testing::{self, Logged};
+use zonemq_queue::command::{Batch, Command, Cooldown, Reply};
+use zonemq_queue::testing::{self, LoggedState};
 use zonemq_queue::time::Millis;
 use zonemq_sqs::{Defaults, Identity, decode};
 
@@ -11,7 +11,7 @@ use crate::wire::{Answer, Protocol, Refused, read, request};
 
 pub(crate) struct Server {
     pub(crate) protocol: Protocol,
-    logged: Logged,
+    logged: LoggedState,
     now: Millis,
     sequence: u64,
     cooldown: Cooldown,
@@ -31,7 +31,7 @@ impl Server {
     pub(crate) fn new(protocol: Protocol) -> Server {
         Server {
             protocol,
-            logged: Logged::new(RulesVersion::NEWEST),
+            logged: LoggedState::new(RulesVersion::NEWEST),
             now: Millis(1_700_000_000_000),
             sequence: 0,
             cooldown: Cooldown::Off,
@@ -73,7 +73,7 @@ impl Server {
     }
 
     /// The response to a call if the state returns this reply.
-    pub(crate) fn told(&self, operation: &str, input: &Value, reply: Reply) -> Answer {
+    pub(crate) fn respond_with(&self, operation: &str, input: &Value, reply: Reply) -> Answer {
         let request = request(self.protocol, operation, input);
         let call = decode(&request, &self.defaults(), &Identity::Unverified)
             .unwrap_or_else(|failure| panic!("{operation} {input}: {failure}"));

@@ -72,12 +72,12 @@ impl World for FakeWorld {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FakeDisk {
-    platter: Arc<Mutex<Platter>>,
+    platter: Arc<Mutex<DiskState>>,
     life: u64,
 }
 
 #[derive(Debug, Default)]
-struct Platter {
+struct DiskState {
     life: u64,
     files: Vec<FileState>,
     names: BTreeMap<PathBuf, usize>,
@@ -118,7 +118,7 @@ fn is_segment(path: &Path) -> bool {
     path.extension().is_some_and(|name| name == "log")
 }
 
-impl Platter {
+impl DiskState {
     fn segments(&self) -> Vec<usize> {
         let names = self.names.iter();
         let segments = names.filter(|(name, _)| is_segment(name));
@@ -127,12 +127,12 @@ impl Platter {
 }
 
 impl FakeDisk {
-    fn platter(&self) -> MutexGuard<'_, Platter> {
+    fn platter(&self) -> MutexGuard<'_, DiskState> {
         self.platter.lock().unwrap()
     }
 
     /// Starts an operation, which fails if the power is off.
-    fn operate(&self) -> io::Result<MutexGuard<'_, Platter>> {
+    fn operate(&self) -> io::Result<MutexGuard<'_, DiskState>> {
         let mut platter = self.platter();
         if platter.life != self.life {
             return Err(io::Error::other("this machine has crashed"));
@@ -147,7 +147,7 @@ impl FakeDisk {
     }
 
     /// Whether the current operation is the one that fails.
-    fn fails(platter: &mut Platter) -> io::Result<()> {
+    fn fails(platter: &mut DiskState) -> io::Result<()> {
         match &mut platter.failing_operation {
             None => Ok(()),
             Some((0, kind)) => {
@@ -262,7 +262,7 @@ impl FakeDisk {
     /// Returns an independent copy.
     pub(crate) fn copy(&self) -> FakeDisk {
         let platter = self.platter();
-        let copy = Platter {
+        let copy = DiskState {
             life: platter.life,
             files: platter.files.clone(),
             names: platter.names.clone(),

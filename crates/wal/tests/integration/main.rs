@@ -1,16 +1,16 @@
 //! Tests the log on real files, and on a simulated disk that fails.
 
-mod cached;
+mod bit_flips;
 mod damage;
 mod errors;
 mod fake_world;
-mod flips;
 mod model;
+mod page_cache;
 mod power_loss;
 mod random_source;
 mod real_files;
 mod sample_log;
-mod torn;
+mod torn_writes;
 
 use tokio::runtime::Builder;
 

@@ -92,13 +92,13 @@ pub(crate) async fn kept(
     index: u64,
     parts: &[Part],
 ) -> Vec<Result<Bytes, ReadError>> {
-    let place = |part: &Part| PartLocation {
+    let location = |part: &Part| PartLocation {
         index,
         offset: part.offset,
         length: u32::try_from(part.bytes.len()).expect("a short part"),
     };
-    let places = parts.iter().map(place).collect();
-    wal.read_parts(group, places)
+    let locations = parts.iter().map(location).collect();
+    wal.read_parts(group, locations)
         .await
         .expect("the log is open")
 }

@@ -100,12 +100,12 @@ async fn entries_stay_readable_when_a_part_was_retained_early() {
     wal.close().await;
     let (wal, _) = open(folder.path()).await;
     assert_eq!(lengths(&wal, 2).await, [10, 20]);
-    let place = |offset, length| PartLocation {
+    let location = |offset, length| PartLocation {
         index: 1,
         offset,
         length,
     };
-    let wanted = vec![place(0, 4), place(4, 4), place(8, 12)];
+    let wanted = vec![location(0, 4), location(4, 4), location(8, 12)];
     let read = wal.read_parts(GROUP, wanted).await.expect("it is open");
     let read: Vec<Bytes> = read
         .into_iter()
@@ -127,17 +127,17 @@ async fn read_cached_reads_only_from_the_page_cache() {
         payload: whole.clone(),
     };
     append(&wal, vec![written]).await;
-    let place = |index, offset, length| PartLocation {
+    let location = |index, offset, length| PartLocation {
         index,
         offset,
         length,
     };
     // Some file systems do not support such reads.
-    let read = wal.read_cached(GROUP, place(0, 2, 5));
+    let read = wal.read_cached(GROUP, location(0, 2, 5));
     assert!(read.is_none_or(|read| read == whole[2..7]));
-    assert_eq!(wal.read_cached(GROUP, place(1, 2, 5)), None);
+    assert_eq!(wal.read_cached(GROUP, location(1, 2, 5)), None);
     // Longer than a segment.
-    assert_eq!(wal.read_cached(GROUP, place(0, 2, 1 << 20)), None);
+    assert_eq!(wal.read_cached(GROUP, location(0, 2, 1 << 20)), None);
     wal.close().await;
 }
 
@@ -200,7 +200,7 @@ async fn only_the_summary_of_a_purged_segment_is_read() {
     for index in 100..120 {
         append(&wal, vec![entry(index, 4_000)]).await;
     }
-    let (first, places) = (wal.segment_of(GROUP, 0), wal.sealed_segments(GROUP));
+    let (first, sealed) = (wal.segment_of(GROUP, 0), wal.sealed_segments(GROUP));
     wal.close().await;
 
     // Damage is not noticed in a segment that is not read.
@@ -211,7 +211,7 @@ async fn only_the_summary_of_a_purged_segment_is_read() {
     let (wal, recovered) = open(folder.path()).await;
     assert_eq!(recovered.damage, []);
     assert_eq!(wal.segment_of(GROUP, 0), first);
-    assert_eq!(wal.sealed_segments(GROUP), places);
+    assert_eq!(wal.sealed_segments(GROUP), sealed);
     assert_eq!(recovered.groups[&GROUP].entries.len(), 59);
     assert_eq!(lengths(&wal, 3).await, [4_000; 3]);
     wal.read_entries(GROUP, 0, 10, usize::MAX)
@@ -225,7 +225,7 @@ async fn only_the_summary_of_a_purged_segment_is_read() {
     }
     let (wal, recovered) = open(folder.path()).await;
     assert_eq!(recovered.damage.len(), 1);
-    assert_eq!(wal.sealed_segments(GROUP).len(), places.len());
+    assert_eq!(wal.sealed_segments(GROUP).len(), sealed.len());
     wal.close().await;
     let summaries = names(folder.path(), "summary").len();
     assert_eq!(

@@ -13,12 +13,12 @@ use crate::{Disk, DiskFile, OpenMode, Urgency};
 #[derive(Clone, Debug)]
 pub struct FaultyDisk<D> {
     inner: D,
-    book: Option<SharedFaultRules>,
+    faults: Option<SharedFaultRules>,
 }
 
 impl<D> FaultyDisk<D> {
-    pub(super) fn new(inner: D, book: Option<SharedFaultRules>) -> Self {
-        FaultyDisk { inner, book }
+    pub(super) fn new(inner: D, faults: Option<SharedFaultRules>) -> Self {
+        FaultyDisk { inner, faults }
     }
 }
 
@@ -26,14 +26,14 @@ fn sync_pause(rules: &FaultRules) -> Duration {
     Duration::from_millis(rules.disk.fsync_millis)
 }
 
-async fn before_sync(book: Option<&SharedFaultRules>) {
-    if let Some(book) = book.filter(|book| !book.is_calm()) {
-        book.pause(sync_pause).await;
+async fn before_sync(faults: Option<&SharedFaultRules>) {
+    if let Some(faults) = faults.filter(|faults| !faults.is_calm()) {
+        faults.pause(sync_pause).await;
     }
 }
 
-fn is_full(book: Option<&SharedFaultRules>) -> bool {
-    book.is_some_and(|book| !book.is_calm() && book.read(|rules| rules.disk.is_full))
+fn is_full(faults: Option<&SharedFaultRules>) -> bool {
+    faults.is_some_and(|faults| !faults.is_calm() && faults.read(|rules| rules.disk.is_full))
 }
 
 fn no_space() -> io::Error {
@@ -52,12 +52,12 @@ impl<D: Disk> Disk for FaultyDisk<D> {
     }
 
     async fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Self::File> {
-        if mode == OpenMode::CreateNew && is_full(self.book.as_ref()) {
+        if mode == OpenMode::CreateNew && is_full(self.faults.as_ref()) {
             return Err(no_space());
         }
         Ok(FaultyFile {
             inner: self.inner.open(path, mode).await?,
-            book: self.book.clone(),
+            faults: self.faults.clone(),
         })
     }
 
@@ -74,14 +74,14 @@ impl<D: Disk> Disk for FaultyDisk<D> {
     }
 
     async fn free_bytes(&self, path: &Path) -> io::Result<u64> {
-        if is_full(self.book.as_ref()) {
+        if is_full(self.faults.as_ref()) {
             return Ok(0);
         }
         self.inner.free_bytes(path).await
     }
 
     async fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        before_sync(self.book.as_ref()).await;
+        before_sync(self.faults.as_ref()).await;
         self.inner.sync_dir(path).await
     }
 
@@ -99,7 +99,7 @@ impl<D: Disk> Disk for FaultyDisk<D> {
 #[derive(Debug)]
 pub struct FaultyFile<F> {
     inner: F,
-    book: Option<SharedFaultRules>,
+    faults: Option<SharedFaultRules>,
 }
 
 impl<F: DiskFile> DiskFile for FaultyFile<F> {
@@ -117,7 +117,7 @@ impl<F: DiskFile> DiskFile for FaultyFile<F> {
 
     async fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         // A full disk still accepts writes to blocks that a file already has.
-        if is_full(self.book.as_ref()) {
+        if is_full(self.faults.as_ref()) {
             let end = offset.saturating_add(bytes.len() as u64);
             if end > self.inner.len().await? {
                 return Err(no_space());
@@ -127,14 +127,14 @@ impl<F: DiskFile> DiskFile for FaultyFile<F> {
     }
 
     async fn allocate(&self, length: u64) -> io::Result<()> {
-        if is_full(self.book.as_ref()) && length > self.inner.len().await? {
+        if is_full(self.faults.as_ref()) && length > self.inner.len().await? {
             return Err(no_space());
         }
         self.inner.allocate(length).await
     }
 
     async fn sync_data(&self) -> io::Result<()> {
-        before_sync(self.book.as_ref()).await;
+        before_sync(self.faults.as_ref()).await;
         self.inner.sync_data().await
     }
 

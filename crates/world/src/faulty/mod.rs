@@ -7,7 +7,7 @@
 //! a flag; without a rule book, not even that.
 
 mod disk;
-mod lateness;
+mod latency;
 mod network;
 mod rules;
 mod stream;
@@ -37,11 +37,11 @@ impl<W: World> FaultyWorld<W> {
     /// Wraps `inner`. With `None` no fault can ever be injected.
     pub fn new(inner: W, fault_hooks: Option<FaultHooks>) -> Self {
         let fault_hooks = fault_hooks.map(Arc::new);
-        let book = fault_hooks
+        let faults = fault_hooks
             .as_ref()
-            .map(|fault_hooks| fault_hooks.book.clone());
+            .map(|fault_hooks| fault_hooks.faults.clone());
         FaultyWorld {
-            disk: FaultyDisk::new(inner.disk().clone(), book),
+            disk: FaultyDisk::new(inner.disk().clone(), faults),
             network: FaultyNetwork::new(
                 inner.network().clone(),
                 inner.random().clone(),

@@ -44,24 +44,25 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
 
     async fn connect(&self, address: &Address) -> io::Result<Self::Stream> {
         let known = self.fault_hooks.as_ref().and_then(|fault_hooks| {
-            let peer = fault_hooks.book.node_at(address)?;
-            Some((fault_hooks.book.clone(), fault_hooks.me, peer))
+            let peer = fault_hooks.faults.node_at(address)?;
+            Some((fault_hooks.faults.clone(), fault_hooks.me, peer))
         });
-        let Some((book, me, peer)) = known else {
+        let Some((faults, me, peer)) = known else {
             return Ok(FaultyStream::plain(self.inner.connect(address).await?));
         };
-        if !book.is_calm() {
+        if !faults.is_calm() {
             let refuses = |rules: &FaultRules| {
                 let passages = [rules.link(me, peer).passage, rules.link(peer, me).passage];
                 passages.contains(&Passage::Refused)
             };
             // The caller's deadline ends a wait that is too long.
-            book.wait_until(|rules| rules.can_connect(me, peer) || refuses(rules))
+            faults
+                .wait_until(|rules| rules.can_connect(me, peer) || refuses(rules))
                 .await;
-            if book.read(refuses) {
+            if faults.read(refuses) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
-            let (there, back) = book.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
+            let (there, back) = faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
             let late = there.lateness(&self.random) + back.lateness(&self.random);
             if !late.is_zero() {
                 tokio::time::sleep(late).await;
@@ -69,7 +70,7 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
         }
         let inner = self.inner.connect(address).await?;
         let ends = Ends {
-            book,
+            faults,
             me,
             peer,
             random: self.random.clone(),

@@ -164,10 +164,10 @@ impl FaultRules {
 
 /// The rules in force. Clones share them.
 #[derive(Clone, Debug)]
-pub struct SharedFaultRules(Arc<Book>);
+pub struct SharedFaultRules(Arc<RulesInForce>);
 
 #[derive(Debug)]
-struct Book {
+struct RulesInForce {
     /// Whether there are no rules. Checked before each read and write, so it must cost nothing.
     is_calm: AtomicBool,
     rules: watch::Sender<FaultRules>,
@@ -179,14 +179,14 @@ struct Book {
 #[derive(Clone, Debug)]
 pub struct FaultHooks {
     /// The rules, which may change at any time.
-    pub book: SharedFaultRules,
+    pub faults: SharedFaultRules,
     /// The id of this node.
     pub me: u64,
 }
 
 impl Default for SharedFaultRules {
     fn default() -> Self {
-        SharedFaultRules(Arc::new(Book {
+        SharedFaultRules(Arc::new(RulesInForce {
             is_calm: AtomicBool::new(true),
             rules: watch::Sender::new(FaultRules::default()),
             nodes: RwLock::default(),
@@ -240,10 +240,10 @@ impl SharedFaultRules {
     /// Resolves at the next change after this call, not after the first poll of the future.
     pub fn next_change(&self) -> impl Future<Output = ()> + Send + 'static {
         let mut rules = self.0.rules.subscribe();
-        let book = self.clone();
+        let faults = self.clone();
         async move {
             // Keeps the sender alive during the wait.
-            let _book = book;
+            let _faults = faults;
             let _ = rules.changed().await;
         }
     }

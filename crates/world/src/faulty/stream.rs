@@ -31,7 +31,7 @@ pub struct FaultyStream<S: Send + 'static, C> {
 /// The two ends of a connection.
 #[derive(Debug)]
 pub(super) struct Ends<C> {
-    pub(super) book: SharedFaultRules,
+    pub(super) faults: SharedFaultRules,
     pub(super) me: u64,
     pub(super) peer: u64,
     pub(super) random: C,
@@ -79,7 +79,7 @@ impl<S: Send + 'static, C> FaultyStream<S, C> {
 impl<C: Random> Link<C> {
     /// Whether reads and writes can bypass the queues.
     fn is_calm(&self) -> bool {
-        self.ends.book.is_calm()
+        self.ends.faults.is_calm()
             && self.leaving.is_untouched()
             && self.arriving.is_untouched()
             && self.end.is_none()
@@ -90,7 +90,7 @@ impl<C: Random> Link<C> {
         let Ends { me, peer, .. } = self.ends;
         let (there, back) = self
             .ends
-            .book
+            .faults
             .read(|rules| (rules.link(me, peer), rules.link(peer, me)));
         if [there.passage, back.passage].contains(&Passage::Refused) {
             return Err(io::ErrorKind::ConnectionReset.into());
@@ -165,7 +165,7 @@ impl<C: Random> Link<C> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.reader.arm(&self.ends.book);
+        self.reader.arm(&self.ends.faults);
         let rules = self.rules()?;
         let (_, back) = rules;
         let delivery = self.deliver(wire, rules, context);
@@ -197,7 +197,7 @@ impl<C: Random> Link<C> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.writer.arm(&self.ends.book);
+        self.writer.arm(&self.ends.faults);
         let rules = self.rules()?;
         let (there, _) = rules;
         let delivery = self.deliver(wire, rules, context);
@@ -224,7 +224,7 @@ impl<C: Random> Link<C> {
         wire: &mut S,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<()>> {
-        self.writer.arm(&self.ends.book);
+        self.writer.arm(&self.ends.faults);
         let rules = self.rules()?;
         let delivery = self.deliver(wire, rules, context);
         if self.leaving.is_empty() && rules.0.passage.is_open() {
@@ -320,14 +320,17 @@ impl<S: Send + 'static, C> Drop for FaultyStream<S, C> {
         let (Some(wire), Some(link)) = (self.wire.take(), self.link.take()) else {
             return;
         };
-        let Ends { book, me, peer, .. } = link.ends;
+        let Ends {
+            faults, me, peer, ..
+        } = link.ends;
         let blocks = move |passage| matches!(passage, Passage::Held | Passage::Swallowed);
-        if !book.read(|rules| blocks(rules.link(me, peer).passage)) {
+        if !faults.read(|rules| blocks(rules.link(me, peer).passage)) {
             return;
         }
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move {
-                book.wait_until(|rules| !blocks(rules.link(me, peer).passage))
+                faults
+                    .wait_until(|rules| !blocks(rules.link(me, peer).passage))
                     .await;
                 drop(wire);
             });

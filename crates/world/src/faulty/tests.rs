@@ -13,9 +13,9 @@ use crate::{Address, Listener, Network, Random};
 
 /// A source of random numbers that always returns the same one.
 #[derive(Clone, Debug)]
-struct Always(u64);
+struct ConstantRandom(u64);
 
-impl Random for Always {
+impl Random for ConstantRandom {
     fn next_u64(&self) -> u64 {
         self.0
     }
@@ -55,9 +55,9 @@ impl Network for ToTest {
 const LONG: Duration = Duration::from_mins(1);
 
 /// Node 1 of two, which connects to node 2: the test.
-struct Dialler {
-    network: FaultyNetwork<ToTest, Always>,
-    book: SharedFaultRules,
+struct Dialer {
+    network: FaultyNetwork<ToTest, ConstantRandom>,
+    faults: SharedFaultRules,
     connections: mpsc::UnboundedReceiver<DuplexStream>,
 }
 
@@ -65,23 +65,27 @@ fn address() -> Address {
     SocketAddr::from(([127, 0, 0, 1], 2)).into()
 }
 
-fn dialler() -> Dialler {
+fn dialer() -> Dialer {
     let (accepted, connections) = mpsc::unbounded_channel();
-    let book = SharedFaultRules::new();
+    let faults = SharedFaultRules::new();
     let fault_hooks = FaultHooks {
-        book: book.clone(),
+        faults: faults.clone(),
         me: 1,
     };
-    book.locate(2, address());
-    Dialler {
-        network: FaultyNetwork::new(ToTest(accepted), Always(0), Some(Arc::new(fault_hooks))),
-        book,
+    faults.locate(2, address());
+    Dialer {
+        network: FaultyNetwork::new(
+            ToTest(accepted),
+            ConstantRandom(0),
+            Some(Arc::new(fault_hooks)),
+        ),
+        faults,
         connections,
     }
 }
 
-impl Dialler {
-    async fn connected(&mut self) -> (FaultyStream<DuplexStream, Always>, DuplexStream) {
+impl Dialer {
+    async fn connected(&mut self) -> (FaultyStream<DuplexStream, ConstantRandom>, DuplexStream) {
         let ours = self.network.connect(&address()).await.unwrap();
         (ours, self.connections.recv().await.unwrap())
     }
@@ -89,7 +93,7 @@ impl Dialler {
     fn rule(&self, from: u64, to: u64, rule: LinkRule) {
         let mut rules = FaultRules::default();
         rules.add_link(from, to, rule);
-        self.book.set(rules);
+        self.faults.set(rules);
     }
 
     fn pass(&self, from: u64, to: u64, passage: Passage) {
@@ -97,7 +101,7 @@ impl Dialler {
     }
 
     fn heal(&self) {
-        self.book.set(FaultRules::default());
+        self.faults.set(FaultRules::default());
     }
 }
 
@@ -110,7 +114,7 @@ async fn read(stream: &mut (impl tokio::io::AsyncRead + Unpin)) -> Option<Vec<u8
 
 /// Reads at the far end while the near end is read as well, as by its owner.
 async fn read_far(
-    near: &mut FaultyStream<DuplexStream, Always>,
+    near: &mut FaultyStream<DuplexStream, ConstantRandom>,
     far: &mut DuplexStream,
 ) -> Option<Vec<u8>> {
     tokio::select! {
@@ -120,8 +124,8 @@ async fn read_far(
 }
 
 #[tokio::test(start_paused = true)]
-async fn bytes_pass_both_ways_without_rules() {
-    let (mut near, mut far) = dialler().connected().await;
+async fn bytes_pass_both_ways_without_faults() {
+    let (mut near, mut far) = dialer().connected().await;
     near.write_all(b"there").await.unwrap();
     assert_eq!(read(&mut far).await.unwrap(), b"there");
     far.write_all(b"back").await.unwrap();
@@ -130,32 +134,32 @@ async fn bytes_pass_both_ways_without_rules() {
 
 #[tokio::test(start_paused = true)]
 async fn held_requests_arrive_when_the_link_is_restored() {
-    let mut dialler = dialler();
-    let (mut near, mut far) = dialler.connected().await;
-    dialler.pass(1, 2, Passage::Held);
+    let mut dialer = dialer();
+    let (mut near, mut far) = dialer.connected().await;
+    dialer.pass(1, 2, Passage::Held);
     near.write_all(b"one").await.unwrap();
     near.write_all(b"two").await.unwrap();
     assert_eq!(read_far(&mut near, &mut far).await, None);
     // The other direction is open.
     far.write_all(b"back").await.unwrap();
     assert_eq!(read(&mut near).await.unwrap(), b"back");
-    dialler.heal();
+    dialer.heal();
     assert_eq!(read_far(&mut near, &mut far).await.unwrap(), b"onetwo");
 }
 
 #[tokio::test(start_paused = true)]
 async fn held_replies_arrive_when_the_link_is_restored() {
-    let mut dialler = dialler();
-    let (mut near, mut far) = dialler.connected().await;
-    dialler.pass(2, 1, Passage::Held);
+    let mut dialer = dialer();
+    let (mut near, mut far) = dialer.connected().await;
+    dialer.pass(2, 1, Passage::Held);
     far.write_all(b"back").await.unwrap();
     // The end of the connection does not arrive either.
     drop(far);
     assert_eq!(read(&mut near).await, None);
-    let book = dialler.book.clone();
+    let faults = dialer.faults.clone();
     tokio::spawn(async move {
         tokio::time::sleep(Duration::from_secs(5)).await;
-        book.set(FaultRules::default());
+        faults.set(FaultRules::default());
     });
     let began = Instant::now();
     assert_eq!(read(&mut near).await.unwrap(), b"back");
@@ -165,27 +169,27 @@ async fn held_replies_arrive_when_the_link_is_restored() {
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_with_lost_data_stays_silent() {
-    let mut dialler = dialler();
-    let (mut near, mut far) = dialler.connected().await;
-    dialler.pass(1, 2, Passage::Swallowed);
+    let mut dialer = dialer();
+    let (mut near, mut far) = dialer.connected().await;
+    dialer.pass(1, 2, Passage::Swallowed);
     near.write_all(b"lost").await.unwrap();
-    dialler.heal();
+    dialer.heal();
     near.write_all(b"after it").await.unwrap();
     assert_eq!(read_far(&mut near, &mut far).await, None);
-    let (mut near, mut far) = dialler.connected().await;
+    let (mut near, mut far) = dialer.connected().await;
     near.write_all(b"anew").await.unwrap();
     assert_eq!(read(&mut far).await.unwrap(), b"anew");
 }
 
 #[tokio::test(start_paused = true)]
 async fn latency_applies_to_each_direction_until_the_link_is_restored() {
-    let mut dialler = dialler();
-    let (mut near, mut far) = dialler.connected().await;
+    let mut dialer = dialer();
+    let (mut near, mut far) = dialer.connected().await;
     let slow = LinkRule {
         latency_millis: 200,
         ..LinkRule::default()
     };
-    dialler.rule(1, 2, slow);
+    dialer.rule(1, 2, slow);
     let began = Instant::now();
     near.write_all(b"there").await.unwrap();
     assert_eq!(read_far(&mut near, &mut far).await.unwrap(), b"there");
@@ -194,17 +198,17 @@ async fn latency_applies_to_each_direction_until_the_link_is_restored() {
     assert_eq!(read(&mut near).await.unwrap(), b"back");
     assert_eq!(began.elapsed().as_millis(), 200);
     near.write_all(b"healed").await.unwrap();
-    dialler.heal();
+    dialer.heal();
     assert_eq!(read_far(&mut near, &mut far).await.unwrap(), b"healed");
     assert_eq!(began.elapsed().as_millis(), 200);
 }
 
 #[tokio::test(start_paused = true)]
 async fn packet_loss_and_bandwidth_limits_cause_delays() {
-    let mut dialler = dialler();
-    let (mut near, mut far) = dialler.connected().await;
+    let mut dialer = dialer();
+    let (mut near, mut far) = dialer.connected().await;
     // Every packet is lost six times: 200 ms, and twice as long each time.
-    dialler.rule(
+    dialer.rule(
         2,
         1,
         LinkRule {
@@ -216,7 +220,7 @@ async fn packet_loss_and_bandwidth_limits_cause_delays() {
     far.write_all(b"lost six times").await.unwrap();
     assert_eq!(read(&mut near).await.unwrap(), b"lost six times");
     assert_eq!(began.elapsed().as_millis(), 200 * 63);
-    dialler.rule(
+    dialer.rule(
         1,
         2,
         LinkRule {
@@ -235,20 +239,20 @@ async fn packet_loss_and_bandwidth_limits_cause_delays() {
 
 #[tokio::test(start_paused = true)]
 async fn connecting_needs_both_directions() {
-    let mut dialler = dialler();
-    dialler.pass(2, 1, Passage::Held);
+    let mut dialer = dialer();
+    dialer.pass(2, 1, Passage::Held);
     let there = address();
-    let connect = dialler.network.connect(&there);
+    let connect = dialer.network.connect(&there);
     assert!(timeout(LONG, connect).await.is_err());
-    dialler.pass(2, 1, Passage::Refused);
-    let refused = dialler.network.connect(&address()).await;
+    dialer.pass(2, 1, Passage::Refused);
+    let refused = dialer.network.connect(&address()).await;
     assert_eq!(
         refused.unwrap_err().kind(),
         io::ErrorKind::ConnectionRefused
     );
-    dialler.heal();
-    let (mut near, _far) = dialler.connected().await;
-    dialler.pass(1, 2, Passage::Refused);
+    dialer.heal();
+    let (mut near, _far) = dialer.connected().await;
+    dialer.pass(1, 2, Passage::Refused);
     assert_eq!(
         near.read_u8().await.unwrap_err().kind(),
         io::ErrorKind::ConnectionReset
@@ -257,28 +261,28 @@ async fn connecting_needs_both_directions() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cut_link_hides_the_end_of_a_connection() {
-    let mut dialler = dialler();
-    let (near, mut far) = dialler.connected().await;
-    dialler.pass(1, 2, Passage::Held);
+    let mut dialer = dialer();
+    let (near, mut far) = dialer.connected().await;
+    dialer.pass(1, 2, Passage::Held);
     drop(near);
     assert_eq!(read(&mut far).await, None);
-    dialler.heal();
+    dialer.heal();
     assert_eq!(read(&mut far).await.unwrap(), b"");
 }
 
 #[tokio::test(start_paused = true)]
 async fn syncs_are_delayed_while_the_rule_applies() {
-    let book = SharedFaultRules::new();
+    let faults = SharedFaultRules::new();
     let mut rules = FaultRules::default();
     rules.disk.fsync_millis = 60_000;
-    book.set(rules);
+    faults.set(rules);
     let began = Instant::now();
     let pause = |rules: &FaultRules| Duration::from_millis(rules.disk.fsync_millis);
     let healed = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        book.set(FaultRules::default());
+        faults.set(FaultRules::default());
     };
-    tokio::join!(book.pause(pause), healed);
+    tokio::join!(faults.pause(pause), healed);
     assert_eq!(began.elapsed().as_secs(), 1);
 }
 

@@ -109,9 +109,9 @@ impl fmt::Debug for Wait {
 
 impl Wait {
     /// Watches for changes from now on. Called before the rules are read, so that no change is missed.
-    pub(super) fn arm(&mut self, book: &SharedFaultRules) {
+    pub(super) fn arm(&mut self, faults: &SharedFaultRules) {
         if self.change.is_none() {
-            self.change = Some(Box::pin(book.next_change()));
+            self.change = Some(Box::pin(faults.next_change()));
         }
     }
 

@@ -297,7 +297,10 @@ fn with_faults(
             book.locate(member.id, member.peer.clone());
         }
         let book = book.clone();
-        FaultHooks { book, me: args.id }
+        FaultHooks {
+            faults: book,
+            me: args.id,
+        }
     });
     FaultyWorld::new(world, fault_hooks)
 }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use zonemq_bug_injection::{Limit, limit};
 use zonemq_wal::{GroupId, Wal, WalFailed};
 
-use super::{DiskTime, DiskTimes, Informed, ReportedTime};
+use super::{DiskTime, DiskTimes, LastReport, ReportedTime};
 use crate::codec;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
@@ -33,20 +33,20 @@ impl DiskTimes {
                 due.clear();
             }
             let is_outdated =
-                |told: Option<&Informed>| told.is_none_or(|told| told.is_outdated(entries));
+                |sent: Option<&LastReport>| sent.is_none_or(|sent| sent.is_outdated(entries));
             due.retain(|peer| is_outdated(informed.borrow().get(peer)));
             // Another process with the id of this node may have asked whether this one runs.
             due.retain(|peer| *peer != peers.me.node && !peers.me.security.was_removed(*peer));
-            let told = due.into_iter().map(|peer| self.inform(&peers, peer));
-            for told in join_all(told).await {
-                match told {
+            let sent = due.into_iter().map(|peer| self.inform(&peers, peer));
+            for sent in join_all(sent).await {
+                match sent {
                     Ok(Some(peer)) => {
-                        let told = Informed {
+                        let sent = LastReport {
                             entries,
                             at: Instant::now(),
                         };
                         informed.send_modify(|informed| {
-                            informed.insert(peer, told);
+                            informed.insert(peer, sent);
                         });
                     }
                     Ok(None) => {}
@@ -64,26 +64,26 @@ impl DiskTimes {
 
     /// Reports a new disk time to a peer. Returns the peer if it has confirmed the report.
     async fn inform(&self, peers: &Peers, peer: NodeId) -> Result<Option<NodeId>, WalFailed> {
-        let told = self.notes().told(peer);
+        let sent = self.notes().sent(peer);
         // First make sure that the peer has the previous one, which may be from an earlier process.
-        if told.confirmed < told.latest && !self.tell(peers, peer, told.latest).await {
+        if sent.confirmed < sent.latest && !self.send_time(peers, peer, sent.latest).await {
             return Ok(None);
         }
         let mut latest = 0;
         self.write(Vec::new(), |notes, now| {
             latest = notes.next(now);
             let is_member = |peer: &NodeId| !peers.me.security.was_removed(*peer);
-            notes.told.retain(|peer, _| is_member(peer));
+            notes.sent.retain(|peer, _| is_member(peer));
             notes.heard.retain(|peer, _| is_member(peer));
-            let confirmed = notes.told(peer).confirmed;
-            notes.told.insert(peer, ReportedTime { confirmed, latest });
+            let confirmed = notes.sent(peer).confirmed;
+            notes.sent.insert(peer, ReportedTime { confirmed, latest });
         })
         .await?;
-        let knows = self.tell(peers, peer, latest).await;
+        let knows = self.send_time(peers, peer, latest).await;
         Ok(knows.then_some(peer))
     }
 
-    async fn tell(&self, peers: &Peers, peer: NodeId, time: DiskTime) -> bool {
+    async fn send_time(&self, peers: &Peers, peer: NodeId, time: DiskTime) -> bool {
         // Older releases answer this request and ignore its content.
         let message = Bytes::from(codec::encode(&time));
         let call = peers.call(peer, Service::Acknowledged, GroupId::CLUSTER, message);
@@ -95,8 +95,8 @@ impl DiskTimes {
             "reported this node's disk time to a peer"
         );
         let mut notes = self.notes();
-        if knows && notes.told(peer).latest == time {
-            notes.told.insert(peer, ReportedTime::at(time));
+        if knows && notes.sent(peer).latest == time {
+            notes.sent.insert(peer, ReportedTime::at(time));
         }
         knows
     }
@@ -107,7 +107,7 @@ fn pause() -> Duration {
     Duration::from_secs(limit(Limit::SecondsBetweenDiskTimes, SECONDS_BETWEEN) as u64)
 }
 
-impl Informed {
+impl LastReport {
     fn is_outdated(&self, entries: u64) -> bool {
         self.entries != entries && self.at.elapsed() >= pause()
     }

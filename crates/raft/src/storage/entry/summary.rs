@@ -12,7 +12,7 @@ use super::{CommandHead, EntryError, decode_head, derived_identities};
 use crate::types::{LogEntry, NodeId, Payload};
 
 /// The most message ids in a summary. A batch may send thousands of messages.
-const TOLD_IDS: usize = 10;
+const MAX_LISTED_IDS: usize = 10;
 
 /// The summary of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -155,13 +155,13 @@ impl From<&EntrySummary> for EntryCommand {
 fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
     let (head, _) = decode_head(payload)?;
     // An entry can name hundreds of queues.
-    let mut places = BTreeMap::new();
+    let mut positions = BTreeMap::new();
     let mut commands: Vec<CommandSummary> = Vec::new();
     let mut ids: Vec<MessageId> = Vec::new();
-    for (request, told) in head.requests.iter().enumerate() {
-        let left = TOLD_IDS - ids.len();
+    for (request, listed) in head.requests.iter().enumerate() {
+        let left = MAX_LISTED_IDS - ids.len();
         let mut by: Option<&Requester> = None;
-        let (name, queue, messages) = match &told.command {
+        let (name, queue, messages) = match &listed.command {
             CommandHead::SendMessages { queue, messages } => {
                 let identities = messages.iter().map(|(identity, _)| identity.id);
                 ids.extend(identities.take(left));
@@ -183,7 +183,7 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
             }
             CommandHead::Deliver(delivery) => ("Deliver", None, delivery.items.len()),
             CommandHead::Other(command) | CommandHead::OtherFor(_, command) => {
-                if let CommandHead::OtherFor(requester, _) = &told.command {
+                if let CommandHead::OtherFor(requester, _) = &listed.command {
                     by = Some(requester);
                 }
                 let queue = command.queue().map(|queue| &queue.name);
@@ -192,9 +192,9 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
         };
         let messages = messages as u64;
         let requester = by.map(ToString::to_string);
-        let place = places.entry((name, queue, requester.clone()));
-        let place = *place.or_insert(commands.len());
-        match commands.get_mut(place) {
+        let position = positions.entry((name, queue, requester.clone()));
+        let position = *position.or_insert(commands.len());
+        match commands.get_mut(position) {
             Some(known) => {
                 known.count += 1;
                 known.messages += messages;
@@ -318,12 +318,12 @@ mod tests {
             panic!("a batch, not {:?}", seen.kind);
         };
         assert_eq!(stamp_millis, 5);
-        let told: Vec<_> = commands
+        let listed: Vec<_> = commands
             .iter()
             .map(|one| (one.name, one.queue.as_deref(), one.count, one.messages))
             .collect();
         assert_eq!(
-            told,
+            listed,
             [
                 ("SendMessages", Some("work"), 2, 3),
                 ("GetQueueUrl", Some("work"), 1, 0),
@@ -368,8 +368,8 @@ mod tests {
         let EntryKind::Batch { commands, .. } = super::batch(&payload).unwrap() else {
             panic!("a batch");
         };
-        let told = commands[0].requester.as_deref();
-        assert_eq!(told, Some("account 0, from 127.0.0.1"));
+        let listed = commands[0].requester.as_deref();
+        assert_eq!(listed, Some("account 0, from 127.0.0.1"));
     }
 
     #[test]
@@ -378,7 +378,7 @@ mod tests {
         let EntryKind::Batch { message_ids, .. } = seen.kind else {
             panic!("a batch, not {:?}", seen.kind);
         };
-        assert_eq!(message_ids.len(), TOLD_IDS);
+        assert_eq!(message_ids.len(), MAX_LISTED_IDS);
     }
 
     #[test]

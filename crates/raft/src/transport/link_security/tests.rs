@@ -120,8 +120,8 @@ async fn keys_can_be_introduced_and_rotated_node_by_node() {
         for pair in steps.windows(2) {
             for (from, to) in [(pair[0], pair[1]), (pair[1], pair[0])] {
                 let (from, to) = (node(1, from), node(2, to));
-                let came = dial(&from, &to).await;
-                assert!(came.is_ok(), "{came:?}");
+                let result = dial(&from, &to).await;
+                assert!(result.is_ok(), "{result:?}");
                 let modes = from.modes_for(2).unwrap().len();
                 assert!(old == 0 || modes == 1, "nobody is refused meanwhile");
             }

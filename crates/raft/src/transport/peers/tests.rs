@@ -14,8 +14,8 @@ use crate::transport::rpc_client::tests::{GROUP, ToTest, accept, next_frame};
 fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
     let (accepted, connections) = mpsc::unbounded_channel();
     let me = NodeIdentity::new("test", 1, &[LinkKey::None]).unwrap();
-    let told = watch::Sender::default();
-    let (identity, tells) = (me.clone(), told.clone());
+    let peer_report = watch::Sender::default();
+    let (identity, reports) = (me.clone(), peer_report.clone());
     let start_client = move |node, class, peer_addresses| {
         let network = ToTest {
             accepted: accepted.clone(),
@@ -26,7 +26,7 @@ fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
             node,
             class,
             peer_addresses,
-            tells.clone(),
+            reports.clone(),
         )
     };
     let peers = Peers {
@@ -34,7 +34,7 @@ fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
         known: Arc::default(),
         start_client: Arc::new(start_client),
         runs_at: Arc::new(|_| async { None }.boxed()),
-        told,
+        peer_report,
     };
     (peers, connections)
 }

@@ -191,10 +191,10 @@ async fn refused_calls_and_unexpected_replies_are_errors() {
     let refused = RpcError::Refused(2, "no".to_owned());
     let reset = FrameContent::Reset(Bytes::from_static(b"no"));
     let message = FrameContent::Message(Bytes::from_static(b"more to come"));
-    for (said, error) in [(reset, refused), (message, RpcError::OutOfTurn(2))] {
+    for (frame_content, error) in [(reset, refused), (message, RpcError::OutOfTurn(2))] {
         let (client, mut connections) = client();
         let (calling, mut peer, asked) = call(&client, &mut connections).await;
-        write_frame(&mut peer, asked.rpc_id, said).await;
+        write_frame(&mut peer, asked.rpc_id, frame_content).await;
         assert_eq!(calling.await.unwrap(), Err(error));
     }
 }

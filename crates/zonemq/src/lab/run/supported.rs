@@ -1,6 +1,6 @@
 //! Rejects scenarios that cannot run, before anything starts.
 
-use zonemq_scenario::{Kind, Places, Scenario, Store};
+use zonemq_scenario::{ClusterNames, Kind, Scenario, Store};
 
 use super::args::Engine;
 use crate::failure::Failure;
@@ -65,7 +65,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
 }
 
 /// Fails if a fault has no target in this cluster.
-pub(super) fn check_targets(scenario: &Scenario, places: &Places) -> Result<(), Failure> {
+pub(super) fn check_targets(scenario: &Scenario, places: &ClusterNames) -> Result<(), Failure> {
     let met = scenario.check_targets(places);
     met.map_err(|nobody| Failure::Usage(nobody.to_string()))
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use zonemq_scenario::{Member, Places, Size};
+use zonemq_scenario::{ClusterNames, Member, Size};
 
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
@@ -75,9 +75,9 @@ impl TestCluster {
     }
 
     /// The names of its nodes and zones.
-    pub(super) fn places(&self) -> Places {
+    pub(super) fn places(&self) -> ClusterNames {
         let nodes = self.cluster.nodes.iter();
-        Places {
+        ClusterNames {
             nodes: nodes.clone().map(|node| format!("n{}", node.id)).collect(),
             zones: nodes.map(|node| node.zone.clone()).collect(),
         }

@@ -5,24 +5,24 @@ use zonemq_bug_injection::{Limit, limit};
 
 /// Steps of upkeep in one batch, which take some ten milliseconds. The task that applies batches also answers
 /// heartbeats: if a queue dropped millions of expired messages at once, the node would seem to have failed.
-const STEPS_IN_A_BATCH: usize = 20_000;
+const STEPS_PER_BATCH: usize = 20_000;
 
 /// The steps that are left for one batch, across all its queues. The next batch continues.
 #[derive(Debug)]
-pub(crate) struct Upkeep {
+pub(crate) struct WorkBudget {
     steps_left: usize,
 }
 
-impl Upkeep {
-    pub(crate) fn of_a_batch() -> Upkeep {
-        Upkeep {
-            steps_left: limit(Limit::StepsOfUpkeep, STEPS_IN_A_BATCH),
+impl WorkBudget {
+    pub(crate) fn for_one_batch() -> WorkBudget {
+        WorkBudget {
+            steps_left: limit(Limit::MaintenanceSteps, STEPS_PER_BATCH),
         }
     }
 
     #[cfg(test)]
-    pub(crate) fn of(steps: usize) -> Upkeep {
-        Upkeep { steps_left: steps }
+    pub(crate) fn of(steps: usize) -> WorkBudget {
+        WorkBudget { steps_left: steps }
     }
 
     /// Takes a step, if any are left.

@@ -115,8 +115,8 @@ async fn a_rolled_back_node_and_a_stale_one_elect_no_leader() {
         assert!(elected.is_err(), "{elected:?}");
     }
     nodes.insert(3, start(3, &addresses, folder.path()).await);
-    let whole = nodes[&2].group.until_votes();
-    timeout(TIMEOUT, whole)
+    let complete = nodes[&2].group.until_votes();
+    timeout(TIMEOUT, complete)
         .await
         .expect("the log is complete again");
     assert_equal_state(&nodes).await;
@@ -160,8 +160,8 @@ async fn an_operator_decides_after_a_majority_was_rolled_back() {
     let messages = nodes[&1].group.read(zonemq_queue::state::State::messages);
     assert_eq!(messages, 10);
     for node in nodes.into_values() {
-        let whole = node.group.until_votes();
-        timeout(TIMEOUT, whole)
+        let complete = node.group.until_votes();
+        timeout(TIMEOUT, complete)
             .await
             .expect("the log is complete again");
         node.stop().await;

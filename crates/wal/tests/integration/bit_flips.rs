@@ -24,7 +24,7 @@ async fn written() -> (FakeWorld, Groups) {
 
 /// The effect of a flipped bit.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Seen {
+struct FlipEffect {
     harmless: usize,
     noticed: usize,
     entries_lost: usize,
@@ -37,7 +37,7 @@ async fn flip(
     at: usize,
     mask: u8,
     expected: &Groups,
-    seen: &mut Seen,
+    seen: &mut FlipEffect,
 ) {
     let disk = world.fake_disk().copy();
     disk.flip(path, at, mask);
@@ -51,7 +51,7 @@ async fn flip(
     let held = held.unwrap_or_else(|error| panic!("{what}: {error}"));
     for (group, log) in expected {
         let found = &held[group];
-        let told = recovered.groups[group].lost;
+        let reported = recovered.groups[group].lost;
         let is_prefix = found
             .entries
             .iter()
@@ -68,9 +68,9 @@ async fn flip(
             index: *index,
         });
         if found.entries.len() == log.entries.len() {
-            assert_eq!(told, None, "{what}");
+            assert_eq!(reported, None, "{what}");
         } else {
-            assert_eq!(told, last, "{what}");
+            assert_eq!(reported, last, "{what}");
             assert!(!recovered.damage.is_empty(), "{what}");
             seen.entries_lost += 1;
         }
@@ -104,7 +104,7 @@ fn every_flipped_bit_is_detected_or_harmless() {
         let (world, expected) = written().await;
         let segments = world.fake_disk().segments();
         assert!(segments.len() >= 3, "{segments:?}");
-        let mut seen = Seen::default();
+        let mut seen = FlipEffect::default();
         for path in &segments {
             for at in 0..world.fake_disk().durable_len(path) {
                 // All bits in an optimised build, a part of them otherwise.

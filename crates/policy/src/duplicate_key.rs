@@ -6,7 +6,7 @@ use std::fmt;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 
 /// The first key that occurs twice in an object.
-pub(crate) fn repeated_key(json: &str) -> Option<String> {
+pub(crate) fn duplicate_key_in(json: &str) -> Option<String> {
     let found: Result<Repeated, _> = serde_json::from_str(json);
     found.ok()?.0
 }
@@ -85,7 +85,7 @@ mod tests {
             (r#"{"a": 1, "\u0061": 2}"#, Some("a")),
             (r#"{"a": [{"b": {"c": "", "c": ""}}]}"#, Some("c")),
         ] {
-            assert_eq!(repeated_key(json).as_deref(), found, "{json}");
+            assert_eq!(duplicate_key_in(json).as_deref(), found, "{json}");
         }
     }
 }

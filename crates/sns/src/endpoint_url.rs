@@ -15,7 +15,7 @@ const fn default_port(scheme: Scheme) -> u16 {
 
 /// The parts of a URL that are needed to connect.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WebUrl {
+pub struct EndpointUrl {
     /// HTTP or HTTPS.
     pub scheme: Scheme,
     /// The host as written in the URL.
@@ -24,15 +24,15 @@ pub struct WebUrl {
     pub port: u16,
 }
 
-impl WebUrl {
+impl EndpointUrl {
     /// Parses a URL with the scheme `http` or `https`.
-    pub fn parse(url: &str) -> Option<WebUrl> {
+    pub fn parse(url: &str) -> Option<EndpointUrl> {
         let uri: Uri = url.parse().ok()?;
         let scheme = Scheme::of(url).filter(|_| url.len() <= URL_BYTES)?;
         let authority = uri.authority()?.as_str();
-        let place = authority.rsplit_once('@').map_or(authority, |(_, it)| it);
+        let host_and_port = authority.rsplit_once('@').map_or(authority, |(_, it)| it);
         let host = uri.host()?;
-        let port = match place.strip_prefix(host)? {
+        let port = match host_and_port.strip_prefix(host)? {
             "" => default_port(scheme),
             port => port
                 .strip_prefix(':')?
@@ -41,7 +41,7 @@ impl WebUrl {
                 .filter(|port| *port > 0)?,
         };
         let host = host.to_owned();
-        Some(WebUrl { scheme, host, port })
+        Some(EndpointUrl { scheme, host, port })
     }
 }
 
@@ -64,7 +64,7 @@ mod tests {
     #[test]
     fn urls_are_parsed_or_rejected() {
         let port = |url| {
-            let WebUrl { scheme, host, port } = WebUrl::parse(url)?;
+            let EndpointUrl { scheme, host, port } = EndpointUrl::parse(url)?;
             Some(format!("{} {host} {port}", scheme.as_str()))
         };
         for (url, expected) in [

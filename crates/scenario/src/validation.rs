@@ -53,7 +53,7 @@ pub enum Impossible {
 
 /// The names of a cluster's nodes and zones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Places {
+pub struct ClusterNames {
     /// `n1` and so on.
     pub nodes: BTreeSet<String>,
     /// `a` and so on.
@@ -62,16 +62,16 @@ pub struct Places {
 
 impl Size {
     /// What its nodes and zones are called.
-    pub fn places(self) -> Places {
+    pub fn places(self) -> ClusterNames {
         let count = u32::from(self.zones) * u32::from(self.nodes_per_zone);
-        Places {
+        ClusterNames {
             nodes: (1..=count).map(|node| format!("n{node}")).collect(),
             zones: ('a'..).take(self.zones.into()).map(String::from).collect(),
         }
     }
 }
 
-impl Places {
+impl ClusterNames {
     fn have(&self, links: &Links) -> bool {
         match links {
             Links::OneWay(from, to) | Links::BothWays(from, to) => {
@@ -109,7 +109,7 @@ impl Places {
 
 impl Scenario {
     /// Checks that the faults meet somebody in a cluster with these places.
-    pub fn check_targets(&self, places: &Places) -> Result<(), Impossible> {
+    pub fn check_targets(&self, places: &ClusterNames) -> Result<(), Impossible> {
         let places = self.with_newcomers(places);
         let strange = self.fault.iter().find(|fault| !places.have(&fault.target));
         strange.map_or(Ok(()), |fault| {
@@ -122,7 +122,7 @@ impl Scenario {
     }
 
     /// A new node gets the next number.
-    fn with_newcomers(&self, places: &Places) -> Places {
+    fn with_newcomers(&self, places: &ClusterNames) -> ClusterNames {
         let mut places = places.clone();
         let faults = self.fault.iter();
         for _ in faults.filter(|fault| matches!(fault.kind, Kind::NodeAdded | Kind::NodeReplaced)) {

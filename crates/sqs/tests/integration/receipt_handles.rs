@@ -69,7 +69,7 @@ fn unknown_handles_are_rejected() {
         let unknown = Ok(Outcome::Each(vec![Err(
             CommandError::ReceiptHandleIsInvalid,
         )]));
-        let refused = server.told("DeleteMessage", &delivery, unknown);
+        let refused = server.respond_with("DeleteMessage", &delivery, unknown);
         let refused = refused.expect_err("refused");
         assert_eq!(
             (refused.status, &*refused.code),
@@ -99,13 +99,13 @@ fn visibility_timeouts_and_their_sum_are_limited() {
                 "Value {seconds} for parameter VisibilityTimeout is invalid. Reason: Must be >= 0 \
                  and <= 43200, if provided."
             );
-            let told = (400, INVALID, text.as_str());
-            server.refuses("ChangeMessageVisibility", &change(seconds), told);
+            let expected = (400, INVALID, text.as_str());
+            server.refuses("ChangeMessageVisibility", &change(seconds), expected);
         }
         let text = "The request must contain the parameter VisibilityTimeout.";
         let unnamed = json!({"QueueUrl": queue, "ReceiptHandle": handle});
-        let told = (400, "MissingParameter", text);
-        server.refuses("ChangeMessageVisibility", &unnamed, told);
+        let expected = (400, "MissingParameter", text);
+        server.refuses("ChangeMessageVisibility", &unnamed, expected);
         server.ok("ChangeMessageVisibility", &change(43_199));
         server.after_seconds(10);
         let beyond = server.refused("ChangeMessageVisibility", &change(43_195));
@@ -130,8 +130,8 @@ fn changing_an_expired_visibility_timeout_succeeds() {
         server.ok("ChangeMessageVisibility", &input);
         let entry = json!({"Id": "a", "ReceiptHandle": handle, "VisibilityTimeout": 9});
         let batch = json!({"QueueUrl": queue, "Entries": [entry]});
-        let told = server.ok("ChangeMessageVisibilityBatch", &batch);
-        assert_eq!(told, json!({"Successful": [{"Id": "a"}]}));
+        let answer = server.ok("ChangeMessageVisibilityBatch", &batch);
+        assert_eq!(answer, json!({"Successful": [{"Id": "a"}]}));
         assert_eq!(server.bodies(&queue), ["m"]);
     });
 }

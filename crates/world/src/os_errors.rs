@@ -47,14 +47,14 @@ mod tests {
 
     #[test]
     fn a_full_quota_is_temporary_and_a_broken_disk_is_not() {
-        let said = |number: Errno| io::Error::from(number);
-        assert!(is_lack_of_space(&said(Errno::NOSPC)));
-        assert!(is_lack_of_space(&said(Errno::DQUOT)));
+        let error_of = |number: Errno| io::Error::from(number);
+        assert!(is_lack_of_space(&error_of(Errno::NOSPC)));
+        assert!(is_lack_of_space(&error_of(Errno::DQUOT)));
         assert!(is_lack_of_space(&io::ErrorKind::StorageFull.into()));
-        assert!(is_lack_of_files(&said(Errno::MFILE)));
-        assert!(has_no_folder_syncs(&said(Errno::INVAL)));
+        assert!(is_lack_of_files(&error_of(Errno::MFILE)));
+        assert!(has_no_folder_syncs(&error_of(Errno::INVAL)));
         for number in [Errno::IO, Errno::ROFS, Errno::NOENT] {
-            let error = said(number);
+            let error = error_of(number);
             let passes = is_lack_of_space(&error) || is_lack_of_files(&error);
             assert!(!passes && !has_no_folder_syncs(&error), "{error}");
         }

@@ -140,19 +140,19 @@ pub fn notification(
     links: &Links,
     signature: Option<&Signature>,
 ) -> Option<Request<Bytes>> {
-    let told = received.notification.as_ref()?;
+    let published = received.notification.as_ref()?;
     let content = &received.message.content;
     let body = match form {
-        DeliveryFormat::Envelope => envelope(told, content, links, signature).into(),
+        DeliveryFormat::Envelope => envelope(published, content, links, signature).into(),
         DeliveryFormat::Raw => content.body.clone(),
     };
     let headers = [
         ("x-amz-sns-message-type", "Notification".to_owned()),
-        ("x-amz-sns-message-id", told.id.to_string()),
-        ("x-amz-sns-topic-arn", arn_of_topic(&told.topic)),
+        ("x-amz-sns-message-id", published.id.to_string()),
+        ("x-amz-sns-topic-arn", arn_of_topic(&published.topic)),
         (
             "x-amz-sns-subscription-arn",
-            arn_of_subscription(&told.topic, subscription),
+            arn_of_subscription(&published.topic, subscription),
         ),
     ];
     let mut request = post(body, content_type, headers);

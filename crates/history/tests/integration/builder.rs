@@ -5,7 +5,7 @@ use zonemq_history::event::{
 };
 use zonemq_history::{History, Invariant, Summary, Verdict, judge};
 
-pub(crate) struct Talk {
+pub(crate) struct HistoryBuilder {
     events: Vec<Event>,
     now: u64,
     calls: u64,
@@ -33,16 +33,16 @@ pub(crate) fn message(body: &str) -> NewMessage {
     }
 }
 
-impl Talk {
-    pub(crate) fn with(queue: &str, settings: Settings) -> Talk {
-        let mut talk = Talk {
+impl HistoryBuilder {
+    pub(crate) fn with(queue: &str, settings: Settings) -> HistoryBuilder {
+        let mut builder = HistoryBuilder {
             events: Vec::new(),
             now: 0,
             calls: 0,
             handles: 0,
         };
-        talk.create(queue, settings);
-        talk
+        builder.create(queue, settings);
+        builder
     }
 
     pub(crate) fn create(&mut self, queue: &str, settings: Settings) {
@@ -176,7 +176,7 @@ impl Talk {
         self.deliver(queue, vec![delivery]);
     }
 
-    pub(crate) fn receive_dead(
+    pub(crate) fn receive_dead_letter(
         &mut self,
         queue: &str,
         source: &str,
@@ -256,7 +256,7 @@ impl Talk {
         self.call(Operation::Purge { queue }, Some(Outcome::Done));
     }
 
-    pub(crate) fn clocks_err(&mut self) {
+    pub(crate) fn inject_clock_fault(&mut self) {
         self.event(EventKind::ClocksErr);
     }
 
@@ -279,7 +279,7 @@ impl Talk {
         lines.expect("JSON").join("\n")
     }
 
-    pub(crate) fn history(&self) -> History {
+    pub(crate) fn build(&self) -> History {
         let mut history = History::default();
         for event in &self.events {
             history.push(event.clone()).expect("a history in order");
@@ -289,7 +289,7 @@ impl Talk {
 
     /// What a verdict on this history counts.
     pub(crate) fn summary(&self) -> Summary {
-        match judge(&self.history()) {
+        match judge(&self.build()) {
             Verdict::Pass(summary) | Verdict::Violated(summary, _) => summary,
             Verdict::Unknown(why) => panic!("{why}"),
         }
@@ -304,14 +304,14 @@ fn delete(queue: &str, handle: &str) -> Operation {
 }
 
 /// The promises that the judge finds broken.
-pub(crate) fn violated(talk: &Talk) -> Vec<Invariant> {
-    match judge(&talk.history()) {
+pub(crate) fn violated(builder: &HistoryBuilder) -> Vec<Invariant> {
+    match judge(&builder.build()) {
         Verdict::Pass(_) => Vec::new(),
         Verdict::Violated(_, violations) => violations.iter().map(|v| v.invariant).collect(),
         Verdict::Unknown(why) => panic!("{why}"),
     }
 }
 
-pub(crate) fn passes(talk: &Talk) {
-    assert_eq!(judge(&talk.history()), Verdict::Pass(talk.summary()));
+pub(crate) fn passes(builder: &HistoryBuilder) {
+    assert_eq!(judge(&builder.build()), Verdict::Pass(builder.summary()));
 }
