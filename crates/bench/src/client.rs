@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_is_taken_once() {
+    fn remaining_message_budget_is_never_exceeded() {
         let left = AtomicU64::new(15);
         assert_eq!(take(&left, 10), 10);
         assert_eq!(take(&left, 10), 5);
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn queues_are_filled_in_batches_that_a_request_can_hold() {
+    fn prefill_batches_stay_within_the_request_size_limit() {
         let of = |body_bytes| {
             fill_batch(&Options {
                 body_bytes,

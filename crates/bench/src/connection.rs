@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_connection_that_the_server_has_closed_is_told_at_once_and_opened_again() {
+    async fn idle_connection_closed_by_the_server_is_detected_at_once_and_reopened() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let mut connection = Connection {

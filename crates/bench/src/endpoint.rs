@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_endpoint_has_a_host_a_port_and_perhaps_a_path() {
+    fn endpoint_is_parsed_into_host_port_and_optional_path() {
         let shown = |text: &str| text.parse::<Endpoint>().map(|it| it.to_string());
         let same = "http://127.0.0.1:9324";
         assert_eq!(shown(same), Ok(same.to_owned()));
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_spoken_to_is_no_endpoint() {
+    fn invalid_endpoint_urls_are_rejected() {
         for text in [
             "ftp://127.0.0.1",
             "127.0.0.1:9324",

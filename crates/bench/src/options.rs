@@ -267,7 +267,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_sqs_would_refuse_is_refused_before_it_is_sent() {
+    fn options_beyond_the_limits_of_sqs_are_rejected_before_the_run() {
         assert_eq!(options().check(), Ok(()));
         let eleven = Options {
             batch: 11,
@@ -297,7 +297,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn every_queue_has_clients_for_both_halves_of_a_mixed_load() {
+    fn mixed_load_requires_a_sending_and_a_receiving_client_for_each_queue() {
         let of = |workload, clients, queues| {
             let options = Options {
                 workload,

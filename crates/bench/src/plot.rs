@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_has_a_line_over_time_and_one_by_percentile() {
+    fn plot_shows_throughput_over_time_and_latency_by_percentile() {
         let svg = svg(&results());
         let lines = points(&svg, "send");
         assert_eq!(lines.iter().map(Vec::len).collect::<Vec<_>>(), [4, 8]);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_in_which_nothing_was_answered_has_a_picture_too() {
+    fn run_without_responses_can_be_plotted() {
         let mut empty = results();
         (empty.send, empty.timeline.sent) = (None, Vec::new());
         empty.endpoints = vec!["http://<&\">".to_owned()];

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_and_memory_are_read_as_the_kernel_tells_them() {
+    fn cpu_time_and_memory_are_parsed_from_proc() {
         let stat = "7 (a ) name) S 1 7 7 0 -1 4194304 9 0 0 0 250 50 0 0 20 0 1 0 5 1 1";
         assert_eq!(ticks(stat), Some(300.0));
         assert_eq!(ticks("7 (x) S 1"), None);
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn nothing_is_told_of_processes_that_are_gone() {
+    fn exited_processes_report_no_resource_usage() {
         let this = std::process::id();
         assert!(cpu_seconds(&[this]).is_some());
         assert_eq!(cpu_seconds(&[this, u32::MAX]), None);

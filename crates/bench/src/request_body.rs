@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_has_the_length_that_was_asked_for_and_says_when_it_was_sent() {
+    fn body_has_the_configured_length_and_contains_its_send_time() {
         for body_bytes in [1, 11, 12, 13, 1024] {
             let options = Options {
                 body_bytes,
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_a_fifo_queue_go_through_all_groups_and_are_never_duplicates() {
+    fn fifo_messages_rotate_through_all_groups_with_unique_deduplication_ids() {
         let options = Options {
             kind: QueueKind::Fifo { groups: 2 },
             ..options()
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_received_alone_is_deleted_alone_and_a_batch_in_a_batch() {
+    fn single_receives_use_delete_message_and_batch_receives_use_delete_message_batch() {
         let message = |handle: &'static str| ReceivedMessage {
             receipt_handle: handle.into(),
             body: "".into(),

@@ -86,13 +86,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_without_messages_has_none() {
+    fn empty_receive_response_yields_no_messages() {
         assert_eq!(messages(b"{}").map(|them| them.len()), Some(0));
         assert_eq!(messages(b"<html>").map(|them| them.len()), None);
     }
 
     #[test]
-    fn messages_are_read_with_their_escapes() {
+    fn json_escapes_in_received_messages_are_handled() {
         let body = br#"{"Messages":[{"Body":"a\"b","ReceiptHandle":"h","MD5OfBody":"x"}]}"#;
         let messages = messages(body).expect("messages");
         assert_eq!(messages[0].body, "a\"b");
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn the_entries_that_were_carried_out_are_counted() {
+    fn successful_batch_entries_are_counted() {
         let body = br#"{"Successful":[{"Id":"0"},{"Id":"1"}],"Failed":[{"Id":"2"}]}"#;
         assert_eq!(successful(body), 2);
         assert_eq!(successful(b"{}"), 0);
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_has_a_code_and_a_text() {
+    fn error_response_is_parsed_into_code_and_message() {
         let body = br#"{"__type":"com.amazonaws.sqs#QueueDoesNotExist","message":"gone"}"#;
         let expected = Some(("QueueDoesNotExist".to_owned(), "gone".to_owned()));
         assert_eq!(error_code(body), expected);

@@ -271,7 +271,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn rates_are_messages_over_the_time_that_it_ran() {
+    fn rates_are_messages_divided_by_the_duration() {
         let results = results();
         assert_eq!(results.messages, 40);
         assert_eq!(results.messages_per_second.to_string(), "20");
@@ -285,7 +285,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn results_read_back_as_they_were_written() {
+    fn results_round_trip_through_json() {
         let results = results();
         let text = serde_json::to_string(&results).expect("JSON");
         assert_eq!(
@@ -295,7 +295,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn no_time_has_no_rate() {
+    fn rate_is_zero_for_a_zero_duration() {
         assert_eq!(quotient(5, 0.0).to_string(), "0");
     }
 }

@@ -183,7 +183,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[test]
-    fn tallies_of_threads_add_up() {
+    fn counters_of_threads_are_summed() {
         let mut first = Tally::new(SECOND);
         let mut second = Tally::new(SECOND);
         first.done(Operation::Send, 1, SECOND, SECOND / 2);
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timeline_and_the_kinds_of_errors_are_bounded() {
+    fn timeline_length_and_number_of_error_kinds_are_bounded() {
         let day = Duration::from_hours(24);
         let mut tally = Tally::new(interval_of(day));
         tally.done(Operation::Send, 1, SECOND, 3 * day);

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn passes_are_valid_for_one_purpose_until_they_expire() {
+    fn console_tokens_are_valid_for_one_purpose_until_they_expire() {
         let key = ClusterKey::new([1; 32]);
         let passes = Passes::new(&key, PassFor::Console);
         let pass = passes.issue(1_000);

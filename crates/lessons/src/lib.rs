@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn every_lesson_has_a_name_of_its_own() {
+    fn lesson_names_are_unique() {
         let mut names: Vec<&str> = COURSE.lessons.iter().map(|lesson| lesson.name).collect();
         names.sort_unstable();
         names.dedup();
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_has_a_headline_and_at_most_30_words_before_and_after_it_is_done() {
+    fn lesson_steps_have_a_title_and_texts_of_at_most_30_words() {
         for step in steps() {
             assert!((1..=12).contains(&words(step.title)), "{}", step.title);
             for text in [step.says, step.why] {
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn each_lesson_surprises_within_80_words() {
+    fn each_lesson_asks_its_first_question_within_80_words() {
         for lesson in COURSE.lessons {
             let first = &lesson.questions[0];
             let before = lesson.steps[..first.step - 1]
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn every_question_has_a_step_and_an_answer() {
+    fn every_lesson_question_refers_to_an_existing_step_and_answer() {
         for lesson in COURSE.lessons {
             for question in lesson.questions {
                 assert!((1..=lesson.steps.len()).contains(&question.step));
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sent_is_looked_at() {
+    fn every_step_that_sends_checks_the_acknowledgement() {
         for step in steps() {
             let looks = matches!(step.check, Check::Acknowledged | Check::NotAcknowledged);
             let sends = matches!(
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_broken_is_mended_before_the_end() {
+    fn every_lesson_heals_its_faults_before_it_ends() {
         for lesson in COURSE.lessons {
             let mut is_broken = false;
             for step in lesson.steps {
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn only_queues_of_the_lesson_are_used() {
+    fn lesson_steps_use_only_the_declared_queues() {
         for lesson in COURSE.lessons {
             for step in lesson.steps {
                 let used = match step.act {
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_reads_kinds_and_facts_of_queues() {
+    fn lessons_are_serialized_in_the_format_that_the_console_reads() {
         let json = serde_json::to_value(COURSE).unwrap();
         assert_eq!(json["least_nodes"], 3);
         let quorum = &json["lessons"][0];

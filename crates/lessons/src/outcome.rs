@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn the_node_that_missed_a_message_must_not_lead() {
+    fn election_check_fails_if_the_node_that_missed_a_message_becomes_leader() {
         let notes = Notes {
             former: 1,
             former_term: 2,
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_without_a_response_is_not_acknowledged() {
+    fn send_without_a_response_counts_as_not_acknowledged() {
         let mut client = ClientNotes::default();
         client.sent.push(Sent {
             queue: "letters".to_owned(),

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn ticks_are_round_and_few() {
+    fn axis_has_few_ticks_at_round_numbers() {
         let ticks = |value| labels(&Axis::linear([value])).join(" ");
         assert_eq!(ticks(72_000.0), "0 20k 40k 60k 80k");
         assert_eq!(ticks(1.0), "0 0.2 0.4 0.6 0.8 1");

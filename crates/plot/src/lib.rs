@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn names_stay_text() {
+    fn labels_are_escaped_in_the_svg() {
         let text = "<a href=\"x\">&";
         let svg = picture(text, text, [&[chart(text)][..]]);
         let document = roxmltree::Document::parse(&svg).expect("XML");
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_refers_to_nothing_outside_itself() {
+    fn svg_has_no_external_references() {
         let svg = picture("", "", [&[chart("sends")][..]]);
         let outside = svg.replace("http://www.w3.org/2000/svg", "");
         for reference in ["http", "href", "url(", "@import", "<script"] {

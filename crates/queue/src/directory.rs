@@ -112,13 +112,13 @@ mod tests {
     }
 
     #[test]
-    fn the_group_of_a_name_never_changes() {
+    fn mapping_from_queue_names_to_raft_groups_is_stable() {
         // Worked out by a second program.
         assert_eq!(["orders", "invoices", "a"].map(group_of), [2, 3, 10]);
     }
 
     #[test]
-    fn a_dead_letter_queue_with_a_usual_name_shares_the_group_of_its_source() {
+    fn dead_letter_queue_with_a_conventional_suffix_is_in_the_raft_group_of_its_source() {
         for number in 0..100 {
             let source = group_of(&format!("orders{number}"));
             for ending in [".fifo", "-dlq", "_DLQ", "-dlq.fifo"] {
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn numbered_names_are_spread_evenly() {
+    fn numbered_queue_names_are_spread_evenly_over_raft_groups() {
         let mut counts = [0; 13];
         for number in 0..12_000 {
             counts[group_of(&format!("tenant-{number}")) as usize] += 1;

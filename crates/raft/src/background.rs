@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn many_tasks_together_are_as_slow_as_one() {
+    async fn background_tasks_share_one_rate_limit() {
         let (pace, began) = (Pace::default(), Instant::now());
         let task = async |_| {
             for _ in 0..5 {

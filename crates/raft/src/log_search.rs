@@ -175,7 +175,7 @@ mod tests {
     use crate::types::LogId;
 
     #[test]
-    fn a_send_after_a_delivery_is_found_with_its_own_id_and_place() {
+    fn log_search_finds_a_send_that_shares_its_entry_with_a_cross_group_delivery() {
         let mut batch = batch();
         let mut delivery = batch.requests[0].clone();
         delivery.command = dead_letter_on_its_way().1;

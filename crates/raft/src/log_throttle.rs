@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn repeated_messages_are_logged_every_ten_minutes() {
+    async fn repeated_log_messages_are_throttled_to_one_in_ten_minutes() {
         let throttle = LogThrottle::default();
         let logged =
             |throttle: &LogThrottle| ["a", "b", "a"].map(|sentence| throttle.admits(sentence));

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_majority_counts_if_it_answered_recently() {
+    fn majority_is_reported_only_if_it_responded_recently() {
         assert!(hears_majority(3, Some(Duration::from_millis(1300))));
         assert!(!hears_majority(3, Some(Duration::from_millis(1500))));
         assert!(hears_majority(3, None), "elected just now");

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn events_are_kept_for_a_minute_and_their_effect_for_ever() {
+    fn recorded_events_expire_after_a_minute_but_the_resulting_state_is_kept() {
         let (recorder, clock) = recorder();
         recorder.record(EventKind::Role(Role::Leader, 7));
         clock.store(1_000_000, Ordering::Relaxed);

@@ -45,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_of_another_machine_is_known_to_half_a_round_trip() {
+    fn clock_offset_of_another_machine_is_accurate_to_half_a_round_trip() {
         for theirs in [5_000_000, 3] {
             let offset = ClockOffset::measured(1000, 1400, theirs);
             assert_eq!((offset.to_own(theirs), offset.error()), (1200, 200));

@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_found_at_both_ends_even_if_clocks_differ() {
+    fn sent_and_received_rpcs_are_paired_despite_clock_offsets() {
         // The second clock is a second ahead, and may be wrong by 20 µs.
         let offset = ClockOffset::measured(0, 40, 1_000_020);
         let content = EventKind::Content {
@@ -415,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn the_log_before_the_recording_is_known_from_the_log_after_it() {
+    fn log_state_at_the_start_of_a_recording_is_derived_from_later_events() {
         let at = |index| EntryCommand {
             index,
             term: 1,

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_the_same_however_an_editor_saves_it() {
+    fn utf_8_and_utf_16_files_are_decoded_to_the_same_text() {
         let text = "name = 'naïve ✓'\r\n";
         let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_refused_with_what_to_do() {
+    fn invalid_text_encoding_is_rejected_with_advice() {
         for bytes in [&b"na\xefve"[..], b"\xff\xfea", b"\xff\xfe\x00\xd8"] {
             let refused = decode_text(bytes).expect_err("no text").to_string();
             assert!(refused.contains("save it as UTF-8"), "{refused}");

@@ -108,7 +108,7 @@ mod tests {
     use crate::target::tests::five;
 
     #[test]
-    fn links_are_directions_between_nodes() {
+    fn link_targets_resolve_to_directed_pairs_of_nodes() {
         let links = |text: &str| -> Vec<(u64, u64)> {
             let links: Links = text.parse().expect("well formed");
             let links = links.resolve(&five(Some(2))).expect("there are such links");
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_what_was_read() {
+    fn link_targets_round_trip_through_text() {
         for text in [
             "leader",
             "leader-minority",

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_file_and_line() {
+    fn scenario_errors_name_the_file_and_the_line() {
         let message = refused("teaches = \"\"\n\n[workload]\nsenders = 2\nlane = []\n");
         assert!(
             message.starts_with("mine.toml, line 5: unknown field `lane`"),
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_neither_empty_nor_huge() {
+    fn empty_and_oversized_clusters_are_rejected() {
         for (zones, each) in [(0, 1), (1, 0), (27, 1), (4, 4), (255, 255)] {
             let message = refused(&format!(
                 "teaches = \"\"\n[cluster]\nzones = {zones}\nnodes_per_zone = {each}\n"
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_link_cannot_suffer_is_refused_in_a_sentence() {
+    fn node_fault_on_a_link_is_rejected_with_an_explanation() {
         let scenario = |kind| {
             format!("teaches = \"\"\n[[fault]]\nkind = \"{kind}\"\ntarget = \"n1->n2\"\nat = 1.0")
         };
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_that_mean_nothing_are_refused_with_those_that_do() {
+    fn out_of_range_numbers_are_rejected_with_the_valid_range() {
         let fault = |rest: &str| format!("[[fault]]\nkind = \"delay\"\ntarget = \"n1\"\n{rest}");
         for (text, problem) in [
             (
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn the_manual_has_the_amount_and_the_engines_of_each_kind_of_fault() {
+    fn manual_lists_the_amount_and_the_supported_runners_of_each_fault_kind() {
         let manual = include_str!("../../../docs/scenarios.md");
         for kind in Kind::ALL {
             let unit = kind.amount().map_or("|", |amount| amount.unit);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn every_bundled_scenario_can_be_read_and_teaches_something() {
+    fn every_bundled_scenario_parses_and_has_a_description() {
         for (name, text) in BUNDLED {
             let scenario = parse(name, text).unwrap_or_else(|error| panic!("{error}"));
             assert!(scenario.teaches.len() > 100, "{name} teaches nothing");
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_a_bundled_scenario_a_kind_of_fault_or_a_file() {
+    fn scenario_name_resolves_to_a_bundled_scenario_a_fault_kind_or_a_file() {
         let no_files = |_: &str| -> io::Result<String> { panic!("nothing is read") };
         assert!(load("smoke", no_files).is_ok());
         for kind in Kind::ALL {

@@ -275,7 +275,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_target_is_a_node_a_role_or_a_zone() {
+    fn fault_target_can_be_a_node_a_role_or_a_zone() {
         assert_eq!(nodes("n3"), [3]);
         assert_eq!(nodes("3"), [3]);
         assert_eq!(nodes("leader"), [2]);
@@ -296,7 +296,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn who_is_not_there_is_not_met() {
+    fn target_that_matches_no_node_is_an_error() {
         let unmet = |target: &str, members: &Members| {
             let target: Target = target.parse().expect("well formed");
             target.resolve(members).unwrap_err().to_string()
@@ -320,7 +320,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn roles_are_those_of_the_voters() {
+    fn role_targets_are_resolved_among_the_voters() {
         let mut members = five(Some(2));
         members.without_vote = vec![1, 5];
         let nodes = |target: Target| target.resolve(&members).expect("there are such nodes");
@@ -333,7 +333,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_minority_has_the_leader_only_where_it_is_said() {
+    fn minority_target_excludes_the_leader_and_leader_minority_includes_it() {
         for leader in 1..=5 {
             let members = five(Some(leader));
             let has_leader = |target: Target| {

@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_must_meet_somebody() {
+    fn fault_target_must_exist_in_the_cluster() {
         let three = Size::default().places();
         for target in ["n3", "n1-n3", "zone:c", "zone:?", "leader"] {
             let known = with_fault(target, 1).check_targets(&three);
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_begins_before_the_end() {
+    fn fault_must_start_before_the_end_of_the_run() {
         assert_eq!(with_fault("n1", 7).check_times(), Ok(()));
         let message = with_fault("n1", 8).check_times().unwrap_err().to_string();
         assert!(

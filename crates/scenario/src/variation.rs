@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn every_combination_of_values_is_a_scenario() {
+    fn sweep_generates_a_scenario_for_every_combination_of_values() {
         let all = varied(&["fault.0.amount=1, 2.5", "fault.0.target=leader,n1->n2"]).unwrap();
         let values: Vec<String> = all.iter().map(|it| it.values.join(" ")).collect();
         assert_eq!(values, ["1 leader", "1 n1->n2", "2.5 leader", "2.5 n1->n2"]);
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_need_not_be_in_the_file_and_its_values_can_be_lists() {
+    fn sweep_can_add_missing_keys_and_use_lists_as_values() {
         let all = varied(&[
             "cluster.zones=5",
             "workload.lanes=['fifo'],['fifo','delays']",
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_named_with_its_key() {
+    fn sweep_errors_name_the_key() {
         for (variations, problem) in [
             (&["fault.0.amount"][..], "such as fault.0.amount=1,5,20"),
             (&["fault.0.amount="], "such as fault.0.amount=1,5,20"),

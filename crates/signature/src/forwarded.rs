@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_combinations_is_limited() {
+    fn number_of_host_and_path_candidates_behind_a_proxy_is_limited() {
         let long = "a,".repeat(1_000);
         let headers = [
             ("host", "inner:9324"),
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn ipv6_addresses_keep_their_colons() {
+    fn ipv6_addresses_in_forwarded_hosts_are_parsed_correctly() {
         for (host, bare) in [
             ("[::1]", "[::1]"),
             ("[::1]:80", "[::1]"),
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn prefixes_cannot_change_the_account() {
+    fn forwarded_path_prefix_cannot_change_the_account() {
         let headers = [("host", "h"), ("x-forwarded-prefix", "/111111111111")];
         let paths = called_at("/orders", &headers, None);
         assert!(paths.iter().all(|(_, path)| path == "/orders"), "{paths:?}");

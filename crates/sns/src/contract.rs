@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_in_a_contract_is_refused_with_its_place_and_cause() {
+    fn invalid_topic_schema_is_rejected_with_location_and_cause() {
         for (text, expected) in [
             (
                 "{\"mode\": \"observe\",\n}",

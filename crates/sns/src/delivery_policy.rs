@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsensical_values_are_bounded() {
+    fn out_of_range_delivery_policy_values_are_clamped() {
         let wild = r#"{"healthyRetryPolicy":{"numRetries":4000000000,"numMaxDelayRetries":99999,
             "minDelayTarget":99999999,"maxDelayTarget":-1}}"#;
         let delays = delays(&DeliveryPolicy::of(None, Some(wild)));

@@ -111,7 +111,7 @@ mod tests {
 
     /// Test vectors from the npm package `aws-md5-of-message-attributes`.
     #[test]
-    fn attribute_sums_are_those_of_aws() {
+    fn md5_of_message_attributes_matches_aws() {
         let string = text("attribName1", "String", "attribValue 1");
         let number = text(
             "customNumberTypeAttrib",
@@ -133,12 +133,12 @@ mod tests {
     }
 
     #[test]
-    fn no_attributes_have_no_sum() {
+    fn empty_attributes_have_no_md5() {
         assert_eq!(of_attributes(&BTreeMap::new()), None);
     }
 
     #[test]
-    fn a_body_sum_is_the_md5_of_its_bytes() {
+    fn md5_of_a_body_is_computed_over_its_bytes() {
         assert_eq!(
             of_body(b"msg").to_string(),
             "6e2baaf3b97dbeef01c0043275f9a0e7"

@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn regions_cover_a_segment_and_both_copies_of_a_vote() {
+    fn segment_layout_covers_every_byte_and_both_copies_of_a_vote() {
         let header = SegmentHeader::with_salt(SegmentId(3), 7);
         let entry = Record::Entry {
             group: GroupId(1),

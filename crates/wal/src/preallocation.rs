@@ -265,7 +265,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn constant_work_does_not_prevent_removals() {
+    async fn continuous_background_work_does_not_starve_segment_removal() {
         let folder = tempfile::tempdir().unwrap();
         let world = RealWorld::new();
         let old = SegmentId(1);

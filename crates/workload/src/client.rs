@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn calls_follow_each_other_on_one_connection() {
+    async fn sequential_calls_reuse_one_connection() {
         let mut client = Client::new(RealWorld::new().network().clone(), vec![node()], 0, None);
         let nothing = json!({});
         for _ in 0..5_000 {

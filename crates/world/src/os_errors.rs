@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_quota_is_temporary_and_a_broken_disk_is_not() {
+    fn full_disk_errors_are_temporary_and_io_errors_are_not() {
         let error_of = |number: Errno| io::Error::from(number);
         assert!(is_lack_of_space(&error_of(Errno::NOSPC)));
         assert!(is_lack_of_space(&error_of(Errno::DQUOT)));

@@ -175,7 +175,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4000))]
 
     #[test]
-    fn matches_the_naive_matcher(policy in policy(), body in body()) {
+    fn filter_matching_agrees_with_a_naive_matcher(policy in policy(), body in body()) {
         let parsed = FilterPolicy::parse(&policy.to_string(), Scope::MessageBody);
         // Policies with too many keys or combinations are rejected.
         if let Ok(parsed) = parsed {

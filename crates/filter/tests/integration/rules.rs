@@ -14,7 +14,7 @@ fn body(text: &str) -> Message {
 }
 
 #[test]
-fn each_rule_matches_its_values() {
+fn each_filter_operator_matches_only_the_expected_values() {
     for (rule, through, held_back) in [
         (r#""text""#, &[r#""text""#][..], &[r#""Text""#, "1"][..]),
         (
@@ -97,7 +97,7 @@ fn each_rule_matches_its_values() {
 }
 
 #[test]
-fn all_keys_must_match_by_any_of_their_rules() {
+fn every_filter_key_must_match_at_least_one_of_its_rules() {
     let policy = r#"{"a":[1,2],"b":{"c":["x"]}}"#;
     assert!(matches(policy, &body(r#"{"a":2,"b":{"c":"x","d":0}}"#)));
     assert!(!matches(policy, &body(r#"{"a":2}"#)));
@@ -106,7 +106,7 @@ fn all_keys_must_match_by_any_of_their_rules() {
 }
 
 #[test]
-fn or_requires_one_of_its_objects() {
+fn or_operator_requires_one_matching_alternative() {
     let policy = r#"{"a":[1],"$or":[{"b":[2]},{"c":[3],"$or":[{"d":[4]},{"e":[5]}]}]}"#;
     assert!(matches(policy, &body(r#"{"a":1,"b":2}"#)));
     assert!(matches(policy, &body(r#"{"a":1,"c":3,"e":5}"#)));
@@ -118,7 +118,7 @@ fn or_requires_one_of_its_objects() {
 }
 
 #[test]
-fn a_dot_in_a_name_equals_a_level() {
+fn dot_in_a_filter_key_is_equivalent_to_nesting() {
     for policy in [r#"{"a":{"b":[1]}}"#, r#"{"a.b":[1]}"#] {
         for message in [r#"{"a":{"b":1}}"#, r#"{"a.b":1}"#] {
             assert!(matches(policy, &body(message)), "{policy} and {message}");
@@ -127,7 +127,7 @@ fn a_dot_in_a_name_equals_a_level() {
 }
 
 #[test]
-fn keys_below_a_list_must_match_in_one_element() {
+fn nested_keys_must_match_within_the_same_array_element() {
     let people = body(
         r#"{"people":[[{"first":"John","last":"Doe"}],[{"first":"Anna","last":"Smith"}]],"tags":["a","b"]}"#,
     );
@@ -146,7 +146,7 @@ fn keys_below_a_list_must_match_in_one_element() {
 }
 
 #[test]
-fn attributes_are_strings_numbers_and_lists() {
+fn filters_match_string_number_and_array_attributes() {
     let attributes = of_attributes([
         ("store", "String", "london"),
         ("price", "Number.float", "120.0"),
@@ -172,7 +172,7 @@ fn attributes_are_strings_numbers_and_lists() {
 }
 
 #[test]
-fn messages_without_attributes_only_match_by_legacy_rules() {
+fn messages_without_attributes_match_only_under_old_rules_versions() {
     let none = of_attributes([]);
     let binary = of_attributes([("picture", "Binary", "")]);
     for (policy, wants_none, wants_binary) in [
@@ -478,7 +478,7 @@ fn invalid_wildcards_and_nested_match_types_are_rejected() {
 }
 
 #[test]
-fn the_first_error_in_the_text_is_reported() {
+fn first_error_in_a_filter_policy_is_the_one_reported() {
     refusals(&[
         (
             r#"{"key":{"suffix":"v","prefix":"v"}}"#,

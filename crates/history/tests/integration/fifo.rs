@@ -6,7 +6,7 @@ use zonemq_history::event::Settings;
 use crate::builder::{HistoryBuilder, fifo, message, passes, violated};
 
 #[test]
-fn a_group_comes_in_order() {
+fn delivery_while_an_earlier_message_of_the_group_is_in_flight_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", fifo());
     for number in 1..=3 {
         builder.send_to_group("q", "g", &number.to_string(), number);
@@ -22,7 +22,7 @@ fn a_group_comes_in_order() {
 }
 
 #[test]
-fn a_group_goes_on_when_its_first_message_is_deleted() {
+fn group_may_continue_after_its_earlier_messages_are_deleted() {
     let mut builder = HistoryBuilder::with("q", fifo());
     for number in 1..=4 {
         builder.send_to_group("q", "g", &number.to_string(), number);
@@ -39,7 +39,7 @@ fn a_group_goes_on_when_its_first_message_is_deleted() {
 }
 
 #[test]
-fn one_answer_has_no_gap_and_no_turn() {
+fn gap_or_reordering_within_one_receive_is_a_violation() {
     for answer in [&[("1", 1), ("3", 3)][..], &[("2", 2), ("1", 1)]] {
         let mut builder = HistoryBuilder::with("q", fifo());
         for number in 1..=3 {
@@ -51,7 +51,7 @@ fn one_answer_has_no_gap_and_no_turn() {
 }
 
 #[test]
-fn what_comes_back_stands_behind_the_groups_that_waited() {
+fn redelivery_ahead_of_a_waiting_group_is_a_violation() {
     for (rules, is_served, expected) in [
         (3, false, &[Invariant::GroupTurns][..]),
         (3, true, &[]),
@@ -81,7 +81,7 @@ fn what_comes_back_stands_behind_the_groups_that_waited() {
 }
 
 #[test]
-fn only_a_published_message_in_a_cluster_with_queue_groups_may_take_its_turn_late() {
+fn group_fairness_is_relaxed_only_for_published_messages_with_queue_groups() {
     for (subscribed, has_queue_groups) in [(true, true), (true, false), (false, true)] {
         let mut builder = HistoryBuilder::with(
             "q",
@@ -111,7 +111,7 @@ fn only_a_published_message_in_a_cluster_with_queue_groups_may_take_its_turn_lat
 }
 
 #[test]
-fn a_group_whose_first_message_is_in_flight_is_passed_over() {
+fn receive_may_skip_a_group_whose_first_message_is_in_flight() {
     let mut builder = HistoryBuilder::with("q", fifo());
     builder.rules(3);
     builder.send_to_group("q", "fails", "bad", 1);
@@ -132,7 +132,7 @@ fn a_group_whose_first_message_is_in_flight_is_passed_over() {
 }
 
 #[test]
-fn sequence_numbers_grow() {
+fn sequence_numbers_must_increase() {
     let mut builder = HistoryBuilder::with("q", fifo());
     builder.send_to_group("q", "g", "a", 5);
     builder.send_to_group("q", "g", "b", 5);
@@ -140,7 +140,7 @@ fn sequence_numbers_grow() {
 }
 
 #[test]
-fn a_retry_is_told_the_number_of_its_first_try() {
+fn retried_send_may_return_the_sequence_number_of_the_first_attempt() {
     let mut builder = HistoryBuilder::with("q", fifo());
     let mut first = message("a");
     first.group = Some("g".to_owned());
@@ -156,7 +156,7 @@ fn a_retry_is_told_the_number_of_its_first_try() {
 }
 
 #[test]
-fn what_is_sent_again_when_its_id_is_forgotten_has_a_place_of_its_own() {
+fn resend_after_the_deduplication_window_is_ordered_as_a_new_message() {
     let mut builder = HistoryBuilder::with("q", fifo());
     let mut again = message("a");
     again.group = Some("g".to_owned());
@@ -175,7 +175,7 @@ fn what_is_sent_again_when_its_id_is_forgotten_has_a_place_of_its_own() {
 }
 
 #[test]
-fn one_deduplication_id_is_one_message_for_five_minutes() {
+fn deduplication_id_must_identify_one_message_for_five_minutes() {
     for (pause_millis, expected) in [(1_000, &[Invariant::Deduplication][..]), (301_000, &[][..])] {
         let mut builder = HistoryBuilder::with("q", fifo());
         for (body, id) in [("a", "one"), ("b", "two")] {
@@ -195,7 +195,7 @@ fn one_deduplication_id_is_one_message_for_five_minutes() {
 }
 
 #[test]
-fn a_send_that_is_tried_again_under_its_deduplication_id_is_one_message() {
+fn retry_with_the_same_deduplication_id_must_not_create_a_second_message() {
     for (delivered, pause_millis, expected) in [
         (&["id"][..], 1_000, &[][..]),
         (&["another"], 1_000, &[Invariant::Deduplication]),

@@ -15,7 +15,7 @@ const GROUPS: u64 = 100;
 const CALLS_A_SECOND: f64 = 100_000.0;
 
 #[test]
-fn a_long_history_is_judged_in_seconds() {
+fn long_history_is_checked_within_seconds() {
     let mut builder = HistoryBuilder::with("q", fifo());
     for number in 0..MESSAGES {
         let body = format!("m{number}");

@@ -6,7 +6,7 @@ use zonemq_history::{Invariant, Verdict, judge, read};
 use crate::builder::{HistoryBuilder, fifo, passes, standard, violated};
 
 #[test]
-fn a_message_that_is_sent_received_and_deleted_is_well() {
+fn send_receive_and_delete_is_a_valid_history() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     let handle = builder.receive("q", "m", "id", 1);
@@ -16,7 +16,7 @@ fn a_message_that_is_sent_received_and_deleted_is_well() {
 }
 
 #[test]
-fn an_acknowledged_message_that_never_comes_is_lost() {
+fn acknowledged_message_that_is_never_delivered_is_reported_as_lost() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     builder.drained("q");
@@ -24,7 +24,7 @@ fn an_acknowledged_message_that_never_comes_is_lost() {
 }
 
 #[test]
-fn a_message_that_came_and_was_not_deleted_must_come_again() {
+fn undeleted_message_that_is_never_redelivered_is_reported_as_lost() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     builder.receive("q", "m", "id", 1);
@@ -34,14 +34,14 @@ fn a_message_that_came_and_was_not_deleted_must_come_again() {
 }
 
 #[test]
-fn nobody_knows_without_a_drain() {
+fn verdict_is_unknown_if_no_queue_was_drained() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     assert!(matches!(judge(&builder.build()), Verdict::Unknown(_)));
 }
 
 #[test]
-fn a_send_of_which_nobody_knows_may_come_or_not() {
+fn send_with_unknown_outcome_may_or_may_not_be_delivered() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "seen", "id");
     builder.try_to_send("q", "unseen");
@@ -55,7 +55,7 @@ fn a_send_of_which_nobody_knows_may_come_or_not() {
 }
 
 #[test]
-fn a_delete_of_which_nobody_knows_may_have_been_done_or_not() {
+fn delete_with_unknown_outcome_allows_but_does_not_require_redelivery() {
     for is_redelivered in [false, true] {
         let mut builder = HistoryBuilder::with("q", standard());
         builder.send("q", "m", "id");
@@ -72,14 +72,14 @@ fn a_delete_of_which_nobody_knows_may_have_been_done_or_not() {
 }
 
 #[test]
-fn what_nobody_sent_is_a_phantom() {
+fn delivery_of_a_message_that_was_never_sent_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.receive("q", "m", "id", 1);
     assert_eq!(violated(&builder), [Invariant::NoPhantom]);
 }
 
 #[test]
-fn what_was_refused_is_a_phantom() {
+fn delivery_of_a_rejected_send_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.fail_to_send("q", "m");
     builder.receive("q", "m", "id", 1);
@@ -87,7 +87,7 @@ fn what_was_refused_is_a_phantom() {
 }
 
 #[test]
-fn a_message_keeps_the_id_that_its_sender_was_told() {
+fn delivery_with_another_id_than_the_sender_received_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     let handle = builder.receive("q", "m", "another", 1);
@@ -97,7 +97,7 @@ fn a_message_keeps_the_id_that_its_sender_was_told() {
 }
 
 #[test]
-fn a_hidden_message_comes_to_nobody_else() {
+fn redelivery_within_the_visibility_timeout_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     builder.receive("q", "m", "id", 1);
@@ -109,7 +109,7 @@ fn a_hidden_message_comes_to_nobody_else() {
 }
 
 #[test]
-fn a_message_comes_again_when_its_time_is_over_or_was_changed_or_advanced() {
+fn redelivery_is_valid_after_a_timeout_a_visibility_change_or_a_clock_advance() {
     for way in 0..3 {
         let mut builder = HistoryBuilder::with("q", standard());
         builder.send("q", "m", "id");
@@ -127,7 +127,7 @@ fn a_message_comes_again_when_its_time_is_over_or_was_changed_or_advanced() {
 }
 
 #[test]
-fn an_old_handle_may_show_a_message_that_is_hidden_for_somebody_else() {
+fn visibility_change_with_an_old_receipt_handle_may_cause_a_redelivery() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     let old = builder.receive("q", "m", "id", 1);
@@ -141,7 +141,7 @@ fn an_old_handle_may_show_a_message_that_is_hidden_for_somebody_else() {
 }
 
 #[test]
-fn clocks_that_err_excuse_what_is_only_about_time() {
+fn timing_guarantees_are_not_checked_after_a_clock_fault() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.inject_clock_fault();
     builder.send("q", "m", "id");
@@ -154,7 +154,7 @@ fn clocks_that_err_excuse_what_is_only_about_time() {
 }
 
 #[test]
-fn what_was_deleted_never_comes_again() {
+fn delivery_after_an_acknowledged_delete_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     let handle = builder.receive("q", "m", "id", 1);
@@ -166,7 +166,7 @@ fn what_was_deleted_never_comes_again() {
 }
 
 #[test]
-fn each_delivery_counts() {
+fn receive_count_must_increase_with_each_delivery() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     builder.receive("q", "m", "id", 1);
@@ -188,7 +188,7 @@ fn with_dead_letters() -> Settings {
 }
 
 #[test]
-fn a_message_dies_when_its_queue_says_so_and_not_before() {
+fn dead_letter_before_max_receive_count_is_a_violation() {
     for (count, expected) in [(2, &[Invariant::DeadLetters][..]), (3, &[][..])] {
         let mut builder = HistoryBuilder::with("q", with_dead_letters());
         builder.create("dead", standard());
@@ -204,7 +204,7 @@ fn a_message_dies_when_its_queue_says_so_and_not_before() {
 }
 
 #[test]
-fn a_message_dies_after_so_many_receives() {
+fn delivery_beyond_max_receive_count_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", with_dead_letters());
     builder.send("q", "m", "id");
     for count in 1..=3 {
@@ -215,7 +215,7 @@ fn a_message_dies_after_so_many_receives() {
 }
 
 #[test]
-fn a_queue_for_retries_counts_its_own_receives() {
+fn chained_dead_letter_queue_counts_only_its_own_receives() {
     for (rules, last_count, expected) in [
         (3, 5, &[][..]),
         (3, 4, &[Invariant::DeadLetters]),
@@ -254,7 +254,7 @@ fn a_queue_for_retries_counts_its_own_receives() {
 }
 
 #[test]
-fn a_message_is_in_one_queue_at_a_time() {
+fn message_in_two_queues_at_once_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", with_dead_letters());
     builder.create("dead", standard());
     builder.send("q", "m", "id");
@@ -269,7 +269,7 @@ fn a_message_is_in_one_queue_at_a_time() {
 }
 
 #[test]
-fn a_move_gives_one_new_id_and_not_two() {
+fn move_task_may_assign_only_one_new_message_id() {
     for (ids, expected) in [
         (&["id", "new"][..], &[][..]),
         (&["id", "new", "newer"], &[Invariant::OneQueue]),
@@ -289,7 +289,7 @@ fn a_move_gives_one_new_id_and_not_two() {
 }
 
 #[test]
-fn a_delayed_message_waits() {
+fn delivery_before_the_delay_has_ended_is_a_violation() {
     let settings = Settings {
         delay_millis: 10_000,
         ..standard()
@@ -306,7 +306,7 @@ fn a_delayed_message_waits() {
 }
 
 #[test]
-fn an_expired_message_is_gone() {
+fn delivery_after_the_retention_period_is_a_violation() {
     let settings = Settings {
         retention_millis: Some(60_000),
         ..standard()
@@ -320,7 +320,7 @@ fn an_expired_message_is_gone() {
 }
 
 #[test]
-fn a_purge_takes_all_that_is_there() {
+fn delivery_of_a_purged_message_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", standard());
     builder.send("q", "m", "id");
     builder.purge("q");
@@ -332,7 +332,7 @@ fn a_purge_takes_all_that_is_there() {
 }
 
 #[test]
-fn a_handle_is_of_one_delivery() {
+fn same_receipt_handle_for_two_deliveries_is_a_violation() {
     let mut builder = HistoryBuilder::with("q", standard());
     for body in ["a", "b"] {
         builder.send("q", body, body);
@@ -343,7 +343,7 @@ fn a_handle_is_of_one_delivery() {
 }
 
 #[test]
-fn an_old_handle_of_a_fifo_message_is_worth_nothing() {
+fn delete_with_an_old_receipt_handle_is_a_violation_only_in_fifo_queues() {
     for (settings, expected) in [(fifo(), &[Invariant::Handles][..]), (standard(), &[])] {
         let mut builder = HistoryBuilder::with("q", settings);
         builder.send("q", "m", "id");
@@ -357,7 +357,7 @@ fn an_old_handle_of_a_fifo_message_is_worth_nothing() {
 }
 
 #[test]
-fn a_history_survives_being_lines() {
+fn history_round_trips_through_json_lines() {
     let mut builder = HistoryBuilder::with("q", fifo());
     builder.send_to_group("q", "g", "a", 1);
     builder.try_to_send("q", "b");
@@ -370,7 +370,7 @@ fn a_history_survives_being_lines() {
 }
 
 #[test]
-fn lines_that_are_no_history_are_refused_by_their_number() {
+fn invalid_history_is_rejected_with_the_line_number() {
     for (lines, expected) in [
         ("\n{", "line 2 is not an event"),
         (

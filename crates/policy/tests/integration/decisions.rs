@@ -91,7 +91,7 @@ fn principals_are_everyone_an_account_or_a_user() {
 }
 
 #[test]
-fn not_principal_must_list_a_user_and_its_account() {
+fn not_principal_exempts_a_user_only_if_its_account_is_listed_too() {
     let root = Caller::Root { account: OTHER };
     let neighbour = Caller::User {
         account: OTHER,
@@ -339,7 +339,7 @@ fn dates_are_compared_across_forms() {
 }
 
 #[test]
-fn policies_of_users_name_resources_and_no_principals() {
+fn identity_policies_name_resources_but_no_principals() {
     let policy = |statement: &str| {
         let policy = format!(r#"{{"Version": "2012-10-17", "Statement": [{statement}]}}"#);
         Policy::read(Kind::Identity, &policy)
@@ -449,7 +449,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_is_a_panic(text in "\\PC{0,200}", value in "\\PC{0,40}") {
+    fn arbitrary_policy_text_never_panics(text in "\\PC{0,200}", value in "\\PC{0,40}") {
         let _ = Policy::parse(&text);
         let value = value.replace(['"', '\\'], "");
         for element in ["Principal", "Action", "Resource"] {

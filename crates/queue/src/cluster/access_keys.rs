@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_created_disabled_and_deleted() {
+    fn access_key_can_be_created_disabled_and_deleted() {
         let mut keys = AccessKeys::default();
         let mut ask = |command| keys.apply(&command, Millis(5));
         let id = || "a".to_owned();
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn the_policy_of_a_key_is_deleted_with_it() {
+    fn deleting_an_access_key_deletes_its_policy() {
         let mut keys = AccessKeys::default();
         let mut ask = |command| keys.apply(&command, Millis(5));
         let limited = AccessKeyCommand::CreateWithPolicy {
@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_wrapped_key_is_used_by_all() {
+    fn first_wrapped_encryption_key_wins_and_later_ones_are_ignored() {
         let mut keys = AccessKeys::default();
         for byte in [1, 2] {
             let wrapped_key = vec![byte];
@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_secret_of_a_name_is_kept() {
+    fn first_value_stored_for_a_cluster_secret_wins() {
         let mut keys = AccessKeys::default();
         for (name, byte, in_force) in [("a", 1, 1), ("a", 2, 1), ("b", 3, 3)] {
             let found = AccessKeyCommand::InitSecret {

@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn existing_policies_are_legacy_until_they_are_set_again() {
+    fn existing_policies_keep_their_old_semantics_until_they_are_set_again() {
         let (orders, mail, topic) = (queue("orders"), queue("mail"), topic());
         let mut state = State::default();
         for to in 2..=7 {

@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_join_after_the_first_members_are_recorded() {
+    fn nodes_can_join_only_after_the_initial_members_are_recorded() {
         assert_eq!(
             join(&mut Members::default(), 7),
             Err(MemberError::NotBootstrapped)
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_atomic_and_require_the_current_version() {
+    fn membership_changes_are_atomic_and_require_the_current_revision() {
         let mut members = bootstrapped();
         let before = members.clone();
         let swap = [(2, None), (4, Some(NodeRole::Voter))];

@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_data_of_later_releases_is_ignored() {
+    fn unknown_requester_fields_of_later_releases_are_ignored() {
         let by = Requester {
             account: "000000000000".to_owned(),
             principal: Some("AKID".to_owned()),

@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_increases_once_all_voters_support_the_next() {
+    fn rules_version_increases_once_all_voters_support_the_next() {
         let mut cluster = Cluster::default();
         assert_eq!(cluster.rules, RulesVersion(1));
         register(&mut cluster, 1, 2, 5);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_with_the_same_build_changes_nothing() {
+    fn restart_with_the_same_build_leaves_the_state_unchanged() {
         let mut cluster = Cluster::default();
         for (knows, at, since) in [(1, 5, 5), (1, 9, 5), (2, 9, 9)] {
             register(&mut cluster, 1, knows, at);

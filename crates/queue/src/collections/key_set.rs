@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn clones_share_all_unchanged_pages() {
+    fn clones_of_key_set_share_all_unchanged_pages() {
         let mut set = KeySet::default();
         for key in (0..1_000_000).step_by(64) {
             set.insert(MessageKey(key));

@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn clones_share_all_unchanged_pages() {
+    fn clones_of_paged_map_share_all_unchanged_pages() {
         let mut map = of((0..100_000).map(|key| (key, 0)));
         let snapshot = map.clone();
         map.insert(100_000, 0);

@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn clones_share_all_unchanged_pages() {
+    fn clones_of_deduplication_ids_share_all_unchanged_pages() {
         let mut memory = Deduplication::default();
         for name in 0..6400 {
             memory.remember(
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_separates_group_and_id() {
+    fn deduplication_digest_distinguishes_group_from_id() {
         let key = |group: Option<&str>, id: &str| AcceptedKey {
             group: group.map(str::to_owned),
             id: id.to_owned(),

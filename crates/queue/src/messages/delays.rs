@@ -106,7 +106,7 @@ mod tests {
     use crate::queues::attributes::QueueAttributes;
 
     #[test]
-    fn new_messages_do_not_overtake_expired_delays() {
+    fn new_messages_do_not_overtake_messages_whose_delay_has_ended() {
         let queue = QueueKey {
             account: "0".to_owned(),
             region: "r".to_owned(),

@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn the_header_format_is_stable() {
+    fn encrypted_body_header_format_is_stable() {
         for (digests, end) in all_digests() {
             let header = header(digests);
             let mut bytes = header.write(4);

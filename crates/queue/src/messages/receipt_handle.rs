@@ -95,7 +95,7 @@ mod tests {
     };
 
     #[test]
-    fn the_text_format_is_stable() {
+    fn receipt_handle_text_format_is_stable() {
         assert_eq!(
             HANDLE.to_string(),
             "AQAAAAAAAAABAAAAAAAAAgMAAAAEBQYHCAkKCwxw_tGw"

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_permission_is_a_statement_of_the_policy() {
+    fn add_permission_adds_a_statement_to_the_policy() {
         let policy: Value = serde_json::from_str(&add(None, "send").unwrap()).unwrap();
         let expected = json!({
             "Version": "2008-10-17",
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn other_parts_of_the_policy_are_kept() {
+    fn permission_changes_keep_the_rest_of_the_policy() {
         let own = r#"{"Statement":{"Sid":"mine","Effect":"Deny"},"Version":"2012-10-17"}"#;
         let both = add(Some(own), "send").unwrap();
         assert_eq!(

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn replies_are_kept_until_the_router_has_finished() {
+    fn replies_are_kept_for_retries_until_the_request_is_marked_finished() {
         let mut sessions = Sessions::default();
         for sequence in 1..=3 {
             execute(&mut sessions, 0, &request(1, sequence, 0));
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_that_overtake_each_other_keep_their_own_replies() {
+    fn reordered_requests_keep_their_own_replies() {
         let mut sessions = Sessions::default();
         let reply = |sequence| Ok(Outcome::Member(sequence));
         for sequence in [3, 1, 5, 2, 4] {

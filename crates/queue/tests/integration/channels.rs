@@ -286,7 +286,7 @@ proptest! {
     })]
 
     #[test]
-    fn clients_who_wait_for_the_channels_cannot_tell_many_groups_from_one(
+    fn many_raft_groups_behave_like_one_once_cross_group_deliveries_are_done(
         is_fifo: bool,
         steps in prop::collection::vec((step(), network()), 1..80),
     ) {
@@ -302,7 +302,7 @@ proptest! {
     }
 
     #[test]
-    fn every_message_arrives_once_and_in_order_however_far_the_channels_lag(
+    fn cross_group_messages_arrive_once_and_in_order_despite_any_lag(
         is_fifo: bool,
         steps in prop::collection::vec((step(), network()), 1..80),
     ) {
@@ -325,7 +325,7 @@ proptest! {
 }
 
 #[test]
-fn the_queues_of_these_tests_need_channels() {
+fn test_queues_are_in_different_raft_groups() {
     let cluster = Cluster::new(QUEUE_GROUPS, false);
     let group = |name| cluster.groups.directory.group_of_queue(&queue_key(name));
     let pairs = [
@@ -342,7 +342,7 @@ fn the_queues_of_these_tests_need_channels() {
 }
 
 #[test]
-fn a_group_that_continues_from_an_earlier_state_delivers_its_new_messages_and_no_old_one_again() {
+fn rolled_back_group_delivers_new_messages_without_repeating_old_ones() {
     let mut many = Cluster::new(QUEUE_GROUPS, false);
     let sender = many.groups.directory.group_of_topic(&topic_key("news"));
     many.publish("kept".into(), 0).unwrap();
@@ -367,7 +367,7 @@ fn a_group_that_continues_from_an_earlier_state_delivers_its_new_messages_and_no
 }
 
 #[test]
-fn a_full_channel_refuses_a_publish_as_a_whole_until_it_has_room_again() {
+fn publish_is_rejected_atomically_while_a_cross_group_channel_is_full() {
     let mut many = Cluster::new(QUEUE_GROUPS, false);
     let body = Bytes::from(vec![b'x'; 256 << 10]);
     for _ in 0..256 {
@@ -386,7 +386,7 @@ fn a_full_channel_refuses_a_publish_as_a_whole_until_it_has_room_again() {
 }
 
 #[test]
-fn dead_letters_stay_and_move_tasks_pause_while_their_channel_is_full() {
+fn dead_letter_moves_and_move_tasks_pause_while_a_cross_group_channel_is_full() {
     let mut many = Cluster::new(QUEUE_GROUPS, false);
     for _ in 0..300 {
         many.publish(vec![b'x'; 256 << 10].into(), 0).unwrap();
@@ -415,7 +415,7 @@ fn dead_letters_stay_and_move_tasks_pause_while_their_channel_is_full() {
 }
 
 #[test]
-fn a_group_raises_its_rules_to_those_of_a_delivery() {
+fn receiving_group_adopts_the_newer_rules_version_of_a_delivery() {
     let mut many = Cluster::new(QUEUE_GROUPS, false);
     many.publish("new".into(), 0).unwrap();
     let delivery = many.waiting().pop().unwrap();

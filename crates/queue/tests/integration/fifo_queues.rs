@@ -403,7 +403,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn a_fifo_queue_answers_as_the_model_does(
+    fn fifo_queue_agrees_with_a_reference_model(
         rules in prop_oneof![3 => Just(RulesVersion::NEWEST), 1 => Just(BEFORE_NEW_DELAYS)],
         steps in prop::collection::vec(step(), 1..100),
     ) {

@@ -56,7 +56,7 @@ impl Cluster {
 }
 
 #[test]
-fn names_in_use_stay_in_the_clusters_own_group_and_it_refuses_all_others() {
+fn enabling_queue_groups_keeps_existing_names_in_group_0_and_rejects_new_ones_there() {
     let mut cluster = Cluster::new();
     for name in ["orders", "deleted"] {
         cluster.create(name).unwrap();
@@ -91,7 +91,7 @@ fn names_in_use_stay_in_the_clusters_own_group_and_it_refuses_all_others() {
 }
 
 #[test]
-fn the_own_group_of_a_new_cluster_holds_no_queues_and_is_not_new_any_more() {
+fn new_cluster_with_queue_groups_stores_no_queues_in_group_0() {
     let mut cluster = Cluster::new();
     cluster.begin_directory();
     assert!(cluster.0.state.is_new(), "there is no placement");
@@ -102,7 +102,7 @@ fn the_own_group_of_a_new_cluster_holds_no_queues_and_is_not_new_any_more() {
 }
 
 #[test]
-fn voters_stay_while_groups_are_founded_and_the_number_of_groups_for_ever() {
+fn voters_are_fixed_during_bootstrap_and_the_number_of_groups_never_changes() {
     let mut cluster = Cluster::new();
     let invalid = Err(MemberError::InvalidPlacement.into());
     for placement in [vec![], vec![vec![1]; 65], vec![vec![]], vec![vec![4]]] {

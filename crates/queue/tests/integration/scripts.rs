@@ -29,7 +29,7 @@ use crate::script_arguments::{
 };
 
 #[test]
-fn queues_behave_as_the_scripts_say() {
+fn scripted_commands_produce_the_recorded_output() {
     walk("tests/rules", |file| {
         let mut script = Script::new();
         file.run(|step| Ok::<_, Infallible>(script.step(step)));

@@ -319,7 +319,7 @@ fn message(body: u64, delay: Option<u32>) -> NewMessage {
 
 proptest! {
     #[test]
-    fn a_queue_answers_as_the_model_does(steps in prop::collection::vec(step(), 1..80)) {
+    fn standard_queue_agrees_with_a_reference_model(steps in prop::collection::vec(step(), 1..80)) {
         let mut fixture = Fixture::new();
         for step in &steps {
             fixture.take(step);

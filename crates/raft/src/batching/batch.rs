@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn sends_to_a_long_queue_are_postponed_once() {
+    fn sends_to_a_long_queue_yield_to_deletes_for_one_entry() {
         let long = |_: &QueueKey| LONG_QUEUE_MESSAGES;
         let mut next = PendingBatch::default();
         for request in [send(1, 9), delete(2), send(3, 9), delete(4)] {
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_small_entry_waits_for_1_5_times_the_requests_in_flight() {
+    async fn small_entry_is_proposed_once_it_has_1_5_times_the_requests_in_flight() {
         let small = |requests| batch(requests, 1);
         assert!(in_flight(&[]).has_room_for(&small(1)));
         assert!(!in_flight(&[]).has_room_for(&small(0)));
@@ -335,14 +335,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn entries_that_end_with_their_runtime_are_not_done() {
+    async fn aborted_proposals_are_not_reported_as_completed() {
         let mut in_flight = in_flight(&[batch(1, 1)]);
         in_flight.entries.abort_all();
         assert_eq!(in_flight.completed().await, None);
     }
 
     #[tokio::test]
-    async fn full_entries_follow_each_other_up_to_four() {
+    async fn at_most_four_full_entries_are_in_flight() {
         let full = || batch(1, *FULL_BYTES.start());
         for others in 0..4 {
             let others: Vec<PendingBatch> = (0..others).map(|_| batch(100, 100)).collect();

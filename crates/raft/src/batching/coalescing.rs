@@ -54,14 +54,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn coalescing_ends_after_a_few_polls_without_news() {
+    async fn coalescing_ends_after_a_few_polls_without_new_requests() {
         assert_eq!(count_polls(&[]).await, 4);
         let some = [Added::Nothing, Added::Nothing, Added::Nothing, Added::Some];
         assert_eq!(count_polls(&some).await, 8);
     }
 
     #[tokio::test]
-    async fn coalescing_ends_when_there_is_no_room_or_no_end() {
+    async fn coalescing_ends_when_the_batch_is_full_or_after_50_polls() {
         assert_eq!(count_polls(&[Added::Some, Added::Full]).await, 2);
         assert_eq!(count_polls(&[Added::Some; 1000]).await, 50);
     }

@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_two_nodes_needs_all_entries_of_the_other() {
+    fn empty_node_of_a_two_node_cluster_waits_for_a_peer_with_a_complete_log() {
         let log = |held| [(1, Some(held))];
         assert_eq!(
             next_of_bootstrap_node(log(DataStatus::CompleteLog(Some(entry())))),

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn note_encoding_is_stable_and_format_1_can_be_read() {
+    fn replica_status_record_encoding_is_stable_and_format_1_can_be_read() {
         let entry = LogId::new_term_index(3, 7);
         for (note, bytes) in [
             (Note::Complete, &[0][..]),

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn the_median_of_the_wall_clocks_counts() {
+    fn initial_queue_time_is_the_median_of_the_wall_clocks() {
         for (samples, time) in [
             (&[500, 100, 101][..], 101),
             (&[0, 100, 101], 101),
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_known_queue_time_outweighs_all_wall_clocks() {
+    fn queue_time_of_a_peer_takes_precedence_over_wall_clocks() {
         let mut samples = walls(&[500, 501, 502]);
         assert_eq!(known(&samples), None);
         samples[1].reply.queues = Some(Millis(100));

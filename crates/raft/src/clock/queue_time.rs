@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_wall_clock_for_a_minute_gains_less_than_100_ms() {
+    fn wall_clock_that_is_wrong_for_a_minute_shifts_queue_time_by_less_than_100_ms() {
         let mut leader = settled_at(seconds(1));
         for second in 2..=61 {
             leader.stamp(seconds(second), EPOCH + seconds(second) + 5 * DAY);
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn the_queue_time_is_slewed_by_one_thousandth() {
+    fn queue_time_converges_to_the_wall_clock_by_1_ms_per_second() {
         let mut leader = settled_at(Duration::ZERO);
         let wall = |elapsed| EPOCH + elapsed + seconds(1);
         for tenth in 1..=9_999 {
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn stamps_never_go_back() {
+    fn entry_timestamps_never_decrease() {
         let mut leader = settled_at(Duration::ZERO);
         let mut latest = leader.latest;
         for nanos in (0..100_000).step_by(7) {
@@ -383,14 +383,14 @@ mod tests {
     }
 
     #[test]
-    fn long_pauses_do_not_allow_more_slewing() {
+    fn clock_correction_does_not_accumulate_during_long_pauses() {
         let mut leader = settled_at(Duration::ZERO);
         let stamp = leader.stamp(DAY, EPOCH + 6 * DAY);
         assert_eq!(stamp, EPOCH + DAY + MAX_PULL / SLEW);
     }
 
     #[test]
-    fn followers_continue_from_the_entry_with_the_least_delay() {
+    fn followers_estimate_queue_time_from_the_least_delayed_entry() {
         let mut follower = settled_at(Duration::ZERO);
         for (stamped, applied) in [(1_000, 1_100), (2_000, 2_003), (3_000, 3_090)] {
             let stamp = EPOCH + Duration::from_millis(stamped);
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn followers_know_the_time_after_an_hour_without_entries() {
+    fn followers_keep_the_queue_time_after_an_hour_without_entries() {
         let mut follower = settled_at(Duration::ZERO);
         let back = seconds(3_600);
         for second in 1..3_600 {
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_leader_is_never_ahead_of_the_previous_one() {
+    fn queue_time_of_a_new_leader_is_never_ahead_of_the_previous_leader() {
         let [mut one, mut two, mut three] = [settled_at(Duration::ZERO); 3];
         // The second node applies late, so it is behind when it becomes the leader.
         two.learn(1, EPOCH + seconds(1), || Duration::from_millis(1_700));
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_of_a_peer_that_missed_a_leader_is_not_ahead() {
+    fn queue_time_from_a_peer_that_missed_a_leader_is_not_ahead_of_that_leader() {
         let [mut two, three] = [settled_at(Duration::ZERO); 2];
         // The second node applies late, so it is behind when it becomes the leader. The third node never hears it.
         two.learn(1, EPOCH + seconds(1), || Duration::from_millis(1_700));
@@ -460,7 +460,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_learns_of_a_leader_late_is_not_ahead_of_it() {
+    fn queue_time_of_a_node_that_learns_of_a_leader_late_is_not_ahead_of_it() {
         let mut leader = settled_at(Duration::ZERO);
         leader.learn(1, EPOCH + seconds(1), || seconds(3));
         leader.term = 2;
@@ -482,7 +482,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_continues_from_a_log_that_is_ahead() {
+    fn queue_time_continues_from_log_timestamps_that_are_ahead_of_the_wall_clock() {
         let mut estimate = Estimate::default();
         let ahead = EPOCH + 5 * DAY;
         estimate.learn(7, ahead, || seconds(1));

@@ -131,7 +131,7 @@ fn log_entry_encoding_is_stable() {
 }
 
 #[test]
-fn batches_without_identities_can_be_read() {
+fn batches_of_the_old_format_without_message_ids_can_be_read() {
     let written: [&[u8]; 3] = [
         &[1, 20, 0, 0, 0],
         &[
@@ -159,7 +159,7 @@ fn batches_without_identities_can_be_read() {
 }
 
 #[test]
-fn log_entries_round_trip_with_heads_of_any_length() {
+fn log_entries_round_trip_with_headers_of_any_length() {
     let send = batch().requests.remove(0);
     for tag_bytes in [0, 1, 10_000] {
         let tags = BTreeMap::from([("k".to_owned(), "v".repeat(tag_bytes))]);
@@ -323,7 +323,7 @@ fn one_of_each_command() -> Vec<Command> {
 }
 
 #[test]
-fn command_numbers_are_stable() {
+fn command_variant_numbers_are_stable() {
     let mut commands = one_of_each_command();
     let build = Build {
         release: "0.1.0".to_owned(),
@@ -343,7 +343,7 @@ fn command_numbers_are_stable() {
 }
 
 #[test]
-fn refusal_numbers_are_stable() {
+fn error_variant_numbers_are_stable() {
     let refusals = [
         CommandError::QueueDoesNotExist,
         CommandError::QueueNameExists {

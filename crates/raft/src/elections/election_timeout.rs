@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn each_voter_has_its_own_delay() {
+    fn each_voter_has_a_different_election_delay() {
         let turns = [1, 2, 4, 5].map(|me| {
             let others: Vec<NodeId> = (1..=5).filter(|node| *node != me).collect();
             others_turns(me, Some(3), &others)

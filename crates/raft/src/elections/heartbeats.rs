@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn entries_stall_even_if_small_ones_are_committed() {
+    async fn stalled_replication_is_detected_even_if_small_entries_are_committed() {
         let second = Duration::from_secs(1);
         assert!(longest_wait(10, 3 * second, 2, 200).await > STALL_LIMIT);
         // On a disk that takes a second for each write, the entries catch up.

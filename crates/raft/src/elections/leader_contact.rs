@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn time_without_a_timer_does_not_count_as_delay() {
+    async fn time_spent_as_leader_does_not_extend_the_election_timeout() {
         let (sender, silence) = silence();
         // The node leads for a minute, and then follows a leader that falls silent.
         advance(Duration::from_mins(1)).await;
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_announced_pause_is_no_silence() {
+    async fn announced_heartbeat_pause_extends_the_election_timeout_once() {
         let (sender, silence) = silence();
         sender.send_modify(LeaderContact::expect_pause);
         let waited = lasts_after_a_sign(&sender, &silence).await;
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_late_timer_extends_the_timeout_for_seconds_only() {
+    async fn one_late_timer_extends_the_election_timeout_only_for_seconds() {
         let (sender, silence) = silence();
         let (_, silence) = waits_on_after(MAX_EXTRA_TIMEOUT, silence).await;
         assert!(lasts_after_a_sign(&sender, &silence).await > 2 * ELECTION_TIMEOUT);
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_lets_others_run_until_it_hears_a_leader() {
+    fn deferred_candidacy_is_reset_when_a_leader_is_heard() {
         let mut contact = LeaderContact::at_start(false);
         contact.defer(Duration::from_secs(5));
         assert!(contact.deferred_until.is_some());

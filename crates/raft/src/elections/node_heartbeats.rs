@@ -133,8 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn each_peer_gets_one_heartbeat_for_the_busy_groups_that_it_follows_until_they_send_their_own()
-    {
+    fn heartbeats_of_busy_groups_are_combined_into_one_for_each_peer() {
         let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
         let at = |beat| started + HEARTBEAT_INTERVAL * beat;
         let vote = Vote::new_committed(7, 1);

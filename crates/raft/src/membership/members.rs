@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_have_the_role_of_their_vote() {
+    fn joint_configuration_reports_voters_learners_and_incoming_and_outgoing_nodes() {
         let members = GroupMembers {
             voters: vec![BTreeSet::from([1, 2]), BTreeSet::from([1, 3])],
             learners: BTreeSet::from([4]),

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn acknowledgements_of_a_peer_outlast_the_loss_of_its_log() {
+    fn acknowledged_index_of_a_peer_never_decreases() {
         let acknowledged = Acknowledged::default();
         let entry = |index| LogId::new_term_index(1, index);
         assert_eq!(acknowledged.of(2).last, None);

@@ -252,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_that_differs_from_the_majority_is_wrong() {
+    fn replica_whose_state_hash_differs_from_the_majority_is_identified() {
         assert_eq!(judge(1, &[], 3), Verdict::Agreed);
         assert_eq!(judge(1, &[1], 3), Verdict::Agreed);
         assert_eq!(judge(1, &[1, 2], 3), Verdict::OthersDiffer);

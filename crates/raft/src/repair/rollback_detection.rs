@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn encoding_of_notes_is_stable_and_new_fields_are_skipped() {
+    fn rollback_record_encoding_is_stable_and_unknown_fields_are_skipped() {
         let bytes = [3, 1, 2, 5, 9, 1, 4, 7];
         assert_eq!(codec::encode(&notes()), bytes);
         let longer = [&bytes[..], &[1, 2, 3]].concat();
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_forgot_a_reported_time_was_rolled_back() {
+    fn disk_rollback_is_detected_if_a_peer_knows_a_timestamp_that_the_disk_lacks() {
         for known in [None, Some(4), Some(5), Some(9)] {
             assert!(!is_older_when_shown(known), "{known:?}");
         }
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_rollback_is_detected_until_each_group_has_noted_what_it_has_lost() {
+    async fn disk_rollback_is_reported_after_restarts_until_every_group_has_recorded_it() {
         let (world, folder) = (RealWorld::new(), tempfile::tempdir().unwrap());
         let groups = [GroupId(0), GroupId(1)];
         let start = async || {
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unconfirmed_disk_time_is_not_a_rollback() {
+    fn unconfirmed_disk_timestamp_does_not_indicate_a_rollback() {
         let times = DiskTimes::default();
         *times.notes() = notes();
         times.compare(PEER, Some(9));
@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn disk_times_increase_even_if_the_clock_jumps_back() {
+    fn disk_timestamps_increase_even_if_the_clock_jumps_back() {
         assert_eq!(notes().next(100), 100);
         assert_eq!(notes().next(1), 10);
     }

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_appends_after_purged_entries_are_dead_ends() {
+    fn empty_append_entries_before_the_purged_index_are_recognized_as_unusable() {
         let after = |index| AppendRequest {
             prev_log_id: Some(LogId::new_term_index(1, index)),
             ..append(&[], 9)

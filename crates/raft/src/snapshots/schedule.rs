@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn deleted_bodies_cause_rounds_if_the_log_is_calm_and_they_outweigh_the_snapshots() {
+    fn deleted_bodies_trigger_snapshots_if_few_writes_arrive_and_enough_space_is_freed() {
         assert_eq!(rounds_after(LOG, (0, 0), 0), 3);
         assert_eq!(rounds_after(LOG - 1, (0, 0), 0), 0);
         assert_eq!(rounds_after(20 * LOG, (1_000, 19 * LOG), 1_000), 3);

@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_segment_is_sparse_by_the_live_data_of_all_groups() {
+    fn segment_is_compacted_by_the_live_data_of_all_groups() {
         let is_sparse_with = |live_bytes_of_others| {
             let segment = SealedSegment {
                 id: SegmentId(1),
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_never_split() {
+    fn compaction_never_splits_an_entry() {
         let locations = [
             location(1, 0),
             location(1, 10),

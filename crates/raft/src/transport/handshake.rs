@@ -305,14 +305,14 @@ mod tests {
     ];
 
     #[test]
-    fn greeting_encoding_is_stable() {
+    fn handshake_encoding_is_stable() {
         let greeting = Greeting::new("blue", 1, 2);
         assert_eq!(greeting.encode(), GOLDEN.concat());
         assert_eq!(Greeting::decode(&GOLDEN.concat()), Ok(greeting));
     }
 
     #[test]
-    fn removed_nodes_are_told_in_an_optional_field() {
+    fn handshake_reports_the_removal_of_a_node_in_an_optional_field() {
         let greeting = Greeting {
             status: MemberStatus::Removed,
             ..Greeting::new("blue", 1, 2)
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn greetings_announce_the_address_in_an_optional_field() {
+    fn handshake_announces_the_address_in_an_optional_field() {
         let greeting = Greeting {
             at: "n1:9424".parse().ok(),
             ..Greeting::new("blue", 1, 2)
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_have_the_incarnation_and_the_known_address() {
+    fn handshake_response_contains_the_incarnation_and_the_known_address() {
         let greeting = Greeting {
             incarnation: Some(Incarnation(7)),
             known_at: "n2:9424".parse().ok(),
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn greetings_have_the_cluster_id() {
+    fn handshake_contains_the_cluster_id() {
         let greeting = Greeting {
             cluster_id: Some(5),
             ..Greeting::new("blue", 1, 2)
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn greetings_have_the_last_disk_time_of_the_other_node() {
+    fn handshake_contains_the_last_disk_timestamp_of_the_peer() {
         let greeting = Greeting {
             heard: Some(5),
             ..Greeting::new("blue", 1, 2)
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_fields_are_skipped() {
+    fn unknown_handshake_fields_are_skipped() {
         let [start, _, cluster, from, to] = GOLDEN;
         let unknown = b"\0\x63\0\0\0\x03new";
         let longer = [start, b"\0\0\0\x2f", cluster, unknown, from, to, b"more"].concat();
@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_or_truncated_greetings_are_rejected() {
+    fn invalid_or_truncated_handshakes_are_rejected() {
         // The greeting of earlier releases: the version, the cluster, and the two nodes.
         let older = b"\x05\x04blue\x01\x02";
         assert_eq!(Greeting::decode(older), Err(GreetingError::OlderRelease));
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn greetings_for_another_cluster_or_node_are_rejected() {
+    fn handshakes_for_another_cluster_or_node_are_rejected() {
         let greeting = Greeting::new("blue", 1, 2);
         assert_eq!(greeting.check("blue", 2), Ok(()));
         assert_eq!(greeting.answer().check("blue", 1), Ok(()));

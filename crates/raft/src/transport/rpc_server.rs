@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn waiting_inspections_do_not_delay_client_requests() {
+    async fn pending_console_queries_do_not_delay_client_requests() {
         let (inspections, _not_taken) = mpsc::channel(1);
         let (forwarded, mut passed_on) = mpsc::channel(1);
         let services = Services {

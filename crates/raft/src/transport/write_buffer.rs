@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_list_of_slices_gets_the_first_parts() {
+    fn vectored_write_with_few_slices_starts_with_the_first_parts() {
         let large = Bytes::from(vec![1; LARGE_BYTES]);
         let outgoing = outgoing(&large);
         let mut slices = [IoSlice::new(&[]); 2];

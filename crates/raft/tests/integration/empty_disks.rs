@@ -52,7 +52,7 @@ async fn ten_messages_that_node_3_lacks(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_emptied_node_and_a_stale_one_elect_no_leader() {
+async fn wiped_node_and_stale_node_cannot_elect_a_leader() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     ten_messages_that_node_3_lacks(&addresses, folder.path(), &[2]).await;
@@ -75,7 +75,7 @@ async fn an_emptied_node_and_a_stale_one_elect_no_leader() {
 
 /// With two nodes, each would have all entries. But this node does not know that there is a third one.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_emptied_node_does_not_trust_the_log_of_a_single_peer() {
+async fn wiped_node_does_not_trust_the_log_of_a_single_peer() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     ten_messages_that_node_3_lacks(&addresses, folder.path(), &[2]).await;
@@ -91,7 +91,7 @@ async fn an_emptied_node_does_not_trust_the_log_of_a_single_peer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_decides_after_a_majority_was_lost() {
+async fn recovery_after_a_majority_lost_its_disks_requires_an_operator() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     // Node 1 has bootstrapped the cluster, and must not do so again.

@@ -150,7 +150,7 @@ fn body(group: u32, number: u32) -> Bytes {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn idle_groups_keep_their_messages_but_not_the_segments_around_them() {
+async fn idle_groups_keep_their_messages_without_pinning_old_log_segments() {
     let mut cluster = Cluster::new().await;
     for number in 0..3 {
         for group in 1..GROUPS {

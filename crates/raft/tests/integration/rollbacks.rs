@@ -90,7 +90,7 @@ async fn send_ten(nodes: &BTreeMap<u64, TestNode>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolled_back_node_and_a_stale_one_elect_no_leader() {
+async fn rolled_back_node_and_stale_node_cannot_elect_a_leader() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     let mut nodes = start_all(&addresses, folder.path()).await;
@@ -128,7 +128,7 @@ async fn a_rolled_back_node_and_a_stale_one_elect_no_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_decides_after_a_majority_was_rolled_back() {
+async fn recovery_after_a_majority_was_rolled_back_requires_an_operator() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     let mut nodes = start_all(&addresses, folder.path()).await;

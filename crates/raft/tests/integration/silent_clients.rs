@@ -5,7 +5,7 @@ use tokio::net::TcpStream;
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn silent_clients_cannot_keep_peers_out() {
+async fn idle_connections_to_the_peer_port_cannot_lock_out_peers() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     let mut nodes = start_all(&addresses, folder.path()).await;

@@ -43,7 +43,7 @@ fn sweep(keys: &[&str], runs: &[(&[&str], u64)]) -> Sweep {
 }
 
 #[test]
-fn figures_describe_acknowledged_sends_and_a_gap_can_last_until_the_end() {
+fn measurements_count_acknowledged_sends_and_include_a_gap_at_the_end() {
     // Zone a has an acknowledgement every 100 ms, with latencies from 100 ms down to 1 ms.
     let mut calls: Vec<Call> = (0..100)
         .map(|it| send("a", it * 101, it * 100 + 100, CallEnd::Ok))
@@ -82,7 +82,7 @@ fn figures_describe_acknowledged_sends_and_a_gap_can_last_until_the_end() {
 }
 
 #[test]
-fn a_run_without_acknowledgements_has_no_latency_instead_of_a_perfect_one() {
+fn run_without_acknowledgements_reports_no_latency_instead_of_zero() {
     let figures = Measurements::of(&[send("a", 0, 5, CallEnd::Failed)], &[]).figures();
     assert_eq!(figures["p50_millis"], json!(null));
     assert_eq!(figures["sends_per_second"], 0.0);
@@ -104,7 +104,7 @@ fn a_sweep_shows_the_median_and_the_range_for_each_value() {
 }
 
 #[test]
-fn a_second_key_gives_a_curve_for_each_of_its_values() {
+fn second_sweep_parameter_gives_one_curve_for_each_value() {
     let runs: [(&[&str], u64); 3] = [(&["1", "all"], 2), (&["1", "n1"], 1), (&["5", "all"], 6)];
     let svg = sweep(&["amount", "target"], &runs).svg();
     let points = |name: &str| {
@@ -121,7 +121,7 @@ fn a_second_key_gives_a_curve_for_each_of_its_values() {
 }
 
 #[test]
-fn values_stay_text_in_a_spreadsheet_and_in_a_page() {
+fn sweep_values_are_escaped_in_csv_and_html() {
     let sweep = sweep(&["key"], &[(&["=1,\"<b>"], 4), (&["-5"], 2)]);
     assert_eq!(
         sweep.csv(),

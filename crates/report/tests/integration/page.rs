@@ -20,7 +20,7 @@ fn hash(text: &str) -> String {
 }
 
 #[test]
-fn nothing_that_a_run_says_ends_the_element_that_holds_it() {
+fn run_data_cannot_close_the_script_element() {
     let page = render(&leader_kill(Size::Readable));
     assert!(!page.contains(HOSTILE));
     assert!(!page.contains("alert(1)</script>"));
@@ -38,7 +38,7 @@ fn nothing_that_a_run_says_ends_the_element_that_holds_it() {
 }
 
 #[test]
-fn the_page_holds_all_of_the_run() {
+fn report_page_embeds_all_data_of_the_run() {
     let run = leader_kill(Size::Readable);
     let page = render(&run);
     let data: serde_json::Value =
@@ -58,7 +58,7 @@ fn the_page_holds_all_of_the_run() {
 }
 
 #[test]
-fn the_page_loads_nothing() {
+fn report_page_loads_no_external_resources() {
     let page = render(&leader_kill(Size::Readable));
     for loading in [
         "src=\"", "@import", "url(", "<link", "<iframe", "fetch(", "import(",
@@ -71,7 +71,7 @@ fn the_page_loads_nothing() {
 }
 
 #[test]
-fn the_policy_admits_this_script_and_this_style_alone() {
+fn content_security_policy_allows_only_the_embedded_script_and_style() {
     let page = render(&leader_kill(Size::Readable));
     let policy = between(
         &page,
@@ -97,7 +97,7 @@ fn the_policy_admits_this_script_and_this_style_alone() {
 }
 
 #[test]
-fn the_script_has_one_way_to_put_words_on_the_page() {
+fn report_script_uses_neither_inner_html_nor_eval() {
     let page = render(&Timeline::default());
     let script = between(&page, r#"<script type="module">"#, "</script>");
     for way in [
@@ -113,7 +113,7 @@ fn the_script_has_one_way_to_put_words_on_the_page() {
 }
 
 #[test]
-fn what_a_run_says_is_not_taken_for_a_place_of_the_frame() {
+fn template_placeholders_in_run_data_are_not_expanded() {
     let page = render(&Timeline {
         teaches: "{{script}} {{style}} {{policy}} {{run}}".to_owned(),
         ..Timeline::default()
@@ -122,13 +122,13 @@ fn what_a_run_says_is_not_taken_for_a_place_of_the_frame() {
 }
 
 #[test]
-fn the_same_run_gives_the_same_page() {
+fn report_rendering_is_deterministic() {
     let run = leader_kill(Size::Readable);
     assert_eq!(render(&run), render(&run.clone()));
 }
 
 #[test]
-fn a_large_run_is_a_page_that_can_still_be_mailed() {
+fn report_of_a_large_run_is_small_enough_for_email() {
     let run = leader_kill(Size::Large);
     assert!(run.rpcs.len() >= 50_000 && run.calls.len() >= 20_000);
     let mebibytes = render(&run).len() >> 20;
@@ -136,7 +136,7 @@ fn a_large_run_is_a_page_that_can_still_be_mailed() {
 }
 
 #[test]
-fn no_file_of_the_page_is_longer_than_a_person_reads_at_once() {
+fn source_files_of_the_report_page_stay_within_the_line_limit() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/page");
     for entry in std::fs::read_dir(folder).expect("the page's files") {
         let path = entry.expect("readable").path();

@@ -191,7 +191,7 @@ fn the_date_header_can_replace_x_amz_date() {
 }
 
 #[test]
-fn unsigned_requests_have_no_claim() {
+fn unsigned_requests_yield_no_credentials() {
     let request = Request::post("/?Action=ListQueues")
         .body(Bytes::new())
         .expect("a request");

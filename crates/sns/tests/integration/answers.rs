@@ -6,7 +6,7 @@ const ANSWERS: &str = include_str!("answers.txt");
 const ACCOUNT: &str = "us-east-1:000000000000:";
 
 #[test]
-fn errors_equal_the_recorded_ones() {
+fn error_responses_equal_the_recorded_ones() {
     let mut server = Server::new();
     server.ok("CreateTopic", &[("Name", "t")]);
     let fifo = [

@@ -50,7 +50,7 @@ fn errors(retries: &Value) -> [Option<String>; 4] {
 }
 
 #[test]
-fn retries_that_cannot_be_followed_are_rejected() {
+fn invalid_retry_policies_are_rejected() {
     for (change, error) in [
         (
             json!({"numRetries": 500}),
@@ -117,7 +117,7 @@ fn retries_may_take_up_to_an_hour() {
 }
 
 #[test]
-fn members_that_would_be_ignored_are_rejected() {
+fn delivery_policy_fields_that_would_be_ignored_are_rejected() {
     let mut server = server_with_a_topic();
     for (policy, why) in [
         (

@@ -252,7 +252,7 @@ fn fifo_topic(server: &mut Server) {
 }
 
 #[test]
-fn every_difference_in_the_readme_exists() {
+fn every_documented_difference_from_aws_exists() {
     for (what, show) in DIFFERENCES {
         eprintln!("{what}");
         let mut server = server_with_a_topic();

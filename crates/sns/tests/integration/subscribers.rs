@@ -158,7 +158,7 @@ fn undeliverable_messages_go_to_the_dead_letter_queue() {
 }
 
 #[test]
-fn web_servers_receive_nothing_until_they_confirm() {
+fn http_endpoints_receive_nothing_until_they_confirm() {
     let mut server = server_with_a_topic();
     let url = "http://127.0.0.1:8080/orders";
     for _ in 0..2 {
@@ -241,7 +241,7 @@ fn subscriptions_can_require_authentication_to_unsubscribe() {
 }
 
 #[test]
-fn web_servers_can_restore_a_subscription_within_two_days() {
+fn http_endpoints_can_restore_a_subscription_within_two_days() {
     let mut server = server_with_a_topic();
     server.subscribe(TOPIC, "https", "https://127.0.0.1:8080/orders", &[]);
     let subscriber = |server: &Server| {

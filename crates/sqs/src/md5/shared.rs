@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_send_gets_its_own_sum_whenever_the_others_are_answered_or_given_up() {
+    fn concurrent_sends_get_their_own_md5_even_if_others_finish_or_are_canceled() {
         let shared = SharedMd5::default();
         let mut waiting = Vec::new();
         for number in 0..100_u8 {

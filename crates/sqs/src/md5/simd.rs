@@ -209,20 +209,20 @@ mod tests {
     }
 
     #[test]
-    fn sums_are_correct_for_all_lengths_around_a_block() {
+    fn simd_md5_is_correct_for_all_lengths_around_a_block() {
         let text: Vec<u8> = (0..=255).collect();
         let texts: Vec<&[u8]> = (0..=200).map(|length| &text[..length]).collect();
         assert_eq!(sums(&texts), one_by_one(&texts));
     }
 
     #[test]
-    fn no_texts_have_no_sums() {
+    fn simd_md5_of_an_empty_list_is_empty() {
         assert_eq!(sums(&[]), []);
     }
 
     proptest! {
         #[test]
-        fn sums_are_correct_for_arbitrary_texts(
+        fn simd_md5_is_correct_for_arbitrary_inputs(
             texts in vec(vec(any::<u8>(), 0..2000), 0..30),
         ) {
             let texts: Vec<&[u8]> = texts.iter().map(Vec::as_slice).collect();

@@ -193,7 +193,7 @@ fn invalid_queue_urls_are_reported_as_missing_queues() {
 }
 
 #[test]
-fn queue_urls_of_emulators_are_read_only_by_servers_for_tests() {
+fn queue_urls_of_emulators_are_accepted_only_by_test_servers() {
     let for_tests = Defaults {
         reads_emulator_urls: true,
         ..Defaults::default()

@@ -58,7 +58,7 @@ fn a_batch_has_1_to_10_entries() {
 }
 
 #[test]
-fn ids_are_distinct_and_1_to_80_letters_digits_hyphens_and_underscores() {
+fn batch_entry_ids_are_distinct_and_1_to_80_letters_digits_hyphens_and_underscores() {
     let longest = "i".repeat(80);
     over_both(|server| {
         let queue = server.queue("q", &json!({}));

@@ -253,7 +253,7 @@ fn refused_json(server: &mut Server, operation: &str, body: &'static str) -> Str
 }
 
 #[test]
-fn every_difference_in_the_readme_exists() {
+fn every_documented_difference_from_aws_exists() {
     for (what, show) in DIFFERENCES {
         eprintln!("{what}");
         over_both(*show);

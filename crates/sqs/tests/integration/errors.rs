@@ -211,7 +211,7 @@ fn the_type_of_a_queue_never_changes() {
 }
 
 #[test]
-fn cooldowns_are_those_of_aws() {
+fn delete_and_purge_cooldown_errors_match_aws() {
     over_both(|server| {
         server.with_cooldowns();
         let queue = server.queue("q", &json!({}));

@@ -77,7 +77,7 @@ fn escapes_in_bodies_are_decoded() {
 }
 
 #[test]
-fn shapes_of_the_model_and_of_the_framework_have_their_own_namespaces() {
+fn json_error_types_use_the_sqs_or_the_framework_namespace() {
     for (body, expected) in [
         ("\u{1}", "com.amazonaws.sqs#InvalidMessageContents"),
         (

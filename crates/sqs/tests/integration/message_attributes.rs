@@ -35,7 +35,7 @@ fn a_message_has_at_most_ten_attributes() {
 }
 
 #[test]
-fn names_are_validated() {
+fn message_attribute_names_are_validated() {
     let longest = "n".repeat(256);
     over_both(|server| {
         let queue = server.queue("q", &json!({"VisibilityTimeout": "0"}));
@@ -86,7 +86,7 @@ fn names_are_validated() {
 }
 
 #[test]
-fn types_begin_with_string_number_or_binary() {
+fn attribute_types_begin_with_string_number_or_binary() {
     let long = format!("String.{}", "x".repeat(250));
     over_both(|server| {
         let queue = server.queue("q", &json!({}));

@@ -96,7 +96,7 @@ impl Conversation<'_> {
 }
 
 #[test]
-fn every_operation_answers_with_the_members_of_the_model() {
+fn every_operation_returns_the_fields_of_the_aws_api_model() {
     let batch: &[&str] = &["Failed", "Successful"];
     let expected: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("AddPermission", &[][..]),

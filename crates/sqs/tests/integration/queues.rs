@@ -248,7 +248,7 @@ fn the_size_of_policies_is_limited() {
 }
 
 #[test]
-fn a_permission_is_a_statement_of_the_policy() {
+fn add_permission_adds_a_statement_to_the_policy() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         let input = json!({
@@ -425,7 +425,7 @@ fn queues_have_the_attributes_from_their_creation() {
 }
 
 #[test]
-fn a_name_is_1_to_80_letters_digits_hyphens_and_underscores() {
+fn queue_name_is_1_to_80_letters_digits_hyphens_and_underscores() {
     let longest = "q".repeat(80);
     over_both(|server| {
         for name in ["a", "A-b_9", &longest] {

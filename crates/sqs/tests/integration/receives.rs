@@ -188,7 +188,7 @@ fn fair_queues_prefer_quiet_groups() {
 }
 
 #[test]
-fn counters_are_exact() {
+fn approximate_message_counts_are_exact() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         send(server, &queue, &json!({"DelaySeconds": 5}));
@@ -274,7 +274,7 @@ fn short_polls_beyond_the_in_flight_limit_are_rejected() {
 }
 
 #[test]
-fn both_members_for_system_attributes_are_accepted() {
+fn attribute_names_and_message_system_attribute_names_are_both_accepted() {
     over_both(|server| {
         let queue = server.queue("q", &json!({"VisibilityTimeout": "0"}));
         send(server, &queue, &json!({}));
@@ -294,7 +294,7 @@ fn both_members_for_system_attributes_are_accepted() {
 
 /// Attribute names, and the MD5 sum that AWS returned for the selected attributes.
 #[test]
-fn message_attributes_are_selected_by_name_and_prefix_and_summed_as_selected() {
+fn message_attributes_are_selected_by_name_or_prefix_and_the_md5_covers_the_selection() {
     let string = |text: &str| json!({"DataType": "String", "StringValue": text});
     let attributes = json!({
         "General": string("Kenobi"), "Hello": string("There"), "Help.Me": string("Me"),

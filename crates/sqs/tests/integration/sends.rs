@@ -86,7 +86,7 @@ fn delays_are_limited_to_900_seconds() {
 }
 
 #[test]
-fn members_that_sqs_does_not_know_are_ignored() {
+fn unknown_request_fields_are_ignored() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         let input = send(&queue, &json!({"Color": {"deep": "red"}}));

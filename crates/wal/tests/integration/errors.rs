@@ -120,7 +120,7 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
 }
 
 #[test]
-fn a_writer_that_asks_for_room_leaves_the_last_segment_to_other_records() {
+fn writer_that_checks_for_space_leaves_the_last_segment_to_other_records() {
     run_without_waiting(async {
         let world = FakeWorld::new(9);
         let (wal, _) = Wal::open(&world, options()).await.expect("a new log");

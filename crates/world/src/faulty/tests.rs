@@ -125,7 +125,7 @@ async fn read_far(
 
 #[tokio::test(start_paused = true)]
 async fn bytes_pass_both_ways_without_faults() {
-    let (mut near, mut far) = dialer().connected().await;
+    let (mut near, mut far) = dialler().connected().await;
     near.write_all(b"there").await.unwrap();
     assert_eq!(read(&mut far).await.unwrap(), b"there");
     far.write_all(b"back").await.unwrap();
@@ -287,7 +287,7 @@ async fn syncs_are_delayed_while_the_rule_applies() {
 }
 
 #[test]
-fn rules_are_combined_and_the_strictest_wins() {
+fn overlapping_fault_rules_combine_to_the_strictest() {
     let mut rules = FaultRules::default();
     rules.add_link(1, 2, LinkRule::passing(Passage::Held));
     rules.add_link(

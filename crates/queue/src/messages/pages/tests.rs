@@ -87,7 +87,7 @@ proptest! {
 }
 
 #[test]
-fn a_page_takes_no_more_than_twice_its_messages() {
+fn page_allocates_at_most_twice_the_space_of_its_messages() {
     let mut page = Page::default();
     for at in 0..64 {
         page.insert(1 << at, message(at));
@@ -134,6 +134,6 @@ fn invalid_pages_are_rejected() {
 }
 
 #[test]
-fn a_message_takes_at_most_96_bytes() {
+fn stored_message_takes_at_most_96_bytes() {
     assert!(size_of::<StoredMessage>() <= 96);
 }

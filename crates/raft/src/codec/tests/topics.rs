@@ -57,7 +57,7 @@ fn subscriber() -> Box<NewSubscriber> {
 }
 
 #[test]
-fn command_numbers_are_stable() {
+fn command_variant_numbers_are_stable() {
     let (topic, id) = (topic(), SubscriptionId(1));
     let commands = [
         TopicCommand::Create {
@@ -159,7 +159,7 @@ fn command_numbers_are_stable() {
 }
 
 #[test]
-fn refusal_numbers_are_stable() {
+fn error_variant_numbers_are_stable() {
     let refusals = [
         TopicError::DoesNotExist,
         TopicError::HasOtherAttributes,
@@ -199,7 +199,7 @@ fn subscription_encoding_is_stable() {
 }
 
 #[test]
-fn headings_are_encoded_like_optional_subjects() {
+fn notification_metadata_is_encoded_compatibly_with_an_optional_subject() {
     let subject: Arc<str> = "s".into();
     let number = SequenceNumber(7);
     for (heading, expected) in [

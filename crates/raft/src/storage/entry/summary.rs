@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shortened_entry_has_one_line_for_each_kind_of_command() {
+    fn shortened_entry_summary_has_one_line_for_each_kind_of_command() {
         let command = |name, queue: Option<&str>, count| CommandSummary {
             name,
             queue: queue.map(str::to_owned),

@@ -40,7 +40,7 @@ fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unknown_nodes_can_be_reached_after_they_have_called() {
+async fn unknown_nodes_can_be_reached_after_they_have_connected() {
     let (peers, mut connections) = peers();
     let question = || Bytes::from_static(b"question");
     let unknown = peers.call(4, Service::DataStatus, GROUP, question()).await;

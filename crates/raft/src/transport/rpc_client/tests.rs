@@ -171,7 +171,7 @@ async fn call(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_is_one_frame_each_way() {
+async fn unary_rpc_uses_one_frame_in_each_direction() {
     let (client, mut connections) = client();
     let (calling, mut peer, asked) = call(&client, &mut connections).await;
     let question = Bytes::from_static(b"question");

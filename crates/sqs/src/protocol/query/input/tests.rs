@@ -97,7 +97,7 @@ fn only_integer_members_are_converted_to_numbers() {
 }
 
 #[test]
-fn a_list_under_the_name_of_the_model_and_without_elements_is_empty() {
+fn empty_list_parameter_with_the_member_name_is_an_empty_list() {
     assert_eq!(reads("Entries="), json!({"Entries": []}));
     assert_eq!(
         reads("MessageAttributeNames=&TagKey="),
@@ -118,7 +118,7 @@ fn a_single_element_may_omit_its_number() {
 }
 
 #[test]
-fn the_infixes_of_other_services_are_accepted() {
+fn entry_and_member_infixes_of_other_aws_services_are_accepted() {
     assert_eq!(
         reads("AttributeNames.member.1=All&Attributes.entry.1.Name=a&Attributes.entry.1.Value=b"),
         json!({"AttributeNames": ["All"], "Attributes": {"a": "b"}})

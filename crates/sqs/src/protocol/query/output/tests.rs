@@ -20,7 +20,7 @@ fn result(operation: OperationName, output: &Value) -> String {
 }
 
 #[test]
-fn an_answer_without_output_has_no_result() {
+fn response_without_output_has_no_result_element() {
     assert_eq!(
         xml(OperationName::TagQueue, &json!({}), "id&"),
         "<?xml version=\"1.0\"?>\
@@ -31,7 +31,7 @@ fn an_answer_without_output_has_no_result() {
 }
 
 #[test]
-fn an_empty_output_has_an_empty_result() {
+fn empty_output_has_an_empty_result_element() {
     assert_eq!(result(OperationName::ReceiveMessage, &json!({})), "");
     assert_eq!(
         result(
@@ -43,7 +43,7 @@ fn an_empty_output_has_an_empty_result() {
 }
 
 #[test]
-fn lists_and_maps_are_flat() {
+fn lists_and_maps_are_flattened_in_xml() {
     let urls = json!(["http://a", "http://b"]);
     let flat = "<QueueUrl>http://a</QueueUrl><QueueUrl>http://b</QueueUrl>";
     assert_eq!(
@@ -64,7 +64,7 @@ fn lists_and_maps_are_flat() {
 }
 
 #[test]
-fn move_tasks_are_structures_with_numbers() {
+fn move_tasks_are_encoded_as_structures_with_numeric_fields() {
     let output =
         json!({"Results": [{"Status": "RUNNING", "StartedTimestamp": 1_700_000_000_000_u64}]});
     assert_eq!(
