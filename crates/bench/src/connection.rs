@@ -331,7 +331,7 @@ mod tests {
         );
         assert_eq!(first.unwrap(), "{}");
         drop(stream);
-        // Whoever has heard of this connection has heard of the end of the other one.
+        // Once this connection is reported, the end of the other one has been reported too.
         let (connected, _accepted) = tokio::join!(TcpStream::connect(address), listener.accept());
         connected.unwrap();
         let call = connection.call(Action::SendMessage, Bytes::new());

@@ -1,5 +1,5 @@
-//! Counts what happens during a run. Each thread has its own counts, whose lock is only contended by the progress
-//! display.
+//! Counters for requests, latencies and errors during a run. Each thread has its own counts, whose lock is only
+//! contended by the progress display.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

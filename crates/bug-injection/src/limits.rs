@@ -6,7 +6,7 @@
 pub enum Limit {
     /// Requests in one log entry.
     RequestsInAnEntry,
-    /// Steps of upkeep in one batch.
+    /// Steps of maintenance in one batch.
     MaintenanceSteps,
     /// Messages of one queue that are in flight.
     MessagesInFlight,

@@ -74,8 +74,8 @@ impl FilterPolicy {
         Ok(FilterPolicy { combinations })
     }
 
-    /// Whether the policy has rules that earlier releases cannot parse: `wildcard`, `equals-ignore-case` within `prefix`
-    /// or `suffix`, or any match type within `anything-but` other than a single `prefix`.
+    /// Whether the policy has rules that earlier releases cannot parse: `wildcard`, `equals-ignore-case` within
+    /// `prefix` or `suffix`, or any match type within `anything-but` other than a single `prefix`.
     pub fn is_extended(&self) -> bool {
         let mut keys = self.combinations.iter().flatten();
         keys.any(|key| key.rules.iter().any(Rule::is_extended))

@@ -1,5 +1,5 @@
-//! Passes: signed texts that give access for a limited time. They are not stored: everyone with the cluster key can
-//! create and verify them.
+//! Passes: signed tokens that give access to the console for a limited time. They are not stored: everyone with the
+//! cluster key can create and verify them.
 //!
 //! ```text
 //! until when, in seconds since 1970 | - | HMAC of that

@@ -1,4 +1,4 @@
-//! Whether a step has shown what it should, and what was seen.
+//! Checks whether a step of a lesson had the expected result, and describes the result.
 
 use std::time::Duration;
 

@@ -113,7 +113,7 @@ impl Chart {
             ));
             out.push(text("muted end", LEFT - 8.0, y(*tick) + 4.0, label));
         }
-        // A label that would touch its neighbour moves to a lower line.
+        // A label that would touch its neighbor moves to a lower line.
         let mut line_ends: Vec<f64> = Vec::new();
         let mut lowest = bottom;
         for (tick, label) in &self.x.ticks {

@@ -1,6 +1,5 @@
-//! What the state machine takes for a send, a receive and a delete in front of backlogs of several
-//! lengths, and for batches of several lengths: the time that a leader and each follower spend on
-//! one thread.
+//! Measures how long the state machine takes for a send, a receive and a delete, with backlogs and batches of several
+//! sizes. The leader and each follower spend this time on one thread.
 //!
 //! Each measure is undone outside the clock, so that the backlog stays as long as its name says.
 

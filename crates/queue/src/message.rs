@@ -147,7 +147,7 @@ pub struct SentMessage {
     pub sequence_number: Option<SequenceNumber>,
 }
 
-/// A received message, with its content or with the place of the content in the log.
+/// A received message, with its content or with the location of the content in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReceivedMessage<C = Content> {
     /// As returned to the sender.
@@ -174,7 +174,7 @@ pub struct ReceivedMessage<C = Content> {
 }
 
 impl ReceivedMessage<ContentLocation> {
-    /// Replaces the place of the content by the content.
+    /// Replaces the location of the content by the content.
     pub fn with_content(self, content: Content) -> ReceivedMessage<Content> {
         ReceivedMessage {
             id: self.id,

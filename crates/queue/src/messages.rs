@@ -119,7 +119,7 @@ impl Messages {
         }
     }
 
-    /// Ends delays and timeouts that are due and drops expired messages, as far as the upkeep of the batch allows.
+    /// Ends delays and timeouts that are due and drops expired messages, as far as the work budget of the batch allows.
     pub(crate) fn advance(
         &mut self,
         now: Millis,
@@ -214,7 +214,7 @@ impl Messages {
         self.in_flight.len() >= limit(Limit::MessagesInFlight, IN_FLIGHT_LIMIT)
     }
 
-    /// Whether a receive would return a message, not counting upkeep that is due.
+    /// Whether a receive would return a message, not counting maintenance that is due.
     pub(crate) fn can_receive(&self) -> bool {
         let has_some = match &self.order {
             Order::Standard(order) => order.visible() > 0,

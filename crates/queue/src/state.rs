@@ -375,7 +375,7 @@ fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [
 }
 
 /// Whether a retry must get this reply instead of being executed again. An empty receive changed nothing, and its
-/// retry may find a message. Channels recognise repetitions themselves.
+/// retry may find a message. Channels recognize repetitions themselves.
 fn is_worth_remembering(command: &Command, reply: &Reply<ContentLocation>) -> bool {
     let found_nothing = matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty());
     let is_idempotent = matches!(command, Command::Group(_) | Command::Deliver(_));

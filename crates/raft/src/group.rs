@@ -296,8 +296,8 @@ impl Group {
         filled.map_err(|_| ProposeError::Unreadable)
     }
 
-    /// Reads message bodies from the log, or from a peer if they are damaged here. `None` for each body that was deleted,
-    /// or that no node can deliver now.
+    /// Reads message bodies from the log, or from a peer if they are damaged here. `None` for each body that was
+    /// deleted, or that no node can deliver now.
     pub async fn contents(&self, locations: &[ContentLocation]) -> Vec<Option<Content>> {
         self.contents.readable(locations).await
     }
@@ -440,7 +440,8 @@ impl Group {
     }
 }
 
-/// Not an `async fn`, whose code would be generated in each crate that awaits it: openraft's core is compiled here, once.
+/// Not an `async fn`, whose code would be generated in each crate that awaits it: openraft's core is compiled here,
+/// once.
 fn start_raft(
     config: &GroupConfig,
     network: PeerNetwork,

@@ -1,4 +1,4 @@
-//! The buffer of a node.
+//! The buffer that holds the recent events of a node.
 
 use std::collections::VecDeque;
 use std::fmt;

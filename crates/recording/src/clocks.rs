@@ -1,4 +1,4 @@
-//! How far apart the clocks of two nodes are.
+//! Estimates the offset between the clocks of two nodes.
 
 use serde::{Deserialize, Serialize};
 

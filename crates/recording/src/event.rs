@@ -1,4 +1,4 @@
-//! What one node records.
+//! The events that a node records.
 
 use std::borrow::Cow;
 use std::fmt;

@@ -71,8 +71,8 @@ impl Messages {
         self.next.insert((from, to, kind), words);
     }
 
-    /// Adds one end of a message. `at` is its time in microseconds. An arrival must follow its sending, although its time
-    /// may be up to `clock_error` earlier.
+    /// Adds one end of a message. `at` is its time in microseconds. An arrival must follow its sending, although its
+    /// time may be up to `clock_error` earlier.
     pub fn add(&mut self, at: u64, transfer: Transfer<'_>, clock_error: u64) {
         let Transfer {
             node, peer, step, ..

@@ -1,4 +1,4 @@
-//! What all nodes have recorded, on one time scale.
+//! The merged events of all nodes, on one time scale.
 //!
 //! Times are microseconds since the start of the recording, and nodes are identified by their index in
 //! [`Recording::nodes`].

@@ -9,7 +9,7 @@
 //! | `run.js` | the data of the run, and values calculated from it |
 //! | `elements.js` | creates elements of the page from text |
 //! | `view.js` | the visible time range, and the selection |
-//! | `paint.js` | colours, dashes and patterns for light and dark themes |
+//! | `paint.js` | colors, dashes and patterns for light and dark themes |
 //! | `surface.js` | a canvas that adapts to its size, and the time axis |
 //! | `headline.js` | verdict, seed, and the command that repeats the run |
 //! | `counterexample.js` | violations in plain words |

@@ -1,4 +1,4 @@
-//! What the senders of a run experienced: rate, latency and gaps. Times are microseconds since the start of the run.
+//! The measurements of the senders of a run: rate, latency and gaps. Times are microseconds since the start of the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The scenarios that every program knows by name.
+//! The scenarios that are built into the program and selected by name.
 
 /// Their names with their texts.
 pub const BUNDLED: &[(&str, &str)] = &[

@@ -1,4 +1,4 @@
-//! Texts as people's editors save them: UTF-8 with a mark before it or without, or UTF-16.
+//! Decodes text files: UTF-8 with or without a byte order mark, and UTF-16.
 
 use std::io::{self, ErrorKind};
 

@@ -57,7 +57,7 @@ kinds! {
     IsolateFromAll: both_engines(CUT),
     /// A partition into two random halves.
     Halves: both_engines(CUT),
-    /// Each node reaches only its two neighbours.
+    /// Each node reaches only its two neighbors.
     Ring: both_engines(CUT),
     /// A partition into two halves that only one node connects.
     Bridge: both_engines(CUT),

@@ -21,7 +21,7 @@ pub enum Impossible {
     NoTarget {
         /// What goes wrong.
         kind: Kind,
-        /// Whom it should meet.
+        /// The target.
         target: Links,
         /// The nodes and zones that there are.
         places: String,
@@ -34,7 +34,7 @@ pub enum Impossible {
     TooLate {
         /// What goes wrong.
         kind: Kind,
-        /// Whom it should meet.
+        /// The target.
         target: Links,
         /// When it begins.
         at: Duration,
@@ -108,7 +108,7 @@ impl ClusterNames {
 }
 
 impl Scenario {
-    /// Checks that the faults meet somebody in a cluster with these places.
+    /// Checks that the targets of all faults exist in a cluster with these nodes and zones.
     pub fn check_targets(&self, places: &ClusterNames) -> Result<(), Impossible> {
         let places = self.with_newcomers(places);
         let strange = self.fault.iter().find(|fault| !places.have(&fault.target));

@@ -38,7 +38,7 @@ pub(crate) fn checked(text: &str) -> Result<Contract, Error> {
     }
 }
 
-/// The contract in a text, or the place and the cause of its mistake.
+/// The contract in a text, or the location and the cause of its error.
 fn parsed(text: &str) -> Result<Contract, String> {
     // Editors on Windows put this mark before the text of a file.
     let text = text.trim_start_matches('\u{feff}');
@@ -81,7 +81,7 @@ impl Contracts {
         let Some(schema) = &ready.schema else {
             return Vec::new();
         };
-        // Texts that only web servers receive are not validated.
+        // Texts that only HTTP endpoints receive are not validated.
         let messages = publications.iter().filter(|it| it.is_message());
         let bodies = messages.map(|it| &it.message.content.body);
         let reasons = bodies.filter_map(|body| {

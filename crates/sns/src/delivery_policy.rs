@@ -1,4 +1,4 @@
-//! SNS's delivery policies: retries and rate limits for deliveries to web servers.
+//! SNS's delivery policies: retries and rate limits for deliveries to HTTP endpoints.
 
 pub(crate) mod validation;
 

@@ -1,4 +1,4 @@
-//! URLs of subscribed web servers: parsing, and hiding their passwords.
+//! URLs of subscribed HTTP endpoints: parsing, and hiding their passwords.
 
 use http::Uri;
 use zonemq_queue::topics::endpoint::Scheme;

@@ -1,4 +1,4 @@
-//! The requests that subscribed web servers receive, without the address, which the sender adds.
+//! The requests that subscribed HTTP endpoints receive, without the address, which the sender adds.
 
 use bytes::Bytes;
 use http::header::{ACCEPT_ENCODING, CONNECTION, CONTENT_TYPE, HeaderValue, USER_AGENT};
@@ -42,7 +42,7 @@ struct SignedConfirmation<'c> {
 }
 
 impl Confirmation {
-    /// Asks a web server to confirm its subscription.
+    /// Asks an HTTP endpoint to confirm its subscription.
     pub fn of_subscription(
         topic: &TopicKey,
         token: Token,
@@ -66,7 +66,7 @@ impl Confirmation {
         }
     }
 
-    /// Notifies a web server that its subscription has ended, with a link to restore it.
+    /// Notifies an HTTP endpoint that its subscription has ended, with a link to restore it.
     pub fn of_end(
         subscriber: &Subscriber,
         token: Token,

@@ -1,11 +1,11 @@
-//! The SNS protocol, for topics with queues and web servers as subscribers.
+//! The SNS protocol, for topics with queues and HTTP endpoints as subscribers.
 //!
 //! Structured like `zonemq-sqs`, with which it shares code: [`decode`] turns a complete HTTP request into a validated
 //! [`Call`] or an error with AWS's message. SNS only has the query protocol.
 //!
-//! Start with [`decode`], then read `operation` (the list of operations), `topics`, `subscriptions`, `permissions`
-//! and `publish` (their input and validation), and `answer` (responses). [`http_delivery`] builds the requests that subscribed
-//! web servers receive.
+//! Start with [`decode`], then read `operation` (the list of operations), `topics`, `subscriptions`, `permissions` and
+//! `publish` (their input and validation), and `answer` (responses). [`http_delivery`] builds the requests that
+//! subscribed HTTP endpoints receive.
 
 mod answer;
 mod arn;

@@ -22,7 +22,7 @@ const ID_CHARACTERS: usize = 128;
 const SUBJECT_CHARACTERS: usize = 100;
 const ATTRIBUTE_NAME_BYTES: usize = 256;
 
-/// Reads a message from `Publish` or from an entry of a batch, and the separate texts for web servers if there are
+/// Reads a message from `Publish` or from an entry of a batch, and the separate texts for HTTP endpoints if there are
 /// any. `prefix` is its position in the request, for error messages. The maximum size depends on the topic and is not
 /// checked here.
 pub(crate) fn publications(
@@ -104,7 +104,7 @@ fn checked_subject(subject: &str) -> Result<String, Error> {
     subject.ok_or_else(|| Error::invalid("Subject"))
 }
 
-/// Reads a message with a text for each protocol. Returns the text for queues, and those for web servers that differ
+/// Reads a message with a text for each protocol. Returns the text for queues, and those for HTTP endpoints that differ
 /// from it.
 fn texts(message: &str) -> Result<(String, Vec<(Scheme, String)>), Error> {
     let texts: BTreeMap<String, Value> = serde_json::from_str(message)

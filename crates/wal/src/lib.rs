@@ -239,8 +239,8 @@ impl Wal {
         self.map.current()
     }
 
-    /// Whether the disk has room for the segment after the current one. Waits until that is known, because a fast writer
-    /// can fill a whole segment before. If the last segment is full, not even the records that free space can be
+    /// Whether the disk has room for the segment after the current one. Waits until that is known, because a fast
+    /// writer can fill a whole segment before. If the last segment is full, not even the records that free space can be
     /// written.
     pub async fn has_room(&self) -> bool {
         let next = self.current_segment().next();

@@ -157,7 +157,7 @@ pub(crate) fn padded(payload_bytes: usize) -> usize {
 
 impl Stored {
     /// How often the record is written. Peers have copies of entries, but not of the small records, so those are
-    /// written twice: one damaged place must not lose them.
+    /// written twice: damage in one location must not lose them.
     pub(crate) fn copies(&self) -> usize {
         match self {
             Stored::Record(Record::Entry { .. } | Record::Retained { .. }) => 1,

@@ -1,8 +1,8 @@
-//! Short descriptions of requests for people.
+//! Short, readable descriptions of requests and their results.
 
 use zonemq_history::event::{NewMessage, Operation, Outcome};
 
-/// SQS's name of what is called.
+/// The name of the operation in SQS.
 pub(crate) fn name(operation: &Operation) -> &'static str {
     match operation {
         Operation::CreateQueue { .. } => "CreateQueue",

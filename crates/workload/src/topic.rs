@@ -1,5 +1,6 @@
-//! Clients of topics. For the judge a publish is a send to each queue, of a copy that is that queue's own: so it
-//! knows what must come out of which, as of any other queue.
+//! Creates topics and subscriptions, and publishes messages, for the clients of a workload. For the judge a publish is
+//! a send to each queue, of a copy that is that queue's own: so it knows what must come out of which, as of any other
+//! queue.
 
 use std::fmt::Write as _;
 

@@ -80,7 +80,7 @@ fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
     let doubts = doubts(messages, &groups);
     let mut lines = BTreeMap::new();
     for (group, members) in groups {
-        // Nobody knows since when a message that came through a channel has waited.
+        // It is unknown how long a message that came through a channel has waited.
         if !messages.history.arrives_at_once(group.0) {
             continue;
         }

@@ -1,4 +1,4 @@
-//! Writes histories as tests tell them: one client after the other, a millisecond a call.
+//! Builds histories for tests: calls are sequential, and each takes a millisecond.
 
 use zonemq_history::event::{
     Accepted, Delivery, Event, EventKind, NewMessage, Operation, Outcome, Settings,
@@ -303,7 +303,7 @@ fn delete(queue: &str, handle: &str) -> Operation {
     }
 }
 
-/// The promises that the judge finds broken.
+/// The invariants that the judge reports as violated.
 pub(crate) fn violated(builder: &HistoryBuilder) -> Vec<Invariant> {
     match judge(&builder.build()) {
         Verdict::Pass(_) => Vec::new(),

@@ -1,4 +1,4 @@
-//! What the judge takes for a broken promise of a FIFO queue: order, turns, sequence numbers, deduplication.
+//! Histories that break or keep the guarantees of FIFO queues: order, fairness, sequence numbers, deduplication.
 
 use zonemq_history::Invariant;
 use zonemq_history::event::Settings;
@@ -55,7 +55,7 @@ fn redelivery_ahead_of_a_waiting_group_is_a_violation() {
     for (rules, is_served, expected) in [
         (3, false, &[Invariant::GroupTurns][..]),
         (3, true, &[]),
-        // Earlier rules promise no turns.
+        // Earlier rules versions do not guarantee fairness.
         (2, false, &[]),
     ] {
         let mut builder = HistoryBuilder::with("q", fifo());

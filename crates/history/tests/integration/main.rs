@@ -1,4 +1,4 @@
-//! What the judge takes for a broken promise, what it must not, and how fast it is.
+//! Tests that the judge reports every violation, accepts every valid history, and is fast.
 
 mod builder;
 mod fifo;

@@ -1,11 +1,11 @@
-//! How fast the judge is.
+//! Tests the speed of the judge on a long history.
 
 use std::time::Instant;
 
 use crate::builder::{HistoryBuilder, fifo};
 use zonemq_history::{Verdict, judge};
 
-/// Three calls a message: 300,000. Only the optimised build is meant to be fast, and judged for it.
+/// Three calls a message: 300,000. Only the optimized build is meant to be fast, and judged for it.
 const MESSAGES: u64 = if cfg!(debug_assertions) {
     1_000
 } else {

@@ -1,4 +1,4 @@
-//! What the judge takes for a broken promise, and what it must not.
+//! Histories that break or keep the guarantees of all queues.
 
 use zonemq_history::event::{DeadLetters, Settings};
 use zonemq_history::{Invariant, Verdict, judge, read};

@@ -1,4 +1,4 @@
-//! A message that arrives twice.
+//! The lesson on duplicate deliveries.
 
 use crate::{Action, Check, EntryNode, Lesson, Message, Question, Queue, Receive, Step};
 

@@ -1,4 +1,4 @@
-//! How an election is won.
+//! The lesson on leader elections.
 
 use crate::{
     Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,

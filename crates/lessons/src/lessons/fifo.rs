@@ -1,4 +1,4 @@
-//! FIFO order across a failover.
+//! The lesson on FIFO order across a failover.
 
 use crate::{Action, Check, Fault, Lesson, Question, Queue, Receive, Step, Target};
 

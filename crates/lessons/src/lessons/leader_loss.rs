@@ -1,4 +1,4 @@
-//! The loss of a leader.
+//! The lesson on the failure of a leader.
 
 use crate::{
     Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,

@@ -1,4 +1,4 @@
-//! A lost response, and deduplication.
+//! The lesson on lost responses and deduplication.
 
 use crate::{Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step};
 

@@ -1,4 +1,4 @@
-//! A leader in the minority.
+//! The lesson on a leader that is cut off from the majority.
 
 use crate::{
     Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,

@@ -1,4 +1,4 @@
-//! Power failures.
+//! The lesson on power failures.
 
 use crate::{Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step};
 

@@ -1,4 +1,4 @@
-//! Quorum and commit.
+//! The lesson on quorum and commit.
 
 use crate::{
     Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,

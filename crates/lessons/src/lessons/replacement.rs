@@ -1,4 +1,4 @@
-//! Membership changes.
+//! The lesson on membership changes.
 
 use crate::{
     Action, Check, EntryNode, Fault, Lesson, Message, Question, Queue, Receive, Step, Target,

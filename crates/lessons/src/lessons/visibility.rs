@@ -1,4 +1,4 @@
-//! The visibility timeout.
+//! The lesson on the visibility timeout.
 
 use crate::{Action, Check, EntryNode, Lesson, Message, Question, Queue, Receive, Step};
 

@@ -1,4 +1,4 @@
-//! What waits in a channel.
+//! The items of a channel: messages that wait for delivery to another Raft group.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What the leaders of groups propose to themselves and to each other.
+//! The commands with which Raft groups set up channels, deliver items and acknowledge them.
 
 use std::sync::Arc;
 
@@ -27,8 +27,8 @@ pub enum GroupCommand {
     /// Advances the clock as far as that of the cluster's own group was advanced in all, in milliseconds. A repetition
     /// adds nothing.
     FollowClock(u64),
-    /// In the cluster's own group, once all [placed](crate::cluster::members::Members::placement) groups are founded:
-    /// puts the directory into force. Ignored after the first time.
+    /// In the cluster's own group, once all [placed](crate::cluster::members::Members::placement) groups are
+    /// bootstrapped: puts the directory into force. Ignored after the first time.
     BeginDirectory,
 }
 
@@ -44,7 +44,7 @@ impl GroupCommand {
     }
 }
 
-/// The next items of a channel, with their contents or with the places of these.
+/// The next items of a channel, with their contents or with their locations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivery<C = Content> {
     /// The sending group.

@@ -1,4 +1,4 @@
-//! Commands that mention a second queue: redrive policies, subscriptions and move tasks.
+//! Commands that refer to a second queue: redrive policies, subscriptions and move tasks.
 //!
 //! A group checks only its own queues when it applies a command. The router has the other groups check theirs before,
 //! without a log entry. A queue may therefore be gone by the time the command is applied, as it may be a moment later.

@@ -107,7 +107,7 @@ impl State {
         }
     }
 
-    /// Returns a refused message to its place, unless its queue was purged or deleted since it left.
+    /// Returns a refused message to its position, unless its queue was purged or deleted since it left.
     fn put_back(&mut self, transfer: &Transfer, context: &mut Context<'_>) {
         let now = self.clock.now();
         let purged_below = self.channels.purged_below.get(&transfer.from_id);

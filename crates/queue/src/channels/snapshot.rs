@@ -15,7 +15,7 @@ const PINNED_NAMES_PER_PART: usize = 1_000;
 pub(crate) enum ChannelsPart {
     /// The group itself, and the number of queue groups.
     Directory(GroupId, u32),
-    /// Some residents of the directory.
+    /// Some pinned names of the directory.
     PinnedNames(Vec<u64>),
     /// With the number of its first item.
     Outgoing(GroupId, u64),

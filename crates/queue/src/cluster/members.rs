@@ -1,5 +1,5 @@
 //! The nodes of the cluster, their addresses and roles. The leader changes Raft's membership step by step until it
-//! matches. Ids are never reused, so removed nodes can be recognised.
+//! matches. Ids are never reused, so removed nodes can be recognized.
 
 use std::collections::BTreeMap;
 
@@ -121,7 +121,7 @@ pub enum MemberError {
     /// No voter would be left.
     #[error("no voter would be left")]
     NoVoter,
-    /// The voters of queue groups must stay the same until all of these are founded.
+    /// The voters of queue groups must stay the same until all of these are bootstrapped.
     #[error(
         "the queue groups are being founded, which needs all nodes: start those that are down, and try again"
     )]

@@ -1,8 +1,9 @@
 //! Rules versions: how entries are applied during and after a rolling upgrade.
 //!
-//! The same entry must give the same state on every node, even if some nodes run a newer build. So new behaviour does
+//! The same entry must give the same state on every node, even if some nodes run a newer build. So new behavior does
 //! not depend on the build but on the rules version, which is part of the state. A command in the log raises it once
-//! every node supports the next version. Code whose behaviour differs between versions asks the methods of [`RulesVersion`].
+//! every node supports the next version. Code whose behavior differs between versions asks the methods of
+//! [`RulesVersion`].
 //!
 //! | rules | what changes | known since |
 //! |---|---|---|

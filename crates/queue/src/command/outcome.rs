@@ -17,7 +17,7 @@ use crate::topics::command::TopicOutcome;
 use crate::topics::subscription::Notification;
 
 /// The reply to a [`Command`](crate::command::Command). The state returns where contents are stored in the log, and
-/// the node replaces these places by the contents.
+/// the node replaces these locations by the contents.
 pub type Reply<C = Content> = Result<Outcome<C>, CommandError>;
 
 /// The result of a successful command. Large and rare variants are boxed, here and in commands, to keep the enum
@@ -131,8 +131,8 @@ impl Outcome<ContentLocation> {
         }
     }
 
-    /// Replaces [places](Self::content_locations) by contents, given in the same order. A message without content was
-    /// deleted in the meantime and is omitted.
+    /// Replaces [locations](Self::content_locations) by contents, given in the same order. A message without content
+    /// was deleted in the meantime and is omitted.
     #[must_use]
     pub fn with_contents(self, contents: Vec<Option<Content>>) -> Outcome<Content> {
         assert_eq!(

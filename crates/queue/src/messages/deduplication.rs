@@ -135,7 +135,7 @@ pub(crate) struct Deduplication {
 }
 
 impl Deduplication {
-    /// Drops messages that are older than five minutes, as far as the upkeep of the batch allows.
+    /// Drops messages that are older than five minutes, as far as the work budget of the batch allows.
     pub(crate) fn advance(&mut self, now: Millis, budget: &mut WorkBudget) {
         while let Some((number, oldest)) = self.accepted.first()
             && !oldest.is_within_the_window(now)
@@ -231,7 +231,7 @@ mod tests {
         /// Sends a message with this key, unless it is a duplicate. The sequence number increases by the second
         /// value.
         Accept(u16, u64),
-        /// Milliseconds that pass, and steps of upkeep.
+        /// Milliseconds that pass, and steps of maintenance.
         Wait(u64, usize),
     }
 

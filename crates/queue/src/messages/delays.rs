@@ -29,8 +29,8 @@ impl Messages {
 
     /// How a message that is sent now with this delay is hidden.
     pub(super) fn delay_of(&self, now: Millis, delay: Seconds, rules: RulesVersion) -> Delay {
-        // Even with a delay of 0, earlier messages can still wait for upkeep in the next batches. New messages must
-        // not overtake them.
+        // Even with a delay of 0, earlier messages can still wait for maintenance in the next batches. New messages
+        // must not overtake them.
         let is_behind_others = || !self.waiting.is_empty() || self.delayed.len() > 0;
         if is_injected(Bug::DelayIgnored) {
             Delay::None
@@ -44,7 +44,7 @@ impl Messages {
         }
     }
 
-    /// Makes messages visible whose delay has ended, as far as the upkeep of the batch allows.
+    /// Makes messages visible whose delay has ended, as far as the work budget of the batch allows.
     pub(super) fn end_delays(
         &mut self,
         now: Millis,

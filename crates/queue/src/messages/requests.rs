@@ -13,7 +13,7 @@ use crate::state::{Context, State};
 use crate::time::{Millis, Seconds};
 
 impl State {
-    /// The partition of a queue, after the upkeep that is due, as far as the upkeep of the batch allows.
+    /// The partition of a queue, after the maintenance that is due, as far as the work budget of the batch allows.
     pub(crate) fn touch(
         &mut self,
         key: &QueueKey,

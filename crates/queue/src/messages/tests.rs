@@ -1,3 +1,5 @@
+//! Tests the memory use of a backlog of messages.
+
 use super::*;
 use crate::command::{Command, Cooldown, Outcome, Reply};
 use crate::message::NewMessage;

@@ -14,7 +14,7 @@ use crate::time::Millis;
 /// A message as shown to operators. It has no receipt handle, so it cannot be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InspectedMessage {
-    /// Its place in the order of arrival, which no other message of the queue has.
+    /// Its position in the order of arrival, which no other message of the queue has.
     pub key: MessageKey,
     /// As returned to the sender.
     pub id: MessageId,

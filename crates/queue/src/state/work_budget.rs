@@ -3,7 +3,7 @@
 
 use zonemq_bug_injection::{Limit, limit};
 
-/// Steps of upkeep in one batch, which take some ten milliseconds. The task that applies batches also answers
+/// Steps of maintenance in one batch, which take some ten milliseconds. The task that applies batches also answers
 /// heartbeats: if a queue dropped millions of expired messages at once, the node would seem to have failed.
 const STEPS_PER_BATCH: usize = 20_000;
 

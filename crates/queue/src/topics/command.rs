@@ -452,13 +452,13 @@ pub enum TopicError {
     /// SetContract: the contract is malformed, or incompatible with the previous version.
     #[error("the contract is not valid: {why}")]
     ContractIsInvalid {
-        /// The place in the schema or message, and the reason.
+        /// The path in the schema or message, and the reason.
         why: String,
     },
     /// Publish: the message violates the contract of the topic. Returned by the leader, never stored in the log.
     #[error("the message violates the contract of its topic: {why}")]
     ContractIsBroken {
-        /// The place in the schema or message, and the reason.
+        /// The path in the schema or message, and the reason.
         why: String,
     },
     /// ConfirmWith: the token belongs to a subscription to another topic (since rules 8) in another region (since

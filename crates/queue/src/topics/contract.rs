@@ -60,7 +60,7 @@ impl Contract {
         Contract { version: 1, ..self }
     }
 
-    /// This contract as the successor of `before`, or the place of an incompatible change.
+    /// This contract as the successor of `before`, or the path of an incompatible change.
     pub(crate) fn after(
         self,
         before: Option<&Contract>,

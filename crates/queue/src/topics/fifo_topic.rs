@@ -39,7 +39,7 @@ impl TopicOrder {
         (self.next, self.deduplication)
     }
 
-    /// Drops deduplication ids that have expired, as far as the upkeep of the batch allows.
+    /// Drops deduplication ids that have expired, as far as the work budget of the batch allows.
     pub(crate) fn advance(&mut self, now: Millis, budget: &mut WorkBudget) {
         self.deduplication.advance(now, budget);
     }

@@ -1,4 +1,4 @@
-//! Content-based deduplication recognises a body whichever release has stored it: in plaintext, with a fingerprint,
+//! Content-based deduplication recognizes a body whichever release has stored it: in plaintext, with a fingerprint,
 //! or with its SHA-256.
 
 use zonemq_queue::cluster::rules::RulesVersion;

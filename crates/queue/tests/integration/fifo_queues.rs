@@ -130,7 +130,7 @@ impl Model {
         let mut received = Vec::new();
         let mut locked = BTreeSet::new();
         let mut expected_letters = BTreeSet::new();
-        // Groups by the place of their first message, each as far as its line is visible.
+        // Groups by the position of their first message, each as far as its line is visible.
         let mut seen = BTreeSet::new();
         let is_in_line = |message: &&mut Message| {
             !matches!(message.hidden, Hidden::DelayedUntil(_) | Hidden::Delayed)

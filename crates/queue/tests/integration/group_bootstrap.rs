@@ -1,4 +1,4 @@
-//! How a cluster gets queue groups: the placement, and the directory with its residents.
+//! Tests how a cluster gets queue groups: their placement, and the directory with its pinned names.
 
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{

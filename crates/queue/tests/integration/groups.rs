@@ -1,4 +1,4 @@
-//! The states of the groups of a cluster. Nothing passes between them unless a test delivers it.
+//! The states of all Raft groups of a cluster, for tests. Nothing passes between them unless a test delivers it.
 
 use std::collections::BTreeMap;
 

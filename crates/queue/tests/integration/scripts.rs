@@ -1,4 +1,4 @@
-//! The behaviour of queues as readable scripts: `tests/rules/*.txt`.
+//! The behavior of queues as readable scripts: `tests/rules/*.txt`.
 //!
 //! Each step is a command with its arguments, then its input, then `----`, then the expected output. After an intended
 //! change, `REWRITE=1 cargo test -p zonemq-queue scripts::` updates the output, and the diff shows what has changed.
@@ -6,8 +6,8 @@
 //! Messages are identified by their body, and deliveries by body and receive count: `apple#2` is the receipt handle of
 //! the second delivery of apple.
 //!
-//! After `in-groups`, each queue is in the group that its name decides, and a script names a group by any queue or topic
-//! in it. Nothing passes through a channel before the script says `deliver` and `acknowledge`.
+//! After `in-groups`, each queue is in the group that its name decides, and a script names a group by any queue or
+//! topic in it. Nothing passes through a channel before the script says `deliver` and `acknowledge`.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -274,7 +274,7 @@ impl Script {
         }
     }
 
-    /// Names messages by their places in the queue, a line for each: the first is 1.
+    /// Names messages by their positions in the queue, a line for each: the first is 1.
     fn return_dead_letters(&self, queue: QueueKey, positions: &str) -> Command {
         let seen = self
             .state_of(&queue)

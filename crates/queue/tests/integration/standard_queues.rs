@@ -14,7 +14,7 @@ use zonemq_queue::time::{Millis, Seconds};
 
 use crate::standard_model::{self, ExpectedMessage, Model};
 
-/// One step of a random story.
+/// One step of a random test.
 #[derive(Clone, Debug)]
 enum Step {
     Send {
@@ -358,7 +358,7 @@ fn at_most_120_000_messages_are_in_flight() {
         queue: queue(),
         messages: (0..count).map(|body| message(body, None)).collect(),
     };
-    // More at a time than SQS lets anybody: the limit counts messages, not receives.
+    // More at a time than SQS allows: the limit counts messages, not receives.
     for _ in 0..IN_FLIGHT_LIMIT / 240 {
         fixture.execute(send(240)).expect("sent");
         let received = fixture.execute(receive(240, 0)).expect("received");

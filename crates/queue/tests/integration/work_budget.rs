@@ -1,4 +1,4 @@
-//! If more upkeep is due than one batch performs, the next batch continues, and clients see no difference.
+//! If more maintenance is due than one batch performs, the next batch continues, and clients see no difference.
 
 use std::collections::BTreeMap;
 

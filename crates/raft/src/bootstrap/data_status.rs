@@ -1,4 +1,4 @@
-//! What data a node has of a group. A node without data asks its peers for this.
+//! The status of a node's data for a group: empty, incomplete or complete. A node without data asks its peers for this.
 
 use std::time::Duration;
 

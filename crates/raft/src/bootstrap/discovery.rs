@@ -188,7 +188,7 @@ impl Discovery {
         });
         let mut answers: Answers = join_all(asked).await.into_iter().collect();
         if self.group != GroupId::CLUSTER && self.bootstrap {
-            // Nodes without a replica give no answer, and the founder needs none.
+            // Nodes without a replica give no answer, and the bootstrapping node needs none.
             answers.retain(|node, held| held.is_some() || self.voters.contains(node));
         }
         answers

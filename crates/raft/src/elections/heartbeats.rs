@@ -84,8 +84,8 @@ impl Heartbeats {
         }
     }
 
-    /// Leaves the next heartbeats to the node, if all followers have answered the last one. The cluster's own group does
-    /// so only once there are queue groups: until then, nodes of earlier releases may take part in it.
+    /// Leaves the next heartbeats to the node, if all followers have answered the last one. The cluster's own group
+    /// does so only once there are queue groups: until then, nodes of earlier releases may take part in it.
     fn delegation(&self, last_sent: Instant, is_idle: bool) -> Option<Delegation> {
         let is_one_of_many = self.group != GroupId::CLUSTER
             || applied::read(&self.applied, |state| state.directory().is_in_force());

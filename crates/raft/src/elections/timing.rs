@@ -21,7 +21,7 @@ pub const LEADER_LEASE: Duration = Duration::from_millis(200);
 /// A follower that has heard nothing from its leader for this long starts an election.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(320);
 
-/// The pause between the candidates for one leader's place: long enough for the first one to win.
+/// The pause between the candidates for one election: long enough for the first one to win.
 pub(crate) const CANDIDATE_STAGGER: Duration = Duration::from_millis(50);
 
 /// When a connection is closed, messages that the leader had sent may still be unread for this long.

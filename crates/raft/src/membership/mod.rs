@@ -1,7 +1,7 @@
 //! Membership: which nodes belong to a group, whose votes count, and how that is changed.
 //!
-//! Changes are made by the leader, one step at a time. Each step leaves a group that works, and no new node votes before
-//! its copy of the log is complete.
+//! Changes are made by the leader, one step at a time. Each step leaves a group that works, and no new node votes
+//! before its copy of the log is complete.
 
 pub(crate) mod changes;
 pub(crate) mod members;

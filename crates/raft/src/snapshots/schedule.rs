@@ -21,8 +21,8 @@ const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
 /// openraft keeps the latest entries of a group for followers that are slightly behind, however old they are. They are
 /// purged once this many full segments follow theirs.
 const KEPT_SEGMENTS: u64 = 4;
-/// When a group has left, or many bodies were deleted, the rest may be alone in sparse segments. The groups need a round
-/// for their snapshots, one to purge their entries, and one to copy what is live.
+/// When a group has left, or many bodies were deleted, the rest may be alone in sparse segments. The groups need a
+/// round for their snapshots, one to purge their entries, and one to copy what is live.
 const ROUNDS_TO_FREE_SPACE: u8 = 3;
 
 /// A group in the schedule.
@@ -135,8 +135,8 @@ impl Scheduled {
         }
     }
 
-    /// Whether all followers have this entry, or this node does not lead. Otherwise openraft would postpone a purge, and
-    /// the purge after the next snapshot would fail its assertion that each goes further than the one before.
+    /// Whether all followers have this entry, or this node does not lead. Otherwise openraft would postpone a purge,
+    /// and the purge after the next snapshot would fail its assertion that each goes further than the one before.
     fn is_replicated(&self, index: u64) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

@@ -352,7 +352,8 @@ impl IncomingSnapshot<'_> {
                 let last = entries.last().map(|entry| entry.index);
                 let SnapshotReceiver { wal, group, .. } = self.receiver;
                 // What is left of the log is for votes, and for a later snapshot that needs fewer bodies. A leader that
-                // does not know yet that this disk is full would fill it to the end, and only an operator could free it.
+                // does not know yet that this disk is full would fill it to the end, and only an operator could free
+                // it.
                 if !wal.has_room().await {
                     return Err(ReceiveError::NoSpace);
                 }

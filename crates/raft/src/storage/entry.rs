@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A content is the body and attributes of a message. The head is the batch without the contents, but with the message
-//! ids that the leader has drawn. A content stays at its place in the log as long as its message exists, and is read
+//! ids that the leader has drawn. A content stays at its location in the log as long as its message exists, and is read
 //! from there when the message is received. So it has a checksum of its own, and its location is the same on every
 //! replica.
 

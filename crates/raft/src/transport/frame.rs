@@ -16,8 +16,8 @@ use crate::transport::write_buffer::{self, WriteBuffer};
 
 /// Longer frames are rejected.
 pub(crate) const MAX_FRAME_BYTES: usize = 32 << 20;
-/// The buffer for reading frames is small, so that large bodies bypass it and are copied only once. The link has a larger
-/// one, which saves system calls.
+/// The buffer for reading frames is small, so that large bodies bypass it and are copied only once. The link has a
+/// larger one, which saves system calls.
 pub(crate) const FRAME_BUFFER_BYTES: usize = 2 << 10;
 /// A greeting has a few hundred bytes. This leaves room for fields of later releases.
 const MAX_GREETING_BYTES: usize = 16 << 10;

@@ -283,8 +283,8 @@ impl Peers {
         drop(exchanges);
     }
 
-    /// Pauses the entries of a group to exactly these nodes, because their disks are full. They still get heartbeats and
-    /// small snapshots: their free space is kept for votes, and for a snapshot that tells them what was deleted.
+    /// Pauses the entries of a group to exactly these nodes, because their disks are full. They still get heartbeats
+    /// and small snapshots: their free space is kept for votes, and for a snapshot that tells them what was deleted.
     pub fn pause_entries_to(&self, nodes: &BTreeSet<NodeId>, group: GroupId) {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         for (node, peer) in known.iter() {

@@ -1,5 +1,5 @@
-//! A run made up: three zones, a leader that loses power, an election, a slow link, a lost message,
-//! and hostile strings in every place that takes one.
+//! A sample run with three zones, a leader that loses power, an election, a slow link and a lost message. Every text
+//! field contains characters that must be escaped.
 
 use zonemq_report::{
     Call, CallEnd, Fault, LogLine, Measurements, Node, Progress, Role, RoleChange, Rpc, Timeline,
@@ -104,7 +104,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
     }
 }
 
-/// Chance that is always the same.
+/// A deterministic random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -180,7 +180,7 @@ fn faults() -> Vec<Fault> {
     ]
 }
 
-/// Whom followers follow at a moment, if anyone.
+/// The leader at a given time, if there is one.
 fn leader_at(moment: u64) -> Option<usize> {
     match moment {
         345_000..CRASH => Some(0),

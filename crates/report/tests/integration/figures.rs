@@ -1,4 +1,4 @@
-//! The figures of runs, and what sweeps and comparisons make of them.
+//! Tests the measurements of runs, and how sweeps and comparisons show them.
 
 use serde_json::json;
 use zonemq_report::{

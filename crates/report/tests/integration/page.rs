@@ -1,4 +1,4 @@
-//! What the page is, read as text: it holds the run, and nothing that a run says can get out.
+//! Tests the HTML of a report: it contains all data of the run, and that data cannot inject markup.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -30,7 +30,7 @@ const DIFFERENCES: &[Difference] = &[
         publish(server, "m");
         assert_eq!(server.bodies("q").len(), 1);
     }),
-    ("subscribers are queues and web servers only", |server| {
+    ("subscribers are queues and HTTP endpoints only", |server| {
         for protocol in [
             "email",
             "email-json",
@@ -230,7 +230,7 @@ fn publish(server: &mut Server, message: &str) {
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", message)]);
 }
 
-/// Subscribes a web server and returns the ARN of the subscription, which is not confirmed yet.
+/// Subscribes an HTTP endpoint and returns the ARN of the subscription, which is not confirmed yet.
 fn pending_subscription(server: &mut Server) -> String {
     let subscribe = [
         ("TopicArn", TOPIC),

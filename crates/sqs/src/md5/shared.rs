@@ -1,8 +1,8 @@
-//! Lets concurrent requests compute the sums of their bodies side by side.
+//! Lets concurrent requests compute the MD5 sums of their bodies together, with SIMD.
 //!
-//! A sum is needed only for the response. Sends that wait for their commit at the same time form a group, as do receives
-//! that get their messages from the same entry. The first one that is answered computes the sums of all. No request
-//! waits for another to arrive.
+//! A sum is needed only for the response. Sends that wait for their commit at the same time form a group, as do
+//! receives that get their messages from the same entry. The first one that is answered computes the sums of all. No
+//! request waits for another to arrive.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 

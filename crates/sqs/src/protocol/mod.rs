@@ -36,7 +36,7 @@ pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-reques
 const QUERY_ERROR: HeaderName = HeaderName::from_static("x-amzn-query-error");
 
 impl Protocol {
-    /// The protocol of a request. Everything that is not recognised as JSON counts as the query protocol and gets an
+    /// The protocol of a request. Everything that is not recognized as JSON counts as the query protocol and gets an
     /// answer in XML.
     pub(crate) fn of(request: &Request<Bytes>) -> Protocol {
         if json::is_used_by(request) {

@@ -107,7 +107,7 @@ fn every_flipped_bit_is_detected_or_harmless() {
         let mut seen = FlipEffect::default();
         for path in &segments {
             for at in 0..world.fake_disk().durable_len(path) {
-                // All bits in an optimised build, a part of them otherwise.
+                // All bits in an optimized build, a part of them otherwise.
                 let bits = if cfg!(debug_assertions) {
                     at % 8..at % 8 + 1
                 } else {

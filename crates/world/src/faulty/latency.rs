@@ -1,4 +1,4 @@
-//! Computes how much later a packet arrives. Some of it is random.
+//! Computes the delay of a packet on a faulty link. Some of it is random.
 
 use std::time::Duration;
 

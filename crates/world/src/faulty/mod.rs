@@ -1,10 +1,10 @@
 //! Wraps a world so that faults can be injected: connections between nodes that lose or delay data, and slow or full
 //! disks. Raft and the log know nothing of it.
 //!
-//! Faults are data ([`FaultRules`]), which are changed through the [`SharedFaultRules`]. The node that has opened a connection knows
-//! both ends by the address, so it applies the rules for both directions. Therefore both nodes of a link need its
-//! rules, and the accepting side lets everything pass. Without any rules in force, a read or a write costs one check of
-//! a flag; without a rule book, not even that.
+//! Faults are data ([`FaultRules`]), which are changed through the [`SharedFaultRules`]. The node that has opened a
+//! connection knows both ends by the address, so it applies the rules for both directions. Therefore both nodes of a
+//! link need its rules, and the accepting side lets everything pass. Without any rules in force, a read or a write
+//! costs one check of a flag; without fault rules, not even that.
 
 mod disk;
 mod latency;

@@ -1,4 +1,4 @@
-//! Faults as data: rules for links, disks and clients, and the book with the rules in force.
+//! Faults as data: rules for links, disks and clients, and the shared set of active rules.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

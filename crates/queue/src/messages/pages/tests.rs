@@ -1,3 +1,5 @@
+//! Tests the pages of messages against a map, and their memory use.
+
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;

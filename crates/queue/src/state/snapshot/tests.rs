@@ -1,3 +1,5 @@
+//! Tests snapshots: round trips, damaged chunks, and the stability of the format.
+
 use super::*;
 use crate::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
 use crate::cluster::members::{Member, MemberCommand, NodeAddresses, NodeRole};

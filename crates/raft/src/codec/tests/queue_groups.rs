@@ -84,7 +84,7 @@ fn checksum(state: &State) -> u32 {
     crc32c::crc32c(&chunks.collect::<Vec<u8>>())
 }
 
-/// The state of a group whose resident has a dead letter for group 1, and the command that delivers it.
+/// The state of a group whose queue has a dead letter for group 1, and the command that delivers it.
 pub(crate) fn dead_letter_on_its_way() -> (State, Command) {
     let address = NodeAddresses {
         zone: "z".to_owned(),

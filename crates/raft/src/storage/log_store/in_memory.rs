@@ -72,8 +72,8 @@ impl Log {
         self.shorten_tail();
     }
 
-    /// Entries below `until` are durable, if the log was not truncated since they were appended. Returns the index after
-    /// the last durable entry.
+    /// Entries below `until` are durable, if the log was not truncated since they were appended. Returns the index
+    /// after the last durable entry.
     pub(super) fn became_durable(&mut self, until: u64, truncations: u64) -> u64 {
         if truncations == self.truncations {
             self.durable_until = self.durable_until.max(until);
