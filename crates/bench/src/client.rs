@@ -212,7 +212,7 @@ impl Work<'_> {
         let answer = self.connection.call(action, body).await?;
         let Some(received) = messages(&answer) else {
             self.client.tally().failed_with("unreadable", || {
-                format!("no answer of SQS: {}", start_of(&answer))
+                format!("not an SQS response: {}", start_of(&answer))
             });
             return Ok(());
         };
@@ -268,7 +268,7 @@ impl Work<'_> {
         tally.done(operation, messages, now - asked, now - self.begun);
         for _ in messages..asked_for {
             tally.failed_with("entry of a batch", || {
-                format!("{messages} of the {asked_for} entries of a batch were carried out")
+                format!("{messages} of the {asked_for} entries of a batch succeeded")
             });
         }
         now

@@ -145,7 +145,8 @@ pub fn judge(history: &History) -> Verdict {
     }
     if summary.acknowledged > 0 && summary.accounted_for == 0 {
         return Verdict::Unknown(
-            "no queue was drained at the end, so nobody knows whether messages are lost".to_owned(),
+            "no queue was drained at the end, so it is unknown whether messages were lost"
+                .to_owned(),
         );
     }
     Verdict::Pass(summary)

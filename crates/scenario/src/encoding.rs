@@ -10,7 +10,7 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
         let units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
         match String::from_utf16(&units) {
             Ok(text) if odd.is_empty() => Ok(text),
-            _ => Err(no_text("it begins as UTF-16, and is not: save it as UTF-8")),
+            _ => Err(no_text("it is not valid UTF-16: save it as UTF-8")),
         }
     };
     match bytes {

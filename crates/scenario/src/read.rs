@@ -17,7 +17,7 @@ pub enum ScenarioError {
     #[error("there is no scenario {0}: use a file that ends in .toml, or one of {known}", known = known())]
     Unknown(String),
     /// There is no such kind of fault.
-    #[error("{0} names no kind of fault: kind:kill does")]
+    #[error("{0} is not a kind of fault, such as kind:kill")]
     NoKind(String),
     /// The file cannot be read.
     #[error("{file} cannot be read: {source}")]
@@ -217,7 +217,7 @@ mod tests {
             assert!(scenario.kinds().contains(&kind), "{kind}");
         }
         let message = load("kind:nothing", no_files).unwrap_err().to_string();
-        assert!(message.contains("no kind of fault"), "{message}");
+        assert!(message.contains("not a kind of fault"), "{message}");
         let message = load("nonsense", no_files).unwrap_err().to_string();
         assert!(
             message.starts_with("there is no scenario nonsense"),

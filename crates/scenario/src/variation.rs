@@ -38,9 +38,9 @@ pub enum VariationError {
     Repeated(String),
     /// The key leads past the end of a list, or into a plain value.
     #[error(
-        "the scenario has no place for {0}: items of a list are counted from 0, as in fault.0.amount"
+        "the scenario has no key {0}: items of a list are counted from 0, as in fault.0.amount"
     )]
-    NoPlace(String),
+    UnknownKey(String),
     /// The result is not a valid scenario.
     #[error("the scenario is not valid with {settings}: {problem}")]
     Invalid {
@@ -67,7 +67,7 @@ impl FromStr for Variation {
             return Err(VariationError::Syntax);
         }
         if key.split('.').count() > MAX_KEY_PARTS {
-            return Err(VariationError::NoPlace(key));
+            return Err(VariationError::UnknownKey(key));
         }
         if let Some(value) = repeated(&values) {
             return Err(VariationError::Repeated(format!("{key}={}", shown(value))));
@@ -129,7 +129,7 @@ fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, Vari
                 Value::Array(items) => items.get_mut(part.parse::<usize>().ok()?),
                 _ => None,
             });
-        *place.ok_or_else(|| VariationError::NoPlace(key.to_owned()))? = value.clone();
+        *place.ok_or_else(|| VariationError::UnknownKey(key.to_owned()))? = value.clone();
     }
     let text = toml::to_string(&file).map_err(|error| invalid(&error.to_string()))?;
     Ok(Variant {
@@ -201,9 +201,9 @@ mod tests {
                 &["run.seconds=1", "run.seconds=2"],
                 "run.seconds is given twice",
             ),
-            (&["fault.1.amount=1"], "no place for fault.1.amount"),
-            (&["a.b.c.d.e.f.g.h.i=1"], "no place for a.b.c"),
-            (&["fault.amount=1"], "no place for fault.amount"),
+            (&["fault.1.amount=1"], "no key fault.1.amount"),
+            (&["a.b.c.d.e.f.g.h.i=1"], "no key a.b.c"),
+            (&["fault.amount=1"], "no key fault.amount"),
             (&["fault.0.amuont=1"], "unknown field `amuont`"),
             (
                 &["fault.0.amount=1,-5"],

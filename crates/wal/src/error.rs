@@ -59,7 +59,7 @@ pub enum OpenError {
     Disk(#[from] DiskError),
     /// A file is not a segment. The votes in it may be lost.
     #[error(
-        "the log is damaged: {} is no segment any more; replace this node's data by a copy, or remove it and let the \
+        "the log is damaged: {} is no longer a segment; replace this node's data by a copy, or remove it and let the \
          node rejoin",
         path.display()
     )]

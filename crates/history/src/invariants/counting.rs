@@ -122,8 +122,8 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
                 Invariant::DeadLetters,
                 delivered.call.ended_at,
                 format!(
-                    "message {body} was delivered from {} at {} as delivery {here} there, though it \
-                     dies after {}",
+                    "message {body} was delivered from {} at {} as delivery {here} there, although \
+                     maxReceiveCount is {}",
                     delivered.queue,
                     moment(delivered.call.ended_at),
                     dead_letters.max_receives,
@@ -137,8 +137,7 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
                 Invariant::DeadLetters,
                 delivered.call.ended_at,
                 format!(
-                    "message {body} was a dead letter in {} at {}, after {} receives of the {needed} \
-                     that it has",
+                    "message {body} was a dead letter in {} at {}, after {} receives instead of {needed}",
                     delivered.queue,
                     moment(delivered.call.ended_at),
                     count.saturating_sub(1),

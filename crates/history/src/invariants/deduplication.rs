@@ -107,7 +107,7 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
             Invariant::Deduplication,
             until,
             format!(
-                "message {body} of {} was tried again under its deduplication id, and became two: \
+                "message {body} of {} was retried with the same deduplication id, and got two ids: \
                  {id}, and by {} also {other}",
                 first.queue,
                 moment(until),

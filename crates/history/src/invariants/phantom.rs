@@ -20,15 +20,15 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let at = first.call.ended_at;
         if message.sends.iter().all(|send| send.is_refused) {
             let why = if message.sends.is_empty() {
-                "nobody has sent it"
+                "it was never sent"
             } else {
-                "its sender was told that it is refused"
+                "its send was rejected"
             };
             report.add(Invariant::NoPhantom, at, format!("{delivered}, and {why}"));
             continue;
         }
         if message.first_tried_at().is_some_and(|tried| tried > at) {
-            let story = format!("{delivered}, before anybody sent it");
+            let story = format!("{delivered}, before it was sent");
             report.add(Invariant::NoPhantom, at, story);
         }
         for delivery in &message.deliveries {
@@ -51,7 +51,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let all_known = message.sends.iter().all(|send| send.accepted.is_some());
         if all_known && messages.moves.is_empty() && !ids(&first.delivery.message_id) {
             let story = format!(
-                "{delivered} under the id {}, which is not the one that its sender was told",
+                "{delivered} under the id {}, which is not the id that its sender received",
                 first.delivery.message_id
             );
             report.add(Invariant::Integrity, at, story);

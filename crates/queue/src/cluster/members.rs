@@ -123,7 +123,7 @@ pub enum MemberError {
     NoVoter,
     /// The voters of queue groups must stay the same until all of these are bootstrapped.
     #[error(
-        "the queue groups are being founded, which needs all nodes: start those that are down, and try again"
+        "the queue groups are being bootstrapped, which needs all nodes: start those that are down, and try again"
     )]
     Bootstrapping,
     /// The placement changes the number of groups, or leaves one without known voters.

@@ -213,7 +213,7 @@ impl Discovery {
             Ok(()) if self.group == GroupId::CLUSTER => {
                 tracing::info!(group = 0, "bootstrapped the cluster");
             }
-            Ok(()) => tracing::info!(group = self.group.0, "founded a queue group"),
+            Ok(()) => tracing::info!(group = self.group.0, "bootstrapped a queue group"),
             Err(error) => tracing::error!(%error, "the cluster cannot be bootstrapped"),
         }
         // openraft holds the first election by itself.

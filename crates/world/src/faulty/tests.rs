@@ -125,7 +125,7 @@ async fn read_far(
 
 #[tokio::test(start_paused = true)]
 async fn bytes_pass_both_ways_without_faults() {
-    let (mut near, mut far) = dialler().connected().await;
+    let (mut near, mut far) = dialer().connected().await;
     near.write_all(b"there").await.unwrap();
     assert_eq!(read(&mut far).await.unwrap(), b"there");
     far.write_all(b"back").await.unwrap();
