@@ -97,21 +97,18 @@ impl From<CallError> for BenchError {
 
 /// The progress of a run.
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Progress {
     /// The queues are being filled.
     Filling {
-        /// Messages sent until now.
         done: u64,
         /// Messages to send.
         of: u64,
     },
     /// The measurement is running.
     Running {
-        /// Time since the start.
         elapsed: Duration,
-        /// Messages until now.
         messages: u64,
-        /// Current rate.
         messages_per_second: f64,
         /// Median latency until now.
         p50_ms: f64,

@@ -110,17 +110,14 @@ pub enum QueueKind {
 
 /// The configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum OptionsError {
     /// A number is out of range.
     #[error("{what}: {given} is not between {least} and {most}")]
     OutOfBounds {
-        /// The name of the option.
         what: &'static str,
-        /// The given value.
         given: u64,
-        /// The minimum.
         least: u64,
-        /// The maximum.
         most: u64,
     },
     /// No endpoint is given.
@@ -134,15 +131,12 @@ pub enum OptionsError {
     BatchTooLong {
         /// Messages per request.
         batch: usize,
-        /// Length of each message.
         body_bytes: usize,
     },
     /// Some queues would have no clients.
     #[error("{queues} queues are too many for {clients} clients: each queue needs {each}")]
     TooFewClients {
-        /// Number of queues.
         queues: usize,
-        /// Number of clients.
         clients: usize,
         /// Number of clients that each queue needs.
         each: usize,

@@ -20,7 +20,6 @@ struct Received<'a> {
 /// A received message.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ReceivedMessage<'a> {
-    /// The receipt handle.
     #[serde(rename = "ReceiptHandle", borrow)]
     pub(crate) receipt_handle: Cow<'a, str>,
     /// Begins with the time when it was sent.

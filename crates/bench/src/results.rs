@@ -12,14 +12,12 @@ use crate::tally::{Operation, OperationTally, Tally};
 
 /// The configuration and results of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Results {
     /// `send`, `receive`, `mixed` or `wait`.
     pub workload: String,
-    /// The endpoints.
     pub endpoints: Vec<String>,
-    /// Number of clients.
     pub clients: usize,
-    /// Number of queues.
     pub queues: usize,
     /// Message groups of FIFO queues; `None` for standard queues.
     pub message_groups: Option<u32>,
@@ -33,17 +31,14 @@ pub struct Results {
     pub started_unix_ms: u64,
     /// Duration of the measurement.
     pub seconds: f64,
-    /// Why it ended.
     pub ended: Ended,
     /// Number of messages that were sent, or deleted if the workload deletes messages.
     pub messages: u64,
-    /// Messages per second.
     pub messages_per_second: f64,
     /// Send requests; `None` if none succeeded.
     pub send: Option<OperationResults>,
     /// Receive requests that returned messages.
     pub receive: Option<OperationResults>,
-    /// Delete requests.
     pub delete: Option<OperationResults>,
     /// From sending a message to receiving it.
     pub send_to_receive: Option<Latency>,
@@ -57,7 +52,6 @@ pub struct Results {
     pub servers: Option<ServerUse>,
     /// CPU time of the benchmark itself.
     pub load_cpu_seconds: Option<f64>,
-    /// Messages over time.
     pub timeline: Timeline,
     /// URLs of queues that could not be deleted.
     pub left_behind: Vec<String>,
@@ -106,14 +100,12 @@ pub struct Latency {
 
 /// Messages in each interval since the start.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Timeline {
     /// The length of each interval. The last one may be incomplete.
     pub interval_seconds: f64,
-    /// Sent messages.
     pub sent: Vec<u64>,
-    /// Received messages.
     pub received: Vec<u64>,
-    /// Deleted messages.
     pub deleted: Vec<u64>,
 }
 

@@ -49,7 +49,6 @@ pub(crate) struct Tally {
     operations: [OperationTally; Operation::ALL.len()],
     /// From sending a message to receiving it.
     pub(crate) send_to_receive: Histogram<u64>,
-    /// Receives without messages.
     pub(crate) empty_receives: u64,
     /// Number of errors by kind.
     pub(crate) errors: BTreeMap<String, u64>,

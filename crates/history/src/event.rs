@@ -15,33 +15,21 @@ pub struct Event {
 /// The kind of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum EventKind {
     /// A client starts a call.
     Invoke {
-        /// The client's name.
         client: String,
         /// The call's number, which is unique in the history.
         call: u64,
-        /// The request.
         operation: Operation,
     },
     /// The call succeeded.
-    Ok {
-        /// The call's number.
-        call: u64,
-        /// The result.
-        outcome: Outcome,
-    },
+    Ok { call: u64, outcome: Outcome },
     /// The call failed, and had no effect.
-    Failed {
-        /// The call's number.
-        call: u64,
-        /// The SQS error code.
-        code: String,
-    },
+    Failed { call: u64, code: String },
     /// The result is unknown: the call may have had an effect, or may have one later.
     Unknown {
-        /// The call's number.
         call: u64,
         /// What the client received instead of a response.
         why: String,
@@ -58,38 +46,26 @@ pub enum EventKind {
     /// All faults are undone.
     Healed,
     /// Receivers have drained this queue: they received and deleted until nothing arrived.
-    Drained {
-        /// The queue's name.
-        queue: String,
-    },
+    Drained { queue: String },
     /// A fault or an election, to show it with the calls.
-    Note {
-        /// Its description.
-        text: String,
-    },
+    Note { text: String },
 }
 
 /// A request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "name")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Operation {
     /// Creates a queue with these settings.
-    CreateQueue {
-        /// The queue's name.
-        queue: String,
-        /// Its relevant settings.
-        settings: Settings,
-    },
+    CreateQueue { queue: String, settings: Settings },
     /// `SendMessage`, or `SendMessageBatch`.
     Send {
-        /// The queue's name.
         queue: String,
         /// The messages, in the order of the batch.
         messages: Vec<NewMessage>,
     },
     /// `ReceiveMessage`.
     Receive {
-        /// The queue's name.
         queue: String,
         /// The visibility timeout, if it differs from the queue's.
         visibility_millis: Option<u64>,
@@ -98,54 +74,42 @@ pub enum Operation {
     },
     /// `DeleteMessage`, or `DeleteMessageBatch`.
     Delete {
-        /// The queue's name.
         queue: String,
         /// The receipt handles, in the order of the batch.
         handles: Vec<String>,
     },
     /// `ChangeMessageVisibility`.
     ChangeVisibility {
-        /// The queue's name.
         queue: String,
-        /// The receipt handle.
         handle: String,
         /// The new timeout, from now on.
         visibility_millis: u64,
     },
     /// `PurgeQueue`.
-    Purge {
-        /// The queue's name.
-        queue: String,
-    },
+    Purge { queue: String },
     /// `StartMessageMoveTask`.
     StartMove {
-        /// The dead-letter queue.
         source: String,
         /// The destination; by default, the queues from which the messages came.
         destination: Option<String>,
     },
     /// Advances the queue time with the operator API.
-    AdvanceClock {
-        /// By so many milliseconds.
-        millis: u64,
-    },
+    AdvanceClock { millis: u64 },
 }
 
 /// The settings of a queue that the judge needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Settings {
     /// Whether it is a FIFO queue.
     pub fifo: bool,
     /// Whether deduplication ids are unique per group.
     pub deduplicates_by_group: bool,
-    /// `DelaySeconds`.
     pub delay_millis: u64,
-    /// `VisibilityTimeout`.
     pub visibility_millis: u64,
     /// `MessageRetentionPeriod`; `None` means for ever.
     pub retention_millis: Option<u64>,
-    /// `RedrivePolicy`.
     pub dead_letters: Option<DeadLetters>,
     /// Whether its sends stand for messages that were published to a topic.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -154,10 +118,9 @@ pub struct Settings {
 
 /// The dead-letter queue and its limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct DeadLetters {
-    /// The dead-letter queue.
     pub queue: String,
-    /// `maxReceiveCount`.
     pub max_receives: u64,
 }
 
@@ -201,28 +164,24 @@ pub enum Outcome {
 
 /// An accepted message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Accepted {
-    /// `MessageId`
     pub message_id: String,
-    /// `SequenceNumber`
     pub sequence_number: Option<String>,
 }
 
 /// A received message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Delivery {
-    /// `MessageId`
     pub message_id: String,
-    /// `ReceiptHandle`
     pub handle: String,
-    /// `Body`
     pub body: String,
     /// `ApproximateReceiveCount`
     pub receive_count: u64,
     /// `MessageGroupId`
     pub group: Option<String>,
-    /// `SequenceNumber`
     pub sequence_number: Option<String>,
     /// The name of the queue in `DeadLetterQueueSourceArn`.
     pub dead_letter_source: Option<String>,

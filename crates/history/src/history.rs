@@ -17,18 +17,16 @@ pub enum End {
 
 /// A call of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Call {
     /// Its number in the history.
     pub number: u64,
-    /// The client's name.
     pub client: String,
-    /// The request.
     pub operation: Operation,
     /// Start time in microseconds.
     pub invoked_at: u64,
     /// End time; `u64::MAX` if the result is unknown, because the call can take effect at any time.
     pub ended_at: u64,
-    /// The result.
     pub end: End,
 }
 

@@ -46,7 +46,6 @@ pub(crate) struct Delivered<'h> {
     pub(crate) call: &'h Call,
     pub(crate) queue: &'h str,
     pub(crate) delivery: &'h Delivery,
-    /// Its visibility timeout.
     pub(crate) visibility_micros: u64,
     /// Whether the receive had an attempt id, so that it can be repeated.
     pub(crate) is_attempt: bool,

@@ -8,6 +8,7 @@ const LINE_BYTES: usize = 32 << 20;
 
 /// Why a file is not a history.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum ReadError {
     /// A line is too long.
     #[error("line {line} is longer than {LINE_BYTES} bytes: this is not a history")]
@@ -20,7 +21,6 @@ pub enum ReadError {
     NotAnEvent {
         /// Line number, starting with 1.
         line: usize,
-        /// The reason.
         why: serde_json::Error,
     },
     /// An event cannot happen after the previous ones.
@@ -28,7 +28,6 @@ pub enum ReadError {
     OutOfOrder {
         /// Line number, starting with 1.
         line: usize,
-        /// The reason.
         why: Disorder,
     },
 }

@@ -97,6 +97,7 @@ pub enum Verdict {
 
 /// Counts of what was judged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Summary {
     /// Successful, failed and unknown calls.
     pub answered: u64,
@@ -104,11 +105,9 @@ pub struct Summary {
     pub refused: u64,
     /// Calls with an unknown result.
     pub unknown: u64,
-    /// Acknowledged messages.
     pub acknowledged: u64,
     /// Messages that were delivered at least once.
     pub delivered: u64,
-    /// Repeated deliveries.
     pub redeliveries: u64,
     /// Messages whose result is certain, because their queue was drained.
     pub accounted_for: u64,

@@ -4,10 +4,10 @@ use serde::Serialize;
 
 /// A lesson.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Lesson {
     /// The name in commands: `quorum`.
     pub name: &'static str,
-    /// The title.
     pub title: &'static str,
     /// The learning goal in one sentence.
     pub goal: &'static str,
@@ -19,18 +19,16 @@ pub struct Lesson {
     pub queues: &'static [Queue],
     /// Questions that the learner answers before a step shows the answer.
     pub questions: &'static [Question],
-    /// The steps, in order.
     pub steps: &'static [Step],
 }
 
 /// A question about the result of a step.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Question {
     /// The number of the step, from 1.
     pub step: usize,
-    /// The question.
     pub asks: &'static str,
-    /// The possible answers.
     pub answers: &'static [&'static str],
     /// The index of the right one.
     pub right: usize,
@@ -45,14 +43,13 @@ impl Lesson {
 
 /// A step: an action and its result.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Step {
     /// The headline: one sentence.
     pub title: &'static str,
     /// The text below it, before the action.
     pub says: &'static str,
-    /// The action.
     pub act: Action,
-    /// The expected result.
     pub check: Check,
     /// The explanation of the result.
     pub why: &'static str,
@@ -61,10 +58,10 @@ pub struct Step {
 /// An action.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Action {
     /// Injects a fault.
     Fault {
-        /// The fault.
         fault: Fault,
         /// A message that a client sends at the same moment.
         send: Option<Message>,
@@ -81,7 +78,6 @@ pub enum Action {
     Send(Message),
     /// Sends several messages, one after the other.
     SendAll {
-        /// The queue.
         queue: Queue,
         /// The bodies, in this order.
         bodies: &'static [&'static str],
@@ -89,30 +85,20 @@ pub enum Action {
     /// Receives messages.
     Receive(Receive),
     /// Deletes the message with this body, with the receipt handle of its last delivery.
-    Delete {
-        /// The queue.
-        queue: Queue,
-        /// The body.
-        body: &'static str,
-    },
+    Delete { queue: Queue, body: &'static str },
 }
 
 /// A fault of a lesson.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Fault {
     /// Isolates a node: its process is killed if possible, or else its network is cut.
     #[serde(rename = "take_away")]
-    Kill {
-        /// The node.
-        who: Target,
-    },
+    Kill { who: Target },
     /// Cuts a node off from all others. Clients still reach it.
     #[serde(rename = "cut_off")]
-    Isolate {
-        /// The node.
-        who: Target,
-    },
+    Isolate { who: Target },
     /// Cuts the leader off, and connects the follower again that was cut off before.
     SwapSides,
     /// Loses the responses of the leader to clients.
@@ -120,10 +106,7 @@ pub enum Fault {
     LoseResponses,
     /// Cuts the power of this many machines, the leader's first, and returns it a moment later. Only the simulator can
     /// do this.
-    PowerFailure {
-        /// The number of machines.
-        machines: usize,
-    },
+    PowerFailure { machines: usize },
 }
 
 /// A node with this role at the time of the action.
@@ -179,43 +162,30 @@ pub enum EntryNode {
 /// A way to receive messages.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(tag = "how", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Receive {
     /// One message, or none after some seconds.
-    One {
-        /// The queue.
-        queue: Queue,
-        /// Maximum waiting time.
-        wait_seconds: u64,
-    },
+    One { queue: Queue, wait_seconds: u64 },
     /// One consumer receives a message, and does not delete it in time. Another one waits for it, and deletes it.
     AfterTimeout {
-        /// The queue.
         queue: Queue,
         /// Maximum waiting time of each.
         wait_seconds: u64,
     },
     /// Two consumers, one immediately after the other.
     #[serde(rename = "rivals")]
-    Competing {
-        /// The queue.
-        queue: Queue,
-    },
+    Competing { queue: Queue },
     /// One consumer receives a message, extends its visibility timeout while it works, and deletes it. Another one asks
     /// for messages all the time.
-    Extended {
-        /// The queue.
-        queue: Queue,
-    },
+    Extended { queue: Queue },
     /// All messages, until none arrives for a second.
-    All {
-        /// The queue.
-        queue: Queue,
-    },
+    All { queue: Queue },
 }
 
 /// An expected result.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Check {
     /// There is a leader, and all other nodes have its committed entries.
     #[serde(rename = "whole")]
@@ -238,29 +208,19 @@ pub enum Check {
     UpToDateLeader,
     /// Exactly these messages were received, in this order.
     #[serde(rename = "came")]
-    ReceivedExactly {
-        /// The bodies.
-        bodies: &'static [&'static str],
-    },
+    ReceivedExactly { bodies: &'static [&'static str] },
     /// These messages were received. The last message without acknowledgement may also have been.
     #[serde(rename = "came_at_least")]
-    ReceivedAtLeast {
-        /// The bodies.
-        bodies: &'static [&'static str],
-    },
+    ReceivedAtLeast { bodies: &'static [&'static str] },
     /// No message was received.
     #[serde(rename = "nothing_came")]
     ReceivedNothing,
     /// The first consumer received this message, and the second none.
     #[serde(rename = "one_got")]
-    ReceivedByOne {
-        /// The body.
-        body: &'static str,
-    },
+    ReceivedByOne { body: &'static str },
     /// The received message has this receive count.
     #[serde(rename = "came_again")]
     Redelivered {
-        /// The body.
         body: &'static str,
         /// The receive count, including this delivery.
         times: u64,

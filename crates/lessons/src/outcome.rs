@@ -38,14 +38,13 @@ pub struct ClientNotes {
 
 /// A sent message.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Sent {
     /// The name of its queue in requests.
     pub queue: String,
-    /// Its body.
     pub body: &'static str,
     /// The node that received the request.
     pub through: u64,
-    /// The response.
     pub answer: Answer,
     /// When the request was sent, on the clock of the client.
     pub began: Duration,
@@ -88,18 +87,16 @@ pub struct Received {
 
 /// A node as it describes itself.
 #[derive(Clone, Debug, Default)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct NodeView {
-    /// Its id.
     pub id: u64,
     /// Its role: `leader`. Empty if it does not respond.
     pub role: String,
-    /// Its term.
     pub term: u64,
     /// The last entry that it knows to be committed.
     pub committed: u64,
     /// The last entry that it has applied.
     pub applied: u64,
-    /// Whether it votes.
     pub votes: bool,
 }
 

@@ -17,10 +17,9 @@ pub struct RecordedStep<R> {
 
 /// A message that was sent during a step. Times are microseconds since the start of its recording.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct RecordedSend {
-    /// The name of its queue.
     pub queue: String,
-    /// Its body.
     pub body: String,
     /// The id of the node that received the request.
     pub through: u64,

@@ -15,14 +15,13 @@ const STYLES: usize = 6;
 
 /// A diagram.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Chart {
     /// What the vertical axis shows, with its unit.
     pub title: String,
     /// What the horizontal axis shows.
     pub x_title: String,
-    /// The horizontal axis.
     pub x: Axis,
-    /// The vertical axis.
     pub y: Axis,
     /// The curves. Those with a name are listed in a legend.
     pub curves: Vec<Curve>,
@@ -43,12 +42,11 @@ pub struct Curve {
 
 /// The range and the median of repeated measurements.
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Spread {
-    /// The smallest value.
     pub least: f64,
     /// The middle value, or the mean of the two in the middle.
     pub median: f64,
-    /// The largest value.
     pub most: f64,
 }
 

@@ -2,6 +2,7 @@
 
 /// Why a policy is invalid, as a sentence.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum PolicyError {
     /// The text is not JSON.
     #[error("it is not valid JSON: {0}")]
@@ -14,15 +15,11 @@ pub enum PolicyError {
         statement: usize,
         /// The name of the element.
         what: String,
-        /// The reason.
         why: String,
     },
     /// An object contains the same key twice.
     #[error("the key {key:?} occurs twice in the same object")]
-    Repeated {
-        /// The duplicate key.
-        key: String,
-    },
+    Repeated { key: String },
     /// A condition uses a key that AWS does not have either. It is probably misspelled.
     #[error("Condition in statement {statement}: requests never have the key {key}")]
     ConditionKey {

@@ -77,10 +77,7 @@ pub struct Request {
 
 /// All commands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Command {
     /// Creates a queue. Succeeds if a queue of this name exists with the same attributes.
     CreateQueue {
@@ -432,10 +429,7 @@ impl Command {
 
 /// What the node needs to know about an applied batch, for long polls and for the history of messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Event {
     /// Messages became visible.
     Visible { queue: Arc<QueueKey>, count: u64 },

@@ -56,12 +56,11 @@ const CONTRACT: &str = "Contract";
 
 /// All topics with their subscriptions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Topics {
     by_key: PagedMap<TopicKey, Arc<Topic>>,
     subscriptions: PagedMap<(TopicKey, SubscriptionId), Arc<Subscription>>,
-    /// Dead-letter queues of subscriptions.
     dead_letter_queues: PagedMap<(TopicKey, SubscriptionId), QueueKey>,
-    /// HTTP endpoints of subscriptions.
     http_endpoints: PagedMap<(TopicKey, SubscriptionId), Arc<HttpEndpoint>>,
     /// Sequence numbers and deduplication of FIFO topics, once a message was published.
     orders: PagedMap<TopicKey, Arc<TopicOrder>>,

@@ -11,17 +11,15 @@ use crate::types::NodeId;
 
 /// The configuration of a group.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct GroupConfig {
-    /// The group's id.
     pub group: GroupId,
-    /// This node's id.
     pub me: NodeId,
     /// The members as far as they are known before the log is read, including this node. In a new group all of them
     /// vote.
     pub voters: BTreeSet<NodeId>,
     /// Bootstrap a new group if no node has data. One node of a new group is started with this.
     pub bootstrap: bool,
-    /// The directory for snapshots.
     pub snapshots: PathBuf,
     /// The pause between two scrubs, which read and check everything that is stored.
     pub scrub_pause: Duration,

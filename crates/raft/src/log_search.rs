@@ -20,16 +20,15 @@ const ENTRIES_AT_ONCE: u64 = 500;
 
 /// A message that was sent or published, whatever has become of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct FoundMessage {
     /// The stamp of its entry.
     pub at: Millis,
-    /// The queue or topic.
     pub to: Destination,
     /// The id that the sender was given. The copies in the queues of a topic have ids of their own.
     pub id: MessageId,
     /// The location of the body, which all copies share.
     pub location: ContentLocation,
-    /// The body and attributes.
     pub content: Content,
     /// Whether it was published in another group, and came through a channel.
     pub is_from_channel: bool,
@@ -39,10 +38,9 @@ pub struct FoundMessage {
 
 /// The destination of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Destination {
-    /// A queue.
     Queue(QueueKey),
-    /// A topic.
     Topic(TopicKey),
 }
 

@@ -28,10 +28,10 @@ pub enum CopyState {
 
 /// Where a node stands in a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct GroupStatus {
     /// The role of the node.
     pub role: Role,
-    /// Its term.
     pub term: u64,
     /// The leader of that term, if known.
     pub leader: Option<NodeId>,
@@ -49,7 +49,6 @@ pub struct GroupStatus {
     /// Whether it has learned since its start what is committed. Until then `committed_index` is the last applied
     /// entry.
     pub knows_committed: bool,
-    /// The last applied entry.
     pub applied_index: u64,
     /// The last entry in its snapshot.
     pub snapshot_index: u64,

@@ -16,12 +16,12 @@ pub struct Event(
 
 /// The kinds of events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum EventKind {
     /// A message was sent to another node, or one has arrived.
     Message {
         /// Its direction, and whether it is a reply.
         step: MessageStep,
-        /// The other node.
         peer: u64,
         /// The kind of request: `Append`.
         service: Cow<'static, str>,
@@ -32,13 +32,11 @@ pub enum EventKind {
     },
     /// Describes the next message of this kind to a node.
     Content {
-        /// The other node.
         peer: u64,
         /// The kind of request.
         service: Cow<'static, str>,
         /// Whether the message is a reply.
         is_reply: bool,
-        /// The description.
         says: RpcSummary,
     },
     /// The node has a new role or term.
@@ -103,14 +101,13 @@ impl EventKind {
 
 /// What a message between nodes says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum RpcSummary {
     /// A leader sends entries, or tells that it still leads.
     Entries {
-        /// The leader's term.
         term: u64,
         /// The index of the first entry.
         from: u64,
-        /// The number of entries.
         count: u64,
         /// The last committed entry.
         committed: u64,
@@ -187,15 +184,14 @@ impl MessageStep {
 /// The role of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Role {
-    /// The node is down.
     Down,
     /// It follows a leader, or waits for one.
     #[default]
     Follower,
     /// It is a candidate in an election.
     Candidate,
-    /// It is the leader.
     Leader,
     /// It receives the log, but does not vote.
     Learner,

@@ -10,14 +10,12 @@ use crate::recording::{ClientCall, Entry, Fault, Node, Progress, Recording, Role
 
 /// The buffer of a node, or none if it did not answer.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct NodeBuffer {
     /// Its id, which other nodes use in their events.
     pub id: u64,
-    /// Its name and zone.
     pub node: Node,
-    /// Its events.
     pub recorded: Option<Recorded>,
-    /// Its clock.
     pub offset: ClockOffset,
     /// Commands of entries that are in its log.
     pub commands: Vec<EntryCommand>,

@@ -7,16 +7,15 @@ use crate::recording::Rpc;
 
 /// One end of a message, as one of the two nodes has recorded it. Nodes are indexes.
 #[derive(Clone, Copy, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Transfer<'a> {
     /// The node that has recorded it.
     pub node: usize,
-    /// The other node.
     pub peer: usize,
     /// The direction, and whether the message is a reply.
     pub step: MessageStep,
     /// The kind of request: `Append`.
     pub service: &'a str,
-    /// The number of the exchange.
     pub exchange: u64,
     /// The number of the message in the exchange and direction.
     pub part: u32,

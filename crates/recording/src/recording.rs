@@ -45,12 +45,10 @@ pub struct Node {
 
 /// A change of a node's role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct RoleChange {
-    /// The time.
     pub at: u64,
-    /// The node.
     pub node: usize,
-    /// The new role.
     pub role: Role,
     /// The Raft term; the last known one if the node is down.
     pub term: u64,
@@ -58,10 +56,9 @@ pub struct RoleChange {
 
 /// The log positions of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Progress {
-    /// The time.
     pub at: u64,
-    /// The node.
     pub node: usize,
     /// Index of the last entry.
     pub last: u64,
@@ -76,12 +73,11 @@ pub struct Progress {
 
 /// An entry in the log of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Entry {
     /// The time at which it was appended.
     pub at: u64,
-    /// The node.
     pub node: usize,
-    /// Its index.
     pub index: u64,
     /// The term of the leader that wrote it.
     pub term: u64,
@@ -91,10 +87,9 @@ pub struct Entry {
 
 /// A message between nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Rpc {
-    /// The sender.
     pub from: usize,
-    /// The receiver.
     pub to: usize,
     /// Its kind: `append`, `vote`, `snapshot`, `forward`, or a response.
     pub kind: String,

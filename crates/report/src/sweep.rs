@@ -11,8 +11,8 @@ use crate::timeline::Verdict;
 
 /// The runs of a sweep.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Sweep {
-    /// The headline.
     pub title: String,
     /// The name of the horizontal axis, if it is not that of the first key.
     pub x_title: Option<String>,
@@ -20,20 +20,17 @@ pub struct Sweep {
     pub teaches: String,
     /// The keys that vary. The first is the horizontal axis, and each combination of the others is a curve.
     pub keys: Vec<String>,
-    /// The finished runs.
     pub runs: Vec<SweepRun>,
 }
 
 /// One run of a sweep.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct SweepRun {
     /// The value of each of [`Sweep::keys`].
     pub values: Vec<String>,
-    /// Its seed.
     pub seed: u64,
-    /// Its verdict.
     pub verdict: Verdict,
-    /// Its measurements.
     pub measurements: Measurements,
     /// The path of its own report, relative to the page of the sweep.
     pub report: String,

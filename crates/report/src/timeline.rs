@@ -13,8 +13,8 @@ const MAX_RPCS: usize = 60_000;
 
 /// The data of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Timeline {
-    /// The scenario's name.
     pub scenario: String,
     /// The scenario's description.
     pub teaches: String,
@@ -22,7 +22,6 @@ pub struct Timeline {
     pub seed: Option<u64>,
     /// The command that repeats the run.
     pub replay: Option<String>,
-    /// The verdict.
     pub verdict: Verdict,
     /// The judge's counts in one sentence.
     pub summary: String,
@@ -120,6 +119,7 @@ pub struct Violation {
 
 /// A fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Fault {
     /// Its number in the plan, as in replay commands.
     pub number: usize,
@@ -127,45 +127,37 @@ pub struct Fault {
     pub kind: String,
     /// Its description in one sentence.
     pub words: String,
-    /// The affected nodes.
     pub nodes: Vec<usize>,
-    /// Start time.
     pub from: u64,
-    /// End time.
     pub to: u64,
 }
 
 /// A log line of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct LogLine {
-    /// The time.
     pub at: u64,
-    /// The node.
     pub node: usize,
     /// The level: `INFO`, `WARN`, `ERROR` or `DEBUG`.
     pub level: String,
-    /// The text.
     pub text: String,
 }
 
 /// A request of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Call {
     /// Its number in the history.
     pub number: u64,
-    /// The client.
     pub client: String,
-    /// The client's zone.
     pub zone: String,
     /// The SQS operation: `SendMessage`.
     pub operation: String,
     /// The queue and other details, for example bodies and counts.
     pub words: String,
-    /// Start time.
     pub from: u64,
     /// End time; `None` if it never ended.
     pub to: Option<u64>,
-    /// The kind of result.
     pub end: CallEnd,
     /// A short description of the result.
     pub told: String,
@@ -174,11 +166,10 @@ pub struct Call {
 /// The kind of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum CallEnd {
-    /// The call succeeded.
     Ok,
     /// The call failed, and had no effect.
     Failed,
-    /// The result is unknown.
     Unknown,
 }

@@ -9,27 +9,22 @@ use crate::target::Target;
 
 /// A fault in the plan of a run.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Fault {
-    /// Its kind.
     pub kind: Kind,
-    /// Its target.
     pub target: Links,
-    /// Its strength.
     pub amount: f64,
 }
 
 /// A fault with its time. Its number identifies it in a replay, even if other faults are left out.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Planned {
     /// Starts at 0.
     pub number: usize,
-    /// Start.
     pub at: Duration,
-    /// Duration.
     pub lasts: Duration,
-    /// The fault.
     pub fault: Fault,
-    /// Its source.
     pub origin: Origin,
 }
 

@@ -12,6 +12,7 @@ const FILE_END: &str = ".toml";
 
 /// The reason for which a scenario cannot be read.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum ScenarioError {
     /// There is no scenario with this name.
     #[error("there is no scenario {0}: use a file that ends in .toml, or one of {known}", known = known())]
@@ -21,18 +22,11 @@ pub enum ScenarioError {
     NoKind(String),
     /// The file cannot be read.
     #[error("{file} cannot be read: {source}")]
-    Unreadable {
-        /// File name.
-        file: String,
-        /// The error.
-        source: io::Error,
-    },
+    Unreadable { file: String, source: io::Error },
     /// The file is not a valid scenario.
     #[error("{file}, line {line}: {problem}")]
     Wrong {
-        /// File name.
         file: String,
-        /// Line number.
         line: usize,
         /// The error in this line.
         problem: String,

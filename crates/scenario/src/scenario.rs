@@ -14,11 +14,11 @@ use crate::workload::Load;
 /// A cluster, its clients, and the faults that happen to it.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Scenario {
     /// Explains in one paragraph what the scenario shows.
     #[serde(default)]
     pub teaches: String,
-    /// Size of the cluster.
     #[serde(default)]
     pub cluster: Size,
     /// Sizes of stored files.
@@ -33,7 +33,6 @@ pub struct Scenario {
     /// Faults at given times.
     #[serde(default)]
     pub fault: Vec<TimedFault>,
-    /// Random faults.
     pub random: Option<RandomFaults>,
 }
 
@@ -124,16 +123,13 @@ impl Default for RunLength {
 /// A fault with its time.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(try_from = "WrittenFault")]
+#[allow(missing_docs, reason = "plain data")]
 pub struct TimedFault {
-    /// Its kind.
     pub kind: Kind,
-    /// Its target.
     pub target: Links,
-    /// Start.
     pub at: Duration,
     /// Period, if it is repeated until the end.
     pub every: Option<Duration>,
-    /// Duration.
     pub lasts: Duration,
     /// Its strength; random if absent.
     pub amount: Option<f64>,

@@ -6,10 +6,10 @@ use std::str::FromStr;
 
 /// The target of a fault. Roles are resolved when the fault begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Target {
     /// The node with this id.
     Node(u64),
-    /// The leader.
     Leader,
     /// A running node that is not the leader; a voter if possible.
     Follower,
@@ -21,7 +21,6 @@ pub enum Target {
     LeaderMinority,
     /// One more than the cluster can lose, including the leader.
     Majority,
-    /// All nodes.
     All,
     /// The nodes of a zone.
     Zone(String),
@@ -47,10 +46,9 @@ pub struct Members {
 
 /// The state of a node that is needed to resolve targets.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Member {
-    /// Its id.
     pub id: u64,
-    /// Its availability zone.
     pub zone: String,
     /// Whether it responds.
     pub runs: bool,

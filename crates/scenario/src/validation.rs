@@ -15,13 +15,12 @@ const MAX_FAULTS: u32 = 100_000;
 
 /// Why a fault cannot happen.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Impossible {
     /// The cluster has no such node or zone.
     #[error("{kind} cannot happen to {target}: the cluster has {places}")]
     NoTarget {
-        /// What goes wrong.
         kind: Kind,
-        /// The target.
         target: Links,
         /// The nodes and zones that there are.
         places: String,
@@ -32,13 +31,9 @@ pub enum Impossible {
         at.as_secs_f64(), end.as_secs_f64()
     )]
     TooLate {
-        /// What goes wrong.
         kind: Kind,
-        /// The target.
         target: Links,
-        /// When it begins.
         at: Duration,
-        /// When the run ends.
         end: Duration,
     },
     /// A time is beyond the limit.

@@ -4,6 +4,7 @@ use crate::time::UnixSeconds;
 
 /// Why a signature was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Refusal {
     /// A required part of the signature is missing or duplicated.
     #[error("{0}")]
@@ -37,9 +38,7 @@ pub enum Refusal {
          '{string_to_sign}'\n"
     )]
     Mismatch {
-        /// The canonical request.
         canonical_request: String,
-        /// The string to sign.
         string_to_sign: String,
     },
     /// The signature is for another service or region, or does not cover the host.

@@ -13,8 +13,8 @@ use crate::arn::arn_of_topic;
 
 /// The fields that a signature covers, in this order. No message has all of them.
 #[derive(Clone, Copy, Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Signed<'m> {
-    /// The message itself.
     pub message: &'m str,
     /// The message id that `Publish` returned.
     pub message_id: &'m str,
@@ -26,7 +26,6 @@ pub struct Signed<'m> {
     pub timestamp: &'m str,
     /// The token that confirms a subscription.
     pub token: Option<&'m str>,
-    /// The ARN of the topic.
     pub topic_arn: &'m str,
     /// The type of the message, for example `Notification`.
     pub r#type: &'m str,

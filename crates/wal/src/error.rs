@@ -53,6 +53,7 @@ impl From<DiskError> for WalFailed {
 
 /// Why the log cannot be opened. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum OpenError {
     /// The file system reported an error.
     #[error("cannot open the log: {0}")]
@@ -63,10 +64,7 @@ pub enum OpenError {
          node rejoin",
         path.display()
     )]
-    NotASegment {
-        /// The file.
-        path: PathBuf,
-    },
+    NotASegment { path: PathBuf },
     /// A segment is missing that is still needed.
     #[error(
         "the log is damaged: {} is missing; restore the file, or remove this node's data and let the node rejoin",
@@ -82,10 +80,5 @@ pub enum OpenError {
          one",
         path.display()
     )]
-    Version {
-        /// The segment.
-        path: PathBuf,
-        /// Its format.
-        version: u32,
-    },
+    Version { path: PathBuf, version: u32 },
 }

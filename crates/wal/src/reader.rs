@@ -15,15 +15,13 @@ use crate::segment::SegmentId;
 
 /// Why data cannot be read.
 #[derive(Clone, Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum ReadError {
     /// The data is damaged, or the disk reports an error.
     #[error("segment {:016x} cannot be read at byte {offset}: {reason}", segment.0)]
     Damaged {
-        /// The segment.
         segment: SegmentId,
-        /// The offset in it.
         offset: u64,
-        /// The reason.
         reason: String,
     },
     /// The log has no such entry.

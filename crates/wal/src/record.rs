@@ -27,28 +27,21 @@ impl GroupId {
 
 /// A record of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Record {
     /// An entry of a group's log, which follows the group's last entry.
     Entry {
-        /// The group.
         group: GroupId,
         /// The Raft term of the entry.
         term: u64,
         /// The Raft index of the entry.
         index: u64,
-        /// The entry itself.
         payload: Bytes,
     },
     /// A vote of a group. The latest one counts.
-    Vote {
-        /// The group.
-        group: GroupId,
-        /// The vote itself.
-        payload: Bytes,
-    },
+    Vote { group: GroupId, payload: Bytes },
     /// Removes all entries of a group after an index, or all entries if it is `None`.
     TruncateAfter {
-        /// The group.
         group: GroupId,
         /// The last entry that stays.
         index: Option<u64>,
@@ -56,7 +49,6 @@ pub enum Record {
     /// The entries of a group up to an index are in a snapshot, so they are not needed as entries any more. Their
     /// payloads stay until they are garbage: see [`crate::Wal::retire`].
     PurgeThrough {
-        /// The group.
         group: GroupId,
         /// The last purged entry.
         index: u64,
@@ -64,16 +56,10 @@ pub enum Record {
         payload: Bytes,
     },
     /// A note of a group, for data that must not be lost. The latest one counts.
-    Note {
-        /// The group.
-        group: GroupId,
-        /// The note itself.
-        payload: Bytes,
-    },
+    Note { group: GroupId, payload: Bytes },
     /// Parts of an entry that are still live, copied from a segment that is to be removed, or received from a peer.
     /// They replace everything that the log had of this entry.
     Retained {
-        /// The group.
         group: GroupId,
         /// The index of the entry.
         index: u64,

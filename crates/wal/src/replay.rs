@@ -30,10 +30,9 @@ pub struct DamagedWrite {
 
 /// The log of one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct RecoveredGroup {
-    /// The latest vote.
     pub vote: Option<Bytes>,
-    /// The latest note.
     pub note: Option<Bytes>,
     /// The latest purge: index and payload.
     pub purged: Option<(u64, Bytes)>,
@@ -48,21 +47,18 @@ pub struct RecoveredGroup {
 
 /// Identifies an entry of a group's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct EntryId {
-    /// The Raft term.
     pub term: u64,
-    /// The Raft index.
     pub index: u64,
 }
 
 /// An entry of a group's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct RecoveredEntry {
-    /// The Raft term.
     pub term: u64,
-    /// The Raft index.
     pub index: u64,
-    /// The payload.
     pub payload: Bytes,
 }
 

@@ -32,7 +32,6 @@ pub(crate) struct Summary {
 /// The data of a group in a segment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupSummary {
-    /// The highest index.
     pub(crate) last_index: u64,
     /// Runs of consecutive entries: the index of the first one, and the offset of each.
     pub(crate) runs: Vec<(u64, Vec<u32>)>,

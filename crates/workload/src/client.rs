@@ -31,7 +31,6 @@ pub enum CallError {
 /// The API of a request.
 #[derive(Clone, Copy)]
 enum To<'c> {
-    /// An operation of SQS.
     Operation(&'c str),
     /// A path of the operator API.
     Path(&'c str),

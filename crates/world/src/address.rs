@@ -6,10 +6,9 @@ use std::str::FromStr;
 
 /// A host and a port. A host name is resolved for each connection, because the machine may move.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Address {
-    /// The host.
     pub host: Host,
-    /// The port.
     pub port: u16,
 }
 

@@ -46,10 +46,9 @@ impl GroupCommand {
 
 /// The next items of a channel, with their contents or with their locations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Delivery<C = Content> {
-    /// The sending group.
     pub from: GroupId,
-    /// The receiving group.
     pub to: GroupId,
     /// The rules of the sending group. The receiving group raises its own to them first.
     pub rules: RulesVersion,

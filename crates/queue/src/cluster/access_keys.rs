@@ -44,10 +44,7 @@ pub enum KeyStatus {
 
 /// Commands about access keys and secrets. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum AccessKeyCommand {
     /// Creates an access key.
     Create {

@@ -20,10 +20,9 @@ use crate::topics::command::TopicCommand;
 
 /// The owner of a policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum PolicyOf<'p> {
-    /// A queue.
     Queue(&'p QueueKey),
-    /// A topic.
     Topic(&'p TopicKey),
     /// An access key, by its id.
     AccessKey(&'p str),

@@ -39,10 +39,9 @@ pub enum NodeRole {
 
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Member {
-    /// Its zone and addresses.
     pub addresses: NodeAddresses,
-    /// Its role.
     pub wanted: NodeRole,
     /// A random id of its disk. `None` for the initial nodes of the cluster.
     pub disk: Option<u128>,
@@ -53,10 +52,7 @@ pub type Placement = Vec<Vec<u64>>;
 
 /// Commands about the nodes of the cluster. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum MemberCommand {
     /// Records the initial nodes of the cluster, unless that was done before.
     Bootstrap {
@@ -67,15 +63,10 @@ pub enum MemberCommand {
     Join {
         /// The id of its disk. A second request for the same disk returns the same node id.
         disk: u128,
-        /// Its zone and addresses.
         addresses: NodeAddresses,
     },
     /// Changes the addresses of a node.
-    Move {
-        node: u64,
-        /// Its zone and addresses.
-        addresses: NodeAddresses,
-    },
+    Move { node: u64, addresses: NodeAddresses },
     /// Changes the roles of several nodes atomically.
     Change {
         /// The [revision](Members::revision) on which the change is based. It fails if there is a newer one.

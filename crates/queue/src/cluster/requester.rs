@@ -29,11 +29,10 @@ pub struct Requester {
 
 /// The transport between client and node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Transport {
-    /// Plaintext.
     #[default]
     Plain,
-    /// TLS.
     Tls,
 }
 

@@ -171,10 +171,9 @@ pub struct RegisteredBuild {
 
 /// The current rules, and the registered build of each node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Cluster {
-    /// The current rules.
     pub rules: RulesVersion,
-    /// Nodes by id.
     pub nodes: BTreeMap<u64, RegisteredBuild>,
 }
 

@@ -23,10 +23,7 @@ pub type Reply<C = Content> = Result<Outcome<C>, CommandError>;
 /// The result of a successful command. Large and rare variants are boxed, here and in commands, to keep the enum
 /// small.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Outcome<C = Content> {
     /// CreateQueue, GetQueueUrl: the queue exists.
     Exists,
@@ -34,11 +31,7 @@ pub enum Outcome<C = Content> {
     /// RemovePermission.
     Done,
     /// ListQueues.
-    Queues {
-        names: Vec<String>,
-        /// Whether another page follows.
-        more: bool,
-    },
+    Queues { names: Vec<String>, more: bool },
     /// GetQueueAttributes.
     Described(Box<QueueDescription>),
     /// SendMessages, in the order of the request.
@@ -52,11 +45,7 @@ pub enum Outcome<C = Content> {
     /// ListQueueTags.
     Tags(Tags),
     /// ListDeadLetterSourceQueues.
-    DeadLetterSourceQueues {
-        queues: Vec<QueueKey>,
-        /// Whether another page follows.
-        more: bool,
-    },
+    DeadLetterSourceQueues { queues: Vec<QueueKey>, more: bool },
     /// StartMessageMoveTask.
     MoveTaskStarted(MoveTaskId),
     /// ListMessageMoveTasks, newest first.

@@ -45,11 +45,10 @@ pub struct FifoAttributes {
 
 /// The scope in which a deduplication id is unique.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum DeduplicationScope {
-    /// The queue.
     #[default]
     Queue,
-    /// The message group.
     MessageGroup,
 }
 
@@ -143,34 +142,21 @@ impl QueueAttributes {
 /// Attributes to be set; all others stay the same. `sqs` validates the values, and rejects FIFO attributes of
 /// standard queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct AttributeChanges {
-    /// See [`QueueAttributes::delay`].
     pub delay: Option<Seconds>,
-    /// See [`QueueAttributes::maximum_message_size`].
     pub maximum_message_size: Option<u32>,
-    /// See [`QueueAttributes::message_retention_period`].
     pub message_retention_period: Option<Seconds>,
-    /// See [`QueueAttributes::receive_message_wait_time`].
     pub receive_message_wait_time: Option<Seconds>,
-    /// See [`QueueAttributes::visibility_timeout`].
     pub visibility_timeout: Option<Seconds>,
-    /// See [`FifoAttributes::content_based_deduplication`].
     pub content_based_deduplication: Option<bool>,
-    /// See [`FifoAttributes::deduplication_scope`].
     pub deduplication_scope: Option<DeduplicationScope>,
-    /// See [`FifoAttributes::throughput_limit`].
     pub fifo_throughput_limit: Option<FifoThroughputLimit>,
-    /// See [`Encryption::sqs_managed`].
     pub sqs_managed_sse_enabled: Option<bool>,
-    /// See [`Encryption::kms_master_key_id`].
     pub kms_master_key_id: Option<Change<String>>,
-    /// See [`Encryption::kms_data_key_reuse_period`].
     pub kms_data_key_reuse_period: Option<Seconds>,
-    /// See [`QueueAttributes::policy`].
     pub policy: Option<Change<String>>,
-    /// See [`QueueAttributes::redrive_policy`].
     pub redrive_policy: Option<Change<RedrivePolicy>>,
-    /// See [`QueueAttributes::redrive_allow_policy`].
     pub redrive_allow_policy: Option<Change<RedriveAllowPolicy>>,
 }
 

@@ -13,6 +13,7 @@ use crate::time::Millis;
 
 /// A message as shown to operators. It has no receipt handle, so it cannot be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct InspectedMessage {
     /// Its position in the order of arrival, which no other message of the queue has.
     pub key: MessageKey,
@@ -20,9 +21,7 @@ pub struct InspectedMessage {
     pub id: MessageId,
     /// Where its content is stored in the log.
     pub content: ContentLocation,
-    /// When it was sent.
     pub sent_at: Millis,
-    /// Number of deliveries.
     pub receive_count: u32,
     /// Whether it can be received.
     pub state: MessageState,

@@ -222,10 +222,7 @@ pub struct SnapshotAssembly {
 
 /// The chunks are incomplete, out of order or inconsistent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum AssemblyError {
     /// A chunk arrived out of order.
     #[error("chunk {found} of the snapshot arrived instead of chunk {expected}")]

@@ -19,10 +19,7 @@ pub type TopicAttributes = BTreeMap<String, String>;
 
 /// All commands about topics, except publishing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum TopicCommand {
     /// Creates a topic. Succeeds if a topic of this name exists with the same attributes and tags.
     Create {
@@ -136,10 +133,7 @@ pub enum TopicCommand {
 
 /// Which subscriptions to list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum SubscriptionsOf {
     /// All subscriptions of an account in a region.
     Account {
@@ -267,22 +261,14 @@ impl TopicCommand {
 
 /// The result of a [`TopicCommand`] that returns data.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[allow(
-    missing_docs,
-    reason = "the fields are clear from their names and types"
-)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum TopicOutcome {
     /// List.
-    Topics {
-        names: Vec<String>,
-        /// Whether another page follows.
-        more: bool,
-    },
+    Topics { names: Vec<String>, more: bool },
     /// Describe.
     Described {
         /// Attributes that were set, without defaults.
         attributes: TopicAttributes,
-        /// Number of subscriptions.
         subscriptions: u64,
         /// Subscriptions that are not confirmed yet.
         pending: u64,
@@ -292,11 +278,7 @@ pub enum TopicOutcome {
     /// Subscribe.
     Subscribed(SubscriptionId),
     /// ListSubscriptions.
-    Subscriptions {
-        found: Vec<Subscriber>,
-        /// Whether another page follows.
-        more: bool,
-    },
+    Subscriptions { found: Vec<Subscriber>, more: bool },
     /// DescribeSubscription.
     Subscription(Box<Subscriber>),
     /// SubscribeWith: the HTTP endpoint has not confirmed yet.
@@ -350,12 +332,11 @@ impl Subscriber {
 
 /// A topic with its subscriptions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct TopicDetails {
-    /// Account, region and name.
     pub key: TopicKey,
     /// Attributes that were set, without defaults.
     pub attributes: TopicAttributes,
-    /// The tags of the topic.
     pub tags: Tags,
     /// In the order of their ids.
     pub subscribers: Vec<Subscriber>,

@@ -45,10 +45,9 @@ impl NewSubscriber {
 
 /// The scheme of an HTTP endpoint, which is also its SNS protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Scheme {
-    /// Plaintext.
     Http,
-    /// TLS.
     Https,
 }
 

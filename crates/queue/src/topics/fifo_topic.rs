@@ -15,7 +15,6 @@ pub(crate) struct TopicOrder {
 
 /// The result of publishing a message to a FIFO topic.
 pub(crate) enum Admission {
-    /// The message is new.
     New(SentMessage),
     /// The message is a duplicate; with the original reply.
     Duplicate(SentMessage),

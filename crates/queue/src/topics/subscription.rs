@@ -27,12 +27,11 @@ pub struct Subscription {
 
 /// The options of a new subscription. `None` means the default or, if the subscription exists, its current value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct SubscriptionOptions {
-    /// The delivery format.
     pub form: Option<DeliveryFormat>,
     /// The scope of the filter policy.
     pub scope: Option<FilterScope>,
-    /// The filter policy.
     pub filter: Option<Filter>,
 }
 
@@ -60,11 +59,10 @@ impl SubscriptionOptions {
 
 /// The part of a message to which a filter policy applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum FilterScope {
-    /// The message attributes.
     #[default]
     MessageAttributes,
-    /// The message body.
     MessageBody,
 }
 
@@ -175,10 +173,9 @@ impl Filter {
 
 /// The data of the SNS envelope, besides the published message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct Notification {
-    /// The topic.
     pub topic: Arc<TopicKey>,
-    /// The subscription.
     pub subscription: SubscriptionId,
     /// The message id that was returned to the publisher. In the queue, the message has an id of its own.
     pub id: MessageId,

@@ -29,12 +29,12 @@ pub struct WantedMembers {
 
 /// The next step of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum Step {
     /// The membership is as wanted.
     Settled,
     /// Leave a joint configuration that a previous leader has left behind.
     EndJoint(BTreeSet<NodeId>),
-    /// Add a node as a learner.
     AddLearner(NodeId),
     /// Wait until these learners have caught up with the leader.
     WaitFor(BTreeSet<NodeId>),
@@ -44,7 +44,6 @@ pub enum Step {
     ChangeVoters(BTreeSet<NodeId>),
     /// Wait until these nodes, which are to be removed, have finished their requests.
     LetFinish(BTreeSet<NodeId>),
-    /// Remove these nodes.
     Remove(BTreeSet<NodeId>),
 }
 

@@ -179,7 +179,6 @@ fn is_sparse(segment: &SealedSegment, live: &LiveData, purged: Option<u64>) -> b
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum ReadBody {
     Content(Bytes),
-    /// The message was deleted.
     Deleted,
     /// Neither this node nor a peer can read it now.
     Unreadable,

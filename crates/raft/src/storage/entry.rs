@@ -54,7 +54,6 @@ pub(crate) enum EntryError {
     /// A part cannot be decoded.
     #[error(transparent)]
     Decode(#[from] DecodeError),
-    /// The entry ends early.
     #[error("the entry ends early")]
     Short,
     /// A checksum does not match.

@@ -37,7 +37,6 @@ const READ_IN_PLACE_BYTES: usize = 64 << 10;
 /// Why entries cannot be read.
 #[derive(Debug, thiserror::Error)]
 enum ReadLogError {
-    /// The entries are purged.
     #[error("entry {0} is purged: the log starts at entry {1}")]
     Purged(u64, u64),
     #[error(transparent)]

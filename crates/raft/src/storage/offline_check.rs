@@ -41,6 +41,7 @@ pub struct StoredGroup {
 
 /// A problem with the stored data.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum StoredProblem {
     /// Entries are missing that this node may have acknowledged.
     #[error("the log ends with entry {}, although entry {last} had been written", shown(*whole))]
@@ -63,7 +64,6 @@ pub enum StoredProblem {
     Entry {
         /// The index of the entry.
         index: u64,
-        /// The reason.
         reason: String,
     },
     /// The body or attributes of a message cannot be read.
@@ -73,7 +73,6 @@ pub enum StoredProblem {
         index: u64,
         /// The offset in that entry.
         offset: u32,
-        /// The reason.
         reason: String,
     },
     /// A vote, a note or a purge record cannot be decoded.

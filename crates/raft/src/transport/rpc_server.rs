@@ -26,12 +26,11 @@ const FEW: usize = 64;
 
 /// A request that another node has forwarded: a client request for the leader, or a request for a view of this node.
 #[derive(Debug)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct ForwardedRequest {
-    /// The group of the request.
     pub group: GroupId,
     /// The request, as given to [`crate::Peers::forward`] or [`crate::Peers::inspect`].
     pub request: Bytes,
-    /// Sends the reply.
     pub reply: ReplyTo,
 }
 

@@ -35,11 +35,10 @@ impl Passage {
 /// The rule for one direction of a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct LinkRule {
-    /// Whether data passes.
     #[serde(skip_serializing_if = "Passage::is_open")]
     pub passage: Passage,
-    /// The additional latency.
     #[serde(skip_serializing_if = "is_zero")]
     pub latency_millis: u64,
     /// The most additional random latency.
@@ -48,7 +47,6 @@ pub struct LinkRule {
     /// The share of lost packets. TCP sends them again, so they show as pauses.
     #[serde(skip_serializing_if = "is_none")]
     pub loss: f64,
-    /// The bandwidth.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<u64>,
 }

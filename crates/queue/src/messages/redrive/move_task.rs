@@ -12,33 +12,28 @@ const TASKS_OF_A_QUEUE: usize = 10;
 
 /// A task that moves the messages of a dead-letter queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct MoveTask {
-    /// The id of the task.
     pub id: MoveTaskId,
     /// The destination. Default: each message returns to its source queue.
     pub destination: Option<QueueKey>,
     /// The rate limit, if any.
     pub max_per_second: Option<u16>,
-    /// The status of the task.
     pub status: MoveTaskStatus,
     /// Messages moved so far.
     pub moved: u64,
     /// Messages in the queue when the task started.
     pub to_move: u64,
-    /// When the task started.
     pub started_at: Millis,
 }
 
 /// The status of a move task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub enum MoveTaskStatus {
-    /// Messages are being moved.
     Running,
-    /// All messages were moved.
     Completed,
-    /// The task was cancelled.
     Cancelled,
-    /// The task failed.
     Failed(MoveFailure),
 }
 

@@ -16,14 +16,13 @@ const MAX_LISTED_IDS: usize = 10;
 
 /// The summary of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct EntrySummary {
-    /// The index of the entry.
     pub index: u64,
     /// The term of the leader that wrote it.
     pub term: u64,
     /// The size of its payload.
     pub bytes: u64,
-    /// The kind of the entry.
     #[serde(flatten)]
     pub kind: EntryKind,
 }
@@ -31,14 +30,12 @@ pub struct EntrySummary {
 /// The kind of an entry, with details.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
 pub enum EntryKind {
     /// Empty: the first entry of a leader in its term.
     Blank,
     /// A new membership.
-    Membership {
-        /// The voters.
-        voters: Vec<NodeId>,
-    },
+    Membership { voters: Vec<NodeId> },
     /// A batch of commands.
     Batch {
         /// The leader's stamp, in milliseconds of Unix time.
@@ -49,20 +46,16 @@ pub enum EntryKind {
         message_ids: Vec<String>,
     },
     /// The entry cannot be decoded.
-    Unreadable {
-        /// The reason.
-        why: String,
-    },
+    Unreadable { why: String },
 }
 
 /// Commands with the same name, queue and caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[allow(missing_docs, reason = "plain data")]
 pub struct CommandSummary {
-    /// The name of the command.
     pub name: &'static str,
     /// The queue, for commands that concern messages.
     pub queue: Option<String>,
-    /// The number of commands.
     pub count: u64,
     /// The number of messages that they send, delete or change.
     pub messages: u64,
