@@ -170,6 +170,12 @@ impl HistoryBuilder {
         self.deliver(queue, vec![delivery]).remove(0)
     }
 
+    /// Receives a message and deletes it.
+    pub(crate) fn consume(&mut self, queue: &str, body: &str, id: &str, count: u64) {
+        let handle = self.receive(queue, body, id, count);
+        self.delete(queue, &handle);
+    }
+
     pub(crate) fn receive_with_handle(&mut self, queue: &str, body: &str, id: &str, handle: &str) {
         let mut delivery = self.delivery(body, id, 1);
         handle.clone_into(&mut delivery.handle);

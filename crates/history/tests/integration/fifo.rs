@@ -186,8 +186,7 @@ fn deduplication_id_must_identify_one_message_for_five_minutes() {
             builder.wait(pause_millis);
         }
         for (body, id) in [("a", "one"), ("b", "two")] {
-            let handle = builder.receive("q", body, id, 1);
-            builder.delete("q", &handle);
+            builder.consume("q", body, id, 1);
         }
         builder.drained("q");
         assert_eq!(violated(&builder), expected);
@@ -211,8 +210,7 @@ fn retry_with_the_same_deduplication_id_must_not_create_a_second_message() {
         builder.wait(pause_millis);
         builder.send_message("q", sent, "id", Some(1));
         for id in delivered {
-            let handle = builder.receive("q", "m", id, 1);
-            builder.delete("q", &handle);
+            builder.consume("q", "m", id, 1);
         }
         builder.drained("q");
         assert_eq!(

@@ -5,28 +5,31 @@ use zonemq_history::{Invariant, Verdict, judge, read};
 
 use crate::builder::{HistoryBuilder, fifo, passes, standard, violated};
 
+/// A history in which the message `m` was sent to the queue `q`.
+fn with_one_message(settings: Settings) -> HistoryBuilder {
+    let mut builder = HistoryBuilder::with("q", settings);
+    builder.send("q", "m", "id");
+    builder
+}
+
 #[test]
 fn send_receive_and_delete_is_a_valid_history() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
-    let handle = builder.receive("q", "m", "id", 1);
-    builder.delete("q", &handle);
+    let mut builder = with_one_message(standard());
+    builder.consume("q", "m", "id", 1);
     builder.drained("q");
     passes(&builder);
 }
 
 #[test]
 fn acknowledged_message_that_is_never_delivered_is_reported_as_lost() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(standard());
     builder.drained("q");
     assert_eq!(violated(&builder), [Invariant::NoLoss]);
 }
 
 #[test]
 fn undeleted_message_that_is_never_redelivered_is_reported_as_lost() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(standard());
     builder.receive("q", "m", "id", 1);
     builder.wait(60_000);
     builder.drained("q");
@@ -35,8 +38,7 @@ fn undeleted_message_that_is_never_redelivered_is_reported_as_lost() {
 
 #[test]
 fn verdict_is_unknown_if_no_queue_was_drained() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
+    let builder = with_one_message(standard());
     assert!(matches!(judge(&builder.build()), Verdict::Unknown(_)));
 }
 
@@ -47,8 +49,7 @@ fn send_with_unknown_outcome_may_or_may_not_be_delivered() {
     builder.try_to_send("q", "unseen");
     builder.try_to_send("q", "came");
     for (body, id) in [("seen", "id"), ("came", "other")] {
-        let handle = builder.receive("q", body, id, 1);
-        builder.delete("q", &handle);
+        builder.consume("q", body, id, 1);
     }
     builder.drained("q");
     passes(&builder);
@@ -57,14 +58,12 @@ fn send_with_unknown_outcome_may_or_may_not_be_delivered() {
 #[test]
 fn delete_with_unknown_outcome_allows_but_does_not_require_redelivery() {
     for is_redelivered in [false, true] {
-        let mut builder = HistoryBuilder::with("q", standard());
-        builder.send("q", "m", "id");
+        let mut builder = with_one_message(standard());
         let handle = builder.receive("q", "m", "id", 1);
         builder.try_to_delete("q", &handle);
         builder.wait(60_000);
         if is_redelivered {
-            let handle = builder.receive("q", "m", "id", 2);
-            builder.delete("q", &handle);
+            builder.consume("q", "m", "id", 2);
         }
         builder.drained("q");
         passes(&builder);
@@ -88,22 +87,18 @@ fn delivery_of_a_rejected_send_is_a_violation() {
 
 #[test]
 fn delivery_with_another_id_than_the_sender_received_is_a_violation() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
-    let handle = builder.receive("q", "m", "another", 1);
-    builder.delete("q", &handle);
+    let mut builder = with_one_message(standard());
+    builder.consume("q", "m", "another", 1);
     builder.drained("q");
     assert_eq!(violated(&builder), [Invariant::Integrity]);
 }
 
 #[test]
 fn redelivery_within_the_visibility_timeout_is_a_violation() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(standard());
     builder.receive("q", "m", "id", 1);
     builder.wait(1_000);
-    let handle = builder.receive("q", "m", "id", 2);
-    builder.delete("q", &handle);
+    builder.consume("q", "m", "id", 2);
     builder.drained("q");
     assert_eq!(violated(&builder), [Invariant::VisibilityExclusivity]);
 }
@@ -111,16 +106,14 @@ fn redelivery_within_the_visibility_timeout_is_a_violation() {
 #[test]
 fn redelivery_is_valid_after_a_timeout_a_visibility_change_or_a_clock_advance() {
     for way in 0..3 {
-        let mut builder = HistoryBuilder::with("q", standard());
-        builder.send("q", "m", "id");
+        let mut builder = with_one_message(standard());
         let handle = builder.receive("q", "m", "id", 1);
         match way {
             0 => builder.wait(30_000),
             1 => builder.change_visibility("q", &handle, 0),
             _ => builder.advance_clock(30_000),
         }
-        let handle = builder.receive("q", "m", "id", 2);
-        builder.delete("q", &handle);
+        builder.consume("q", "m", "id", 2);
         builder.drained("q");
         passes(&builder);
     }
@@ -128,14 +121,12 @@ fn redelivery_is_valid_after_a_timeout_a_visibility_change_or_a_clock_advance() 
 
 #[test]
 fn visibility_change_with_an_old_receipt_handle_may_cause_a_redelivery() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(standard());
     let old = builder.receive("q", "m", "id", 1);
     builder.wait(30_000);
     builder.receive("q", "m", "id", 2);
     builder.change_visibility("q", &old, 0);
-    let handle = builder.receive("q", "m", "id", 3);
-    builder.delete("q", &handle);
+    builder.consume("q", "m", "id", 3);
     builder.drained("q");
     passes(&builder);
 }
@@ -147,18 +138,15 @@ fn timing_guarantees_are_not_checked_after_a_clock_fault() {
     builder.send("q", "m", "id");
     builder.receive("q", "m", "id", 1);
     builder.wait(1_000);
-    let handle = builder.receive("q", "m", "id", 2);
-    builder.delete("q", &handle);
+    builder.consume("q", "m", "id", 2);
     builder.drained("q");
     passes(&builder);
 }
 
 #[test]
 fn delivery_after_an_acknowledged_delete_is_a_violation() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
-    let handle = builder.receive("q", "m", "id", 1);
-    builder.delete("q", &handle);
+    let mut builder = with_one_message(standard());
+    builder.consume("q", "m", "id", 1);
     builder.wait(60_000);
     builder.receive("q", "m", "id", 2);
     builder.drained("q");
@@ -167,12 +155,10 @@ fn delivery_after_an_acknowledged_delete_is_a_violation() {
 
 #[test]
 fn receive_count_must_increase_with_each_delivery() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(standard());
     builder.receive("q", "m", "id", 1);
     builder.wait(60_000);
-    let handle = builder.receive("q", "m", "id", 1);
-    builder.delete("q", &handle);
+    builder.consume("q", "m", "id", 1);
     builder.drained("q");
     assert_eq!(violated(&builder), [Invariant::ReceiveCounts]);
 }
@@ -205,8 +191,7 @@ fn dead_letter_before_max_receive_count_is_a_violation() {
 
 #[test]
 fn delivery_beyond_max_receive_count_is_a_violation() {
-    let mut builder = HistoryBuilder::with("q", with_dead_letters());
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(with_dead_letters());
     for count in 1..=3 {
         builder.receive("q", "m", "id", count);
         builder.wait(60_000);
@@ -262,8 +247,7 @@ fn message_in_two_queues_at_once_is_a_violation() {
     builder.wait(60_000);
     builder.receive_dead_letter("dead", "q", "m", "id", 3);
     builder.wait(60_000);
-    let handle = builder.receive("q", "m", "id", 2);
-    builder.delete("q", &handle);
+    builder.consume("q", "m", "id", 2);
     builder.drained("q");
     assert!(violated(&builder).contains(&Invariant::OneQueue));
 }
@@ -274,8 +258,7 @@ fn move_task_may_assign_only_one_new_message_id() {
         (&["id", "new"][..], &[][..]),
         (&["id", "new", "newer"], &[Invariant::OneQueue]),
     ] {
-        let mut builder = HistoryBuilder::with("q", standard());
-        builder.send("q", "m", "id");
+        let mut builder = with_one_message(standard());
         builder.start_move("q");
         let mut last = String::new();
         for id in ids {
@@ -295,11 +278,9 @@ fn delivery_before_the_delay_has_ended_is_a_violation() {
         ..standard()
     };
     for (pause_millis, expected) in [(9_000, &[Invariant::Delay][..]), (10_000, &[][..])] {
-        let mut builder = HistoryBuilder::with("q", settings.clone());
-        builder.send("q", "m", "id");
+        let mut builder = with_one_message(settings.clone());
         builder.wait(pause_millis);
-        let handle = builder.receive("q", "m", "id", 1);
-        builder.delete("q", &handle);
+        builder.consume("q", "m", "id", 1);
         builder.drained("q");
         assert_eq!(violated(&builder), expected);
     }
@@ -311,8 +292,7 @@ fn delivery_after_the_retention_period_is_a_violation() {
         retention_millis: Some(60_000),
         ..standard()
     };
-    let mut builder = HistoryBuilder::with("q", settings);
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(settings);
     builder.wait(61_000);
     builder.receive("q", "m", "id", 1);
     builder.drained("q");
@@ -321,13 +301,11 @@ fn delivery_after_the_retention_period_is_a_violation() {
 
 #[test]
 fn delivery_of_a_purged_message_is_a_violation() {
-    let mut builder = HistoryBuilder::with("q", standard());
-    builder.send("q", "m", "id");
+    let mut builder = with_one_message(standard());
     builder.purge("q");
     builder.drained("q");
     passes(&builder);
-    let handle = builder.receive("q", "m", "id", 1);
-    builder.delete("q", &handle);
+    builder.consume("q", "m", "id", 1);
     assert_eq!(violated(&builder), [Invariant::Purge]);
 }
 
@@ -345,8 +323,7 @@ fn same_receipt_handle_for_two_deliveries_is_a_violation() {
 #[test]
 fn delete_with_an_old_receipt_handle_is_a_violation_only_in_fifo_queues() {
     for (settings, expected) in [(fifo(), &[Invariant::Handles][..]), (standard(), &[])] {
-        let mut builder = HistoryBuilder::with("q", settings);
-        builder.send("q", "m", "id");
+        let mut builder = with_one_message(settings);
         let old = builder.receive("q", "m", "id", 1);
         builder.wait(60_000);
         builder.receive("q", "m", "id", 2);
