@@ -1,7 +1,7 @@
 //! The behavior of queues as readable scripts: `tests/rules/*.txt`.
 //!
 //! Each step is a command with its arguments, then its input, then `----`, then the expected output. After an intended
-//! change, `REWRITE=1 cargo test -p zonemq-queue scripts::` updates the output, and the diff shows what has changed.
+//! change, `REWRITE=1 cargo t --test queue-integration scripts` updates the output, and the diff shows what has changed.
 //!
 //! Messages are identified by their body, and deliveries by body and receive count: `apple#2` is the receipt handle of
 //! the second delivery of apple.
