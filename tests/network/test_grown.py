@@ -69,7 +69,7 @@ def test_a_cluster_that_is_founded_a_second_time_ends_when_the_first_one_calls(g
     grown.client(FOUNDER).create_queue(QueueName="others")
     grown.serve(JOINED)
     assert grown.ended(FOUNDER) == 2
-    assert "founded a cluster that was there already" in grown.log(FOUNDER)
+    assert "created a cluster that already existed" in grown.log(FOUNDER)
     shutil.rmtree(grown.folder / f"n{FOUNDER}")
     grown.serve([FOUNDER])
     assert "QueueUrl" in grown.client(FOUNDER).get_queue_url(QueueName="orders")

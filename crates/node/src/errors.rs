@@ -80,7 +80,7 @@ pub enum NodeFailure {
     DuplicateNode(DuplicateNode),
     /// The node has created its cluster a second time.
     #[error(
-        "this node was started with --bootstrap and an empty folder, and founded a cluster that was there already: n{0} \
+        "this node was started with --bootstrap and an empty folder, and created a cluster that already existed: n{0} \
          is a member. Start this node with an empty folder and without --bootstrap"
     )]
     BootstrappedTwice(u64),

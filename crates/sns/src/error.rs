@@ -185,7 +185,7 @@ fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
         TopicError::ContractIsInvalid { why } => Error::invalid(format!("Contract Reason: {why}")),
         TopicError::ContractIsBroken { why } => Error::invalid(format!("Message Reason: {why}")),
         TopicError::NoHttpEndpoint => Error::invalid(
-            "DeliveryPolicy: only subscriptions of web servers can have this attribute",
+            "DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute",
         ),
         TopicError::DeadLetterQueueOfOtherType => {
             let prefix = match operation {

@@ -20,7 +20,7 @@ const ID_CHARACTERS: usize = 80;
 fn topic(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
     if input.given("PhoneNumber").is_some() {
         return Err(Error::invalid(
-            "PhoneNumber Reason: SMS is not supported, only topics with queues and web servers as subscribers",
+            "PhoneNumber Reason: SMS is not supported, only topics with queues and HTTP endpoints as subscribers",
         ));
     }
     match input.given("TargetArn") {

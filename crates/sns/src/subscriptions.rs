@@ -109,7 +109,7 @@ fn endpoint(
         }
         known @ ("email" | "email-json" | "sms" | "application" | "lambda" | "firehose") => {
             refuse(format!(
-                "Protocol Reason: {known} is not supported, only queues (sqs) and web servers (http, https)"
+                "Protocol Reason: {known} is not supported, only queues (sqs) and HTTP endpoints (http, https)"
             ))
         }
         other => refuse(format!(
@@ -149,7 +149,7 @@ fn subscriber(
                 if matches!(subscriber.endpoint, Endpoint::Queue(_)) =>
             {
                 return Err(
-                    "DeliveryPolicy: only subscriptions of web servers can have this attribute"
+                    "DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute"
                         .to_owned(),
                 );
             }
