@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-const CRATES: [&str; 4] = ["node", "queue", "raft", "zonemq"];
-const MAX_CYCLE_FILES: usize = 4;
+/// Each crate, and the maximum number of files in one of its cycles.
+const CRATES: [(&str, usize); 4] = [("node", 3), ("queue", 4), ("raft", 4), ("zonemq", 4)];
 /// The maximum length of a chain of re-exports.
 const MAX_REEXPORTS: usize = 8;
 
@@ -196,7 +196,7 @@ fn reached<'a>(
 fn import_cycles_stay_within_their_limit() {
     let root = crate::root();
     let mut too_large = BTreeSet::new();
-    for name in CRATES {
+    for (name, max_cycle_files) in CRATES {
         let modules = modules_of(&root.join("crates").join(name).join("src"));
         assert!(modules.len() > 20, "{name}: the files were not found");
         let imports: BTreeMap<&ModulePath, BTreeSet<&ModulePath>> = modules
@@ -225,7 +225,7 @@ fn import_cycles_stay_within_their_limit() {
                     }
                 })
                 .collect();
-            if cycle.len() > MAX_CYCLE_FILES {
+            if cycle.len() > max_cycle_files {
                 too_large.insert(format!(
                     "{name}, {} files: {}",
                     cycle.len(),
@@ -237,7 +237,7 @@ fn import_cycles_stay_within_their_limit() {
     let too_large: Vec<String> = too_large.into_iter().collect();
     assert!(
         too_large.is_empty(),
-        "files that import each other in a circle:\n  {}",
+        "files that import each other in a cycle:\n  {}",
         too_large.join("\n  ")
     );
 }
