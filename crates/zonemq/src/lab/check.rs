@@ -16,7 +16,7 @@ use crate::terminal::output::{print_error, print_line};
     after_help = "Exit codes: 0 if all guarantees were kept, 1 if one was broken, 2 if the history does not show it, 3 if the file is not a history"
 )]
 pub(crate) struct CheckArgs {
-    /// File with one JSON event per line, for example from `zonemq run --history`
+    /// File with one JSON event per line, for example from `zonemq run --history FILE`
     pub(crate) history: PathBuf,
 }
 

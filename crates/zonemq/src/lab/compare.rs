@@ -13,7 +13,7 @@ use crate::terminal::table;
 /// Options of `zonemq compare`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct CompareArgs {
-    /// Two to six reports of `zonemq run --report`, or of single runs of a sweep
+    /// Two to six reports of `zonemq run --report FILE`, or of single runs of a sweep
     #[arg(required = true, num_args = 2..=6)]
     reports: Vec<PathBuf>,
     /// Write a page with the curves of all runs to this file

@@ -46,7 +46,7 @@ enum MemberCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Add a node to the local cluster. For other clusters, use `zonemq node --join`
+    /// Add a node to the local cluster. For other clusters, use `zonemq node --join ADDRESS`
     Add {
         /// Availability zone of the new node
         #[arg(long, value_parser = zone)]
