@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 /// Each crate, and the maximum number of files in one of its cycles.
-const CRATES: [(&str, usize); 4] = [("node", 3), ("queue", 4), ("raft", 4), ("zonemq", 4)];
+const CRATES: [(&str, usize); 4] = [("node", 1), ("queue", 4), ("raft", 4), ("zonemq", 4)];
 /// The maximum length of a chain of re-exports.
 const MAX_REEXPORTS: usize = 8;
 

@@ -41,13 +41,12 @@ use crate::queues::attributes::QueueAttributes;
 use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
 
-use dead_letters::DeadLetterHistory;
 use delays::Delay;
 use pages::Pages;
 pub(crate) use removed::Removed;
 pub(crate) use snapshot::MessagesPart;
 pub(crate) use stored_message::StoredMessage;
-use stored_message::Visibility;
+use stored_message::{DeadLetterHistory, Visibility};
 
 /// The limit of SQS for messages in flight.
 const IN_FLIGHT_LIMIT: usize = 120_000;

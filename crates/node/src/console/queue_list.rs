@@ -14,7 +14,8 @@ use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
 use crate::cluster_query::group_queries::Replicas;
 use crate::cluster_query::queue_query::{QueueQuery, Show};
-use crate::leader::queue_readings::{QueueReading, read_all_queues, read_queue};
+use crate::leader::queue_history::QueueReading;
+use crate::leader::queue_readings::{read_all_queues, read_queue};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 

@@ -10,8 +10,8 @@ use zonemq_world::World;
 use super::backlog::{Backlog, Reason, duration};
 use super::dead_letter_sources::{self, MAX_SOURCES};
 use super::queue_ranking::SourcesByQueue;
-use crate::leader::queue_history::Rates;
-use crate::leader::queue_readings::{QueueReading, read_queue};
+use crate::leader::queue_history::{QueueReading, Rates};
+use crate::leader::queue_readings::read_queue;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::inspect::QueueStatistics;
 use zonemq_queue::time::Millis;
 
 use super::message_counts::Counts;
-use super::queue_readings::QueueReading;
 
 /// The time between two records.
 pub(crate) const STEP: Duration = Duration::from_secs(5);
@@ -22,6 +22,16 @@ const MAX_STEPS: usize = 720;
 const MAX_POINTS: usize = 500_000;
 /// Steps over which rates are measured.
 const RATE_STEPS: usize = 2;
+
+/// The state of a queue, as applied on this node.
+#[derive(Clone, Debug)]
+pub(crate) struct QueueReading {
+    pub(crate) key: QueueKey,
+    pub(crate) holds: QueueStatistics,
+    pub(crate) oldest_age_millis: Option<u64>,
+    /// Messages that passed through the queue while this node led.
+    pub(crate) moved: Counts,
+}
 
 /// The history of all queues. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -284,7 +294,6 @@ impl Curves {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_queue::state::inspect::QueueStatistics;
 
     use super::*;
 

@@ -6,25 +6,13 @@ use std::time::Duration;
 use tokio::time::sleep;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
-use zonemq_queue::state::inspect::QueueStatistics;
 use zonemq_queue::time::Millis;
 
-use super::message_counts::Counts;
-use super::queue_history::STEP;
+use super::queue_history::{QueueReading, STEP};
 use super::service::LeaderService;
 
 /// Queues that are read at once, which takes about a hundred microseconds: no entry is applied meanwhile.
 const READ_AT_ONCE: usize = 250;
-
-/// The state of a queue, as applied on this node.
-#[derive(Clone, Debug)]
-pub(crate) struct QueueReading {
-    pub(crate) key: QueueKey,
-    pub(crate) holds: QueueStatistics,
-    pub(crate) oldest_age_millis: Option<u64>,
-    /// Messages that passed through the queue while this node led.
-    pub(crate) moved: Counts,
-}
 
 /// The current state of one queue. `None` if it does not exist.
 pub(crate) fn read_queue(leader: &LeaderService, queue: &QueueKey) -> Option<QueueReading> {

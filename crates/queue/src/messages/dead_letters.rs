@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
 use super::delays::Delay;
+use super::stored_message::DeadLetterHistory;
 use super::{Messages, Order, Removed, StoredMessage};
 use crate::channels::item::{Kind, Transfer};
 use crate::cluster::rules::RulesVersion;
@@ -13,16 +13,6 @@ use crate::command::{CommandError, Event, Moved};
 use crate::ids::{MessageKey, QueueId, QueueKey};
 use crate::state::{Context, State};
 use crate::time::Millis;
-
-/// Data of a dead letter from its previous queues.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct DeadLetterHistory {
-    /// Deliveries by previous queues. ApproximateReceiveCount includes them, the redrive policy of the current queue
-    /// does not.
-    pub(super) receive_count: u32,
-    /// When the message was first sent, as shown to receivers. In a FIFO queue, its retention period restarts.
-    pub(super) sent_at: Millis,
-}
 
 impl Messages {
     /// Adds a dead letter of another queue, with the same message id. In a standard queue it keeps its age.

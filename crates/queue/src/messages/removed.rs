@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::dead_letters::DeadLetterHistory;
 use super::delays::Delay;
+use super::stored_message::DeadLetterHistory;
 use super::{Messages, StoredMessage};
 use crate::ids::{MessageId, MessageKey};
 use crate::message::ContentLocation;

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::dead_letters::DeadLetterHistory;
 use super::pages::{Page, PageNumber};
-use super::stored_message::Visibility;
+use super::stored_message::{DeadLetterHistory, Visibility};
 use super::{Messages, Order, group_of};
 use crate::ids::{MessageKey, QueueKey};
 use crate::messages::fair_order::{GroupMemory, Position};

@@ -188,3 +188,13 @@ impl StoredMessage {
         }
     }
 }
+
+/// Data of a dead letter from its previous queues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct DeadLetterHistory {
+    /// Deliveries by previous queues. ApproximateReceiveCount includes them, the redrive policy of the current queue
+    /// does not.
+    pub(super) receive_count: u32,
+    /// When the message was first sent, as shown to receivers. In a FIFO queue, its retention period restarts.
+    pub(super) sent_at: Millis,
+}
