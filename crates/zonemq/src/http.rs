@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ::http::header::{CONTENT_TYPE, HOST};
@@ -28,15 +28,14 @@ use crate::files::text_file;
 /// A local node responds within milliseconds, and a paused one never.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The last connection to each node. Commands that poll would otherwise use up the local ports.
-static CONNECTIONS: Mutex<BTreeMap<String, SendRequest<Full<Bytes>>>> = Mutex::new(BTreeMap::new());
-
 /// How requests are sent. By default, they are unsigned, and no CA is trusted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Client {
     trust: Trust,
     key: Option<AccessKey>,
     timeout: Option<Duration>,
+    /// The last connection to each node, shared by clones. Commands that poll would otherwise use up the local ports.
+    connections: Arc<Mutex<BTreeMap<String, SendRequest<Full<Bytes>>>>>,
 }
 
 /// A response with its complete body.
@@ -69,6 +68,12 @@ impl Client {
 
     pub(crate) async fn get(&self, url: &str) -> anyhow::Result<Response> {
         self.send(Method::GET, url, String::new()).await
+    }
+
+    /// The status of the node at an address. It is public, and nodes serve it over plain HTTP even if they require TLS.
+    pub(crate) async fn status(&self, api: impl Display) -> anyhow::Result<Status> {
+        let url = url(api, "/admin/status");
+        self.clone().signing(None).get(&url).await?.json()
     }
 
     /// Sends a request whose body is JSON or empty, and reads the response.
@@ -119,7 +124,11 @@ impl Client {
             };
             signature.add_to(&mut request, now());
         }
-        let connections = || CONNECTIONS.lock().unwrap_or_else(PoisonError::into_inner);
+        let connections = || {
+            self.connections
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+        };
         let idle = connections().remove(&node.to_string());
         let mut sender = match idle.filter(SendRequest::is_ready) {
             Some(sender) => sender,
@@ -176,12 +185,6 @@ pub(crate) fn no_response(target: &str, error: anyhow::Error) -> anyhow::Error {
         return error.context(target.to_owned());
     }
     error.context(format!("{target} does not respond"))
-}
-
-/// The status of the node at an address. It is public, and nodes serve it over plain HTTP even if they require TLS.
-pub(crate) async fn status(api: impl Display) -> anyhow::Result<Status> {
-    let url = url(api, "/admin/status");
-    Client::default().get(&url).await?.json()
 }
 
 /// The plain HTTP URL of a path of a node.

@@ -9,7 +9,6 @@ use zonemq_node::responses::{DiskSpace, QueueGroup, Status, StatusMember};
 
 use crate::client::view::{Process, View, ViewedNode};
 use crate::failure::Failure;
-use crate::http;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::terminal::style::WITHOUT_MAJORITY;
 
@@ -66,9 +65,10 @@ pub(crate) async fn collect(
 pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
     let mut requests = Vec::new();
     for node in view.nodes.iter().cloned() {
+        let client = view.client.clone();
         requests.push(tokio::spawn(async move {
             match node.process {
-                Process::Lives(_) | Process::Unknown => http::status(&node.api).await.ok(),
+                Process::Lives(_) | Process::Unknown => client.status(&node.api).await.ok(),
                 Process::Ended => None,
             }
         }));

@@ -19,9 +19,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// folder was removed.
 pub(crate) async fn are_free(cluster: &Cluster) -> Result<(), Failure> {
     let deadline = Instant::now() + NODE_STOP_TIMEOUT;
+    let client = http::Client::default();
     let mut foreign_node = None;
     while let Some((address, purpose, error)) = taken(cluster) {
-        foreign_node = http::status(address).await.ok().or(foreign_node);
+        foreign_node = client.status(address).await.ok().or(foreign_node);
         if foreign_node.is_none() || Instant::now() > deadline {
             return Err(refusal(address, purpose, &error, foreign_node.as_ref()));
         }

@@ -114,7 +114,8 @@ impl Processes {
     fn answers(node: &LocalNode) -> impl Future<Output = ()> + use<> {
         let api = node.api;
         async move {
-            while http::status(api).await.is_err() {
+            let client = http::Client::default();
+            while client.status(api).await.is_err() {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         }

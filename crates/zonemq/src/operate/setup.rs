@@ -193,7 +193,8 @@ pub(crate) async fn until_available(node: SocketAddr) {
     let url = http::url(node, "/health");
     let is_available =
         |it: Response| it.status.is_success() || it.text.starts_with(FILE_IS_PENDING);
-    while !Client::default().get(&url).await.is_ok_and(is_available) {
+    let client = Client::default();
+    while !client.get(&url).await.is_ok_and(is_available) {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

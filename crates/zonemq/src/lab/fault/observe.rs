@@ -74,9 +74,10 @@ impl Watch {
         for node in target.view()?.nodes {
             let answers = answers.clone();
             asking.spawn(async move {
+                let client = http::Client::default();
                 loop {
                     let asked = Instant::now();
-                    if let Ok(status) = http::status(&node.api).await {
+                    if let Ok(status) = client.status(&node.api).await {
                         let mut answers = answers.lock().unwrap_or_else(PoisonError::into_inner);
                         answers.insert(node.id, (asked, led_term(&status, node.id, group)));
                     }

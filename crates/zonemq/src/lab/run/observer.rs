@@ -85,9 +85,10 @@ struct Poller {
 
 impl Poller {
     async fn poll(mut self) {
+        let client = http::Client::default();
         loop {
             let at = u64::try_from(self.recorder.elapsed().as_micros()).unwrap_or(u64::MAX);
-            match http::status(self.node.api).await {
+            match client.status(self.node.api).await {
                 Ok(status) => self.note(at, &status),
                 Err(_) if self.is_gone() => {
                     let term = self.last.map_or(0, |(_, term)| term);
