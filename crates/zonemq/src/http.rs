@@ -6,14 +6,16 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use ::http::header::{CONTENT_TYPE, HOST};
+use ::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
 use ::http::{HeaderMap, Method, Request, StatusCode, Uri};
 use anyhow::{Context, anyhow, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
+use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 use zonemq_bench::{Endpoint, Trust, dial};
 use zonemq_keys::AccessKey;
@@ -107,11 +109,16 @@ impl Client {
         url: &str,
         json: String,
     ) -> anyhow::Result<::http::Response<Incoming>> {
-        let (node, path) = split(url).context("expected a URL such as http://127.0.0.1:9324")?;
+        let (node, path, credentials) =
+            split(url).context("expected a URL such as http://127.0.0.1:9324")?;
         let mut request = Request::builder()
             .method(method)
             .uri(path)
             .header(HOST, node.authority());
+        // For a proxy in front of the node. A signature needs the same header.
+        if let (Some(credentials), None) = (credentials, &self.key) {
+            request = request.header(AUTHORIZATION, credentials);
+        }
         if !json.is_empty() {
             request = request.header(CONTENT_TYPE, "application/json");
         }
@@ -192,16 +199,23 @@ pub(crate) fn url(api: impl Display, path: &str) -> String {
     format!("http://{api}{path}")
 }
 
-/// The node in a URL, and the path with its query.
-fn split(url: &str) -> Option<(Endpoint, String)> {
+/// The node in a URL, the path with its query, and the user and password as a header for basic authentication.
+fn split(url: &str) -> Option<(Endpoint, String, Option<String>)> {
     let uri: Uri = url.parse().ok()?;
     let authority = uri.authority()?;
     // An invalid port must not count as the default one.
     if authority.port().is_none() && !authority.as_str().ends_with(authority.host()) {
         return None;
     }
-    let node = format!("{}://{authority}", uri.scheme()?).parse().ok()?;
-    Some((node, uri.path_and_query()?.to_string()))
+    let mut parts = authority.as_str().rsplitn(2, '@');
+    let node = format!("{}://{}", uri.scheme()?, parts.next()?);
+    let credentials = parts.next().map(|user| {
+        let colon = if user.contains(':') { "" } else { ":" };
+        let plain: Vec<u8> = percent_decode_str(user).chain(colon.bytes()).collect();
+        format!("Basic {}", BASE64_STANDARD.encode(plain))
+    });
+    let path = uri.path_and_query()?.to_string();
+    Some((node.parse().ok()?, path, credentials))
 }
 
 /// The trusted CA certificates: those in the given file, or those of this machine.
@@ -222,4 +236,17 @@ pub(crate) fn trust(endpoints: &[Endpoint], ca: Option<&Path>) -> Result<Trust, 
 
 pub(crate) fn now() -> UnixSeconds {
     UnixSeconds(RealWorld::new().clock().now_millis() / 1_000)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn user_and_password_in_a_url_become_basic_authentication() {
+        let (node, path, credentials) = split("http://ann:p%40ss@proxy:8080/health").unwrap();
+        assert_eq!(node.to_string(), "http://proxy:8080");
+        assert_eq!(path, "/health");
+        assert_eq!(credentials.unwrap(), "Basic YW5uOnBAc3M=");
+    }
 }
