@@ -187,7 +187,7 @@ fn moving_raft_groups_between_failing_nodes_causes_no_violations() {
 }
 
 #[test]
-fn node_heartbeats_prevent_elections_in_all_its_raft_groups() {
+fn one_heartbeat_per_node_prevents_elections_in_all_its_raft_groups() {
     let elections = elections_of_a_queue_group("smoke");
     assert_eq!(elections.len(), 1, "{elections:?}");
 }
@@ -221,7 +221,7 @@ fn every_tutorial_lesson_passes_its_checks_in_the_simulator() {
 }
 
 #[test]
-fn the_same_seed_is_the_same_run_byte_for_byte() {
+fn same_seed_reproduces_a_simulation_byte_for_byte() {
     // This test is the last, so both processors are free.
     let arguments = ["explore", SHORT, "--seeds", "0..2", "--twice"];
     let text = simulate(0, &[&arguments[..], &["--jobs", "2"]].concat());

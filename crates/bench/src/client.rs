@@ -281,7 +281,7 @@ mod tests {
     use crate::options::tests::options;
 
     #[test]
-    fn every_queue_of_a_mixed_load_has_a_sender_and_a_receiver() {
+    fn mixed_workload_gives_every_queue_a_sender_and_a_receiver() {
         let options = Options {
             workload: Workload::Mixed { standing: None },
             clients: 6,

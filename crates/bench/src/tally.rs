@@ -182,7 +182,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[test]
-    fn counters_of_threads_are_summed() {
+    fn per_thread_benchmark_counters_are_summed() {
         let mut first = Tally::new(SECOND);
         let mut second = Tally::new(SECOND);
         first.done(Operation::Send, 1, SECOND, SECOND / 2);

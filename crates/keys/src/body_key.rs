@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn old_encrypted_bodies_can_be_decrypted() {
+    fn bodies_in_the_old_encryption_format_can_be_decrypted() {
         // Computed in Python: hmac, hashlib, and AESGCM of cryptography.
         let mut message = b"headertext".to_vec();
         master()

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn the_root_access_key_is_stable_and_looks_like_one_of_aws() {
+    fn root_access_key_is_stable_and_has_the_aws_format() {
         let root = key().root_key();
         assert_eq!(root.id, "ZMQROOT078F1AEBD993");
         assert_eq!(

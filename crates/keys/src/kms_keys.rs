@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_lines_are_reported_by_number_without_their_text() {
+    fn invalid_key_file_line_is_reported_by_number_without_its_text() {
         for line in ["alias/orders", "alias/orders abcd", "abcd"] {
             let refused = KmsKeys::parse(&format!("# first\n{line}\n"));
             assert_eq!(refused.unwrap_err(), InvalidKmsKeys { line: 2 });
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn all_forms_of_a_key_id_name_the_same_key() {
+    fn all_forms_of_a_kms_key_id_resolve_to_the_same_key() {
         for (named, name) in [
             ("alias/orders", "alias/orders"),
             (

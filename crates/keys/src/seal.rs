@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wrapped_secrets_need_the_same_key_and_purpose() {
+    fn unwrapping_a_secret_requires_the_key_and_purpose_that_wrapped_it() {
         let of = |key| Sealer::of_cluster(&ClusterKey::new([key; 32]));
         let sealed = of(1).seal("one", b"a secret", [9; NONCE_LEN]);
         let opened = of(1).open("one", &sealed).expect("ours");

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn every_step_that_sends_checks_the_acknowledgement() {
+    fn every_lesson_step_that_sends_a_message_checks_the_acknowledgement() {
         for step in steps() {
             let looks = matches!(step.check, Check::Acknowledged | Check::NotAcknowledged);
             let sends = matches!(

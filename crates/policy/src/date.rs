@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_are_parsed_in_all_forms() {
+    fn policy_dates_are_parsed_in_all_supported_formats() {
         let second = 1_767_323_045.0;
         for (text, wanted) in [
             ("2026-01-02T03:04:05Z", second),

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_contains_all_addresses_with_its_prefix() {
+    fn cidr_block_contains_all_addresses_with_its_prefix() {
         let has = |subnet: &str, address: &str| {
             let subnet: Subnet = subnet.parse().expect(subnet);
             subnet.contains(address.parse().expect(address))
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_networks_are_rejected() {
+    fn invalid_cidr_blocks_are_rejected() {
         for wrong in [
             "",
             "10.0.0/8",

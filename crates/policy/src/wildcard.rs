@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wildcard_in_an_arn_stays_within_its_part() {
+    fn wildcard_in_an_arn_matches_only_within_one_arn_field() {
         let arn = "arn:aws:sqs:us-east-1:111111111111:orders";
         assert!(Pattern::of("arn:aws:sqs:*:111111111111:*").matches_arn(arn));
         assert!(!Pattern::of("arn:aws:sqs:*").matches_arn(arn));
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_in_the_value_of_a_variable_is_literal() {
+    fn asterisk_in_the_value_of_a_policy_variable_is_not_a_wildcard() {
         let mut pattern = Pattern::of("queue-");
         pattern.add_literally("*");
         assert!(pattern.matches("queue-*") && !pattern.matches("queue-a"));

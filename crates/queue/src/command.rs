@@ -487,7 +487,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_and_replies_are_small() {
+    fn command_and_reply_types_stay_small_in_memory() {
         assert!(size_of::<Request>() <= 192);
         assert!(size_of::<Reply<ContentLocation>>() <= 32);
     }

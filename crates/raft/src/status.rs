@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn majority_is_reported_only_if_it_responded_recently() {
+    fn leader_reports_a_quorum_only_if_a_majority_responded_recently() {
         assert!(hears_majority(3, Some(Duration::from_millis(1300))));
         assert!(!hears_majority(3, Some(Duration::from_millis(1500))));
         assert!(hears_majority(3, None), "elected just now");

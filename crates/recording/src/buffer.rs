@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn the_buffer_has_a_limit_in_bytes() {
+    fn recording_buffer_is_limited_in_bytes() {
         let (recorder, clock) = recorder();
         let words: Box<str> = "w".repeat(1 << 20).into();
         for at in 1..=20 {

@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_of_a_former_leader_keep_their_commands() {
+    fn recording_keeps_the_commands_of_entries_from_a_former_leader() {
         let at = |index, term, command: &str| EntryCommand {
             index,
             term,
@@ -447,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_lasts_until_the_last_node_has_ended_it() {
+    fn merged_recording_shows_a_fault_until_it_has_ended_on_every_node() {
         let began = |at| {
             let what = EventKind::FaultBegan {
                 number: 3,

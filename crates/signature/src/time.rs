@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_survive_a_round_trip_through_text() {
+    fn signature_timestamps_round_trip_through_text() {
         for (seconds, text) in [
             (0, "19700101T000000Z"),
             (951_782_400, "20000229T000000Z"),

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_chain_of_references_does_not_exhaust_the_stack() {
+    fn long_chain_of_schema_references_does_not_overflow_the_stack() {
         let (open, close) = ("[".repeat(100), "]".repeat(100));
         let link = |at: u32| format!(r##""{at}":{open}{{"$ref":"#/$defs/{}"}}{close}"##, at + 1);
         let links = (0..100).map(link).collect::<Vec<_>>().join(",");

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn delays_grow_by_the_backoff_function() {
+    fn retry_delays_follow_the_backoff_function() {
         for (function, expected) in [
             ("linear", [2, 10, 19, 28, 37, 46, 55, 64]),
             ("arithmetic", [2, 4, 8, 15, 24, 35, 48, 64]),
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn the_effective_policy_has_defaults_for_missing_members() {
+    fn effective_delivery_policy_uses_defaults_for_missing_fields() {
         assert_eq!(effective_policy(None), DEFAULT);
         let topic = r#"{"http":{"defaultHealthyRetryPolicy":{"numRetries":1}}}"#;
         let effective: Value = serde_json::from_str(&effective_policy(Some(topic))).expect("JSON");
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rate_limits_messages_per_second() {
+    fn delivery_policy_throttle_limits_messages_per_second() {
         let topic = r#"{"http":{"defaultThrottlePolicy":{"maxReceivesPerSecond":4}}}"#;
         let own = r#"{"throttlePolicy":{"maxReceivesPerSecond":20}}"#;
         for (own, at_once, pause_after_ten) in [(None, 4, 2_500), (Some(own), 20, 500)] {

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn the_caller_learns_its_account_and_its_name() {
+    fn get_caller_identity_returns_the_account_and_name_of_the_caller() {
         let scope = "AWS4-HMAC-SHA256 Credential=111111111111/20261223/us-east-1/sts/aws4_request";
         let request = asked(scope);
         assert!(CallerIdentity::is_asked(&request));

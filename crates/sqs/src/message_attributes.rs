@@ -270,7 +270,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_decimal_with_an_optional_exponent() {
+    fn number_attributes_are_decimal_with_an_optional_exponent() {
         for number in ["1", "-1", "+1.5", ".5", "5.", "1e10", "1.5E-3", "007"] {
             assert!(is_number(number), "{number}");
         }

@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn retained_records_replace_their_entry() {
+    fn index_points_to_the_compacted_copy_after_the_original_segment_is_removed() {
         let mut entries = entries(&[(8, 100), (10, 50)]);
         let kept = Record::Retained {
             group: GROUP,

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_not_closed_right_after_it_was_opened() {
+    fn full_file_cache_keeps_the_segment_that_was_just_opened() {
         let mut files = OpenFiles::new(1);
         files.read(SegmentId(1), file());
         assert!(files.get(SegmentId(1)).is_some());

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn new_segments_do_not_wait_for_removals() {
+    async fn segment_allocation_does_not_wait_for_segment_deletion() {
         let folder = tempfile::tempdir().unwrap();
         let world = RealWorld::new();
         let old = || (1..=100).map(SegmentId);

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_last_entries_are_detected_by_later_writes() {
+    fn lost_log_tail_is_detected_from_the_last_index_in_later_writes() {
         let records = [entry(1, 0), entry(1, 1)];
         assert_eq!(finished(&records, Some((1, 3))), (vec![0, 1], Some(3)));
         assert_eq!(finished(&records, Some((1, 1))), (vec![0, 1], None));

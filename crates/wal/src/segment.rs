@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_of_other_segments_are_rejected() {
+    fn header_that_belongs_to_another_segment_is_rejected() {
         let read = SegmentHeader::decode(SegmentId(1), &HEADER.encode());
         assert_eq!(read, Err(HeaderError::NotASegment));
     }

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn syncs_are_counted_in_the_right_bucket() {
+    fn fsync_durations_are_counted_in_the_right_histogram_bucket() {
         for (nanos, bucket) in [
             (0, 0),
             (16_000, 0),

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn summary_encoding_is_stable() {
+    fn segment_summary_encoding_is_stable() {
         let golden: [&[u8]; 11] = [
             b"ZONEMQSU\x01\0\0\0",
             b"\x07\0\0\0\0\0\0\0",
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_summaries_are_ignored() {
+    fn invalid_segment_summaries_are_ignored() {
         let bytes = summary().encode(&segment(7));
         assert_eq!(Summary::decode(&bytes, &segment(8)), None);
         for end in 0..bytes.len() {

@@ -312,7 +312,7 @@ fn invalid_ranges_are_rejected_with_the_messages_of_sns() {
 }
 
 #[test]
-fn a_policy_has_at_most_150_combinations() {
+fn filter_policy_has_at_most_150_combinations() {
     let rules = |count: usize| vec!["1"; count].join(",");
     let of = |a: usize, b: usize| format!(r#"{{"a":[{}],"b":{{"c":[{}]}}}}"#, rules(a), rules(b));
     let parse = |policy: &str| FilterPolicy::parse(policy, Scope::MessageBody).map(drop);
@@ -363,7 +363,7 @@ fn nested_lists_do_not_take_exponential_time() {
 }
 
 #[test]
-fn wildcards_and_nested_match_types_select_strings() {
+fn wildcard_and_nested_filter_operators_match_strings() {
     for (rule, matching, others) in [
         (
             r#"{"wildcard":"*.png"}"#,

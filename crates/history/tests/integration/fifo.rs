@@ -22,7 +22,7 @@ fn delivery_while_an_earlier_message_of_the_group_is_in_flight_is_a_violation() 
 }
 
 #[test]
-fn group_may_continue_after_its_earlier_messages_are_deleted() {
+fn message_group_may_continue_after_its_earlier_messages_are_deleted() {
     let mut builder = HistoryBuilder::with("q", fifo());
     for number in 1..=4 {
         builder.send_to_group("q", "g", &number.to_string(), number);
@@ -51,7 +51,7 @@ fn gap_or_reordering_within_one_receive_is_a_violation() {
 }
 
 #[test]
-fn redelivery_ahead_of_a_waiting_group_is_a_violation() {
+fn redelivery_ahead_of_a_waiting_message_group_is_a_violation() {
     for (rules, is_served, expected) in [
         (3, false, &[Invariant::GroupTurns][..]),
         (3, true, &[]),

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn only_names_of_this_machine_are_local() {
+    fn only_host_names_of_this_machine_count_as_local() {
         for host in [
             "127.0.0.1",
             "127.0.0.1:9324",
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_forwarded_by_a_proxy_or_a_topic_are_not_local() {
+    fn proxied_requests_and_sns_deliveries_do_not_count_as_local() {
         for (name, value) in [
             ("x-forwarded-for", "127.0.0.1"),
             ("x-forwarded-host", "localhost"),

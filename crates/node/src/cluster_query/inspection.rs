@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_encoding_of_queries_does_not_change() {
+    fn encoding_of_queries_between_nodes_is_stable() {
         let overview = Inspection::Overview {
             entries: 24,
             without_queues: false,

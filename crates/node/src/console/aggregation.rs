@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn the_view_contains_the_response_or_the_error_of_each_node() {
+    fn cluster_view_contains_the_response_or_the_error_of_each_node() {
         let responses = Responses::default();
         let members = [member(1, "a"), member(2, "b\"\n")];
         responses.record(1, 1, Ok(r#"{"term":3}"#.to_owned()));

@@ -92,7 +92,7 @@ mod tests {
     use crate::console::viewers::PublishedView;
 
     #[tokio::test(start_paused = true)]
-    async fn a_viewer_that_reads_nothing_is_disconnected() {
+    async fn console_client_that_stops_reading_events_is_disconnected() {
         let cluster_view = PublishedView::default();
         let (_stop, stopping) = watch::channel(false);
         let begin = || {
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn viewers_are_disconnected_when_the_node_stops() {
+    async fn console_clients_are_disconnected_when_the_node_stops() {
         let cluster_view = PublishedView::default();
         let (stop, stopping) = watch::channel(false);
         let (to, mut taken) = mpsc::channel(1);

@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_files_that_the_page_refers_to_exist() {
+    fn all_files_that_the_console_page_refers_to_exist() {
         let texts = PARTS.iter().map(|(_, text)| *text).chain([FRAME]);
         for text in texts {
             for quoted in text.split('"').skip(1).step_by(2) {
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn content_is_never_inserted_as_markup() {
+    fn console_scripts_never_insert_data_as_html() {
         for (name, text) in PARTS {
             for word in [
                 "innerHTML",

@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_number_of_viewers_is_limited() {
+    fn number_of_console_clients_is_limited() {
         let cluster_view = PublishedView::default();
         let mut viewers: Vec<Viewer> = (0..MAX_VIEWERS)
             .map(|_| cluster_view.add_viewer().expect("there is room"))

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_does_not_respond_counts_as_having_no_space() {
+    fn unresponsive_node_counts_as_having_a_full_disk() {
         let (full, plenty) = (Some(Full), Some(Ample));
         assert_eq!(decided(&[plenty, full, None]), Decision::RefuseSends);
         // If no disk is full, missing voters are no matter of space.
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_with_a_full_disk_hands_over_to_a_node_with_enough_space() {
+    fn leader_with_a_full_disk_transfers_leadership_to_a_node_with_space() {
         let to = |nodes: &[u64]| Decision::HandOver(nodes.iter().copied().collect());
         for (free_space, decision) in [
             ([Full, Ample, Ample], to(&[2, 3])),
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_node_gets_no_entries_as_long_as_the_others_are_a_majority() {
+    fn node_with_a_full_disk_gets_no_entries_while_the_others_form_a_majority() {
         let members = GroupMembers {
             voters: vec![BTreeSet::from([1, 2, 3])],
             learners: BTreeSet::from([4]),
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn while_voters_change_both_majorities_need_space() {
+    fn joint_consensus_requires_free_disk_space_in_both_majorities() {
         let members = GroupMembers {
             voters: vec![BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 4, 5])],
             learners: BTreeSet::new(),

@@ -363,7 +363,7 @@ mod tests {
 
     /// A clone of a virtual machine has the same memory, but gets new random numbers from the kernel.
     #[tokio::test]
-    async fn a_cloned_process_reuses_no_nonce() {
+    async fn process_cloned_with_its_memory_reuses_no_encryption_nonce() {
         let cipher = cipher(None);
         encrypted(&cipher, "").expect("encrypted");
         let [one, other] = [(); 2].map(|()| {
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_data_key_encrypts_no_more_texts_than_random_nonces_allow() {
+    async fn data_key_is_rotated_before_random_nonces_are_likely_to_collide() {
         let cipher = cipher(None);
         let mut keys = Vec::new();
         for _ in 0..=MAX_TEXTS {

@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_fault_can_be_extended_until_it_ends() {
+    async fn injected_fault_can_be_extended_before_it_expires() {
         let (injected, shared_rules) = injected();
         let running = tokio::spawn(injected.clone().run());
         injected.post(cut(1, 1, 2, Some(2_000))).unwrap();

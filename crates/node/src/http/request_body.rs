@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn large_bodies_share_limited_memory_and_small_ones_are_not_counted() {
+    fn only_large_request_bodies_count_against_the_memory_limit() {
         let bodies = RequestBodies::default();
         let reserve = |length| bodies.reserve(length).now_or_never();
         let held: Vec<_> = (0..64).map(|_| reserve(None).expect("room")).collect();

@@ -296,13 +296,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_without_a_request_is_kept_like_an_idle_one() {
+    async fn new_connection_that_sends_nothing_gets_the_idle_timeout() {
         let (mut client, _stop) = client(Duration::ZERO).await;
         assert_eq!(closed_after(&mut client).await, IDLE_TIMEOUT);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn at_the_limit_idle_connections_are_closed_for_waiting_clients() {
+    async fn idle_connections_are_closed_for_new_clients_at_the_connection_limit() {
         let (server, _stop) = server(Duration::ZERO);
         let mut first = connect(&server).await;
         say(&mut first, "GET / HTTP/1.1\r\n\r\n").await;

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_read_from_the_query() {
+    fn number_is_parsed_from_the_url_query_string() {
         let number = |uri: &str| number_in(&uri.parse().unwrap(), "last", 20_u64);
         assert_eq!(number("/admin/log"), Ok(20));
         assert_eq!(number("/admin/log?last=7"), Ok(7));
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn text_survives_a_round_trip_through_the_query() {
+    fn text_round_trips_through_url_query_encoding() {
         let text = "a&b=c ü/+%";
         let uri: Uri = with_query("/admin/queues", &[("search", text)])
             .parse()

@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn one_visible_message_wakes_the_receiver_that_waited_longest() {
+    fn one_visible_message_wakes_the_oldest_long_poll() {
         let waiters = Waiters::default();
         let mut first = waiters.join(&queue("a"));
         let mut second = waiters.join(&queue("a"));
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_receiver_that_leaves_after_being_woken_passes_the_message_on() {
+    fn long_poll_canceled_after_its_wakeup_wakes_the_next_one() {
         let waiters = Waiters::default();
         let first = waiters.join(&queue("a"));
         let mut second = waiters.join(&queue("a"));
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn receivers_keep_their_order_when_others_leave() {
+    fn long_polls_keep_their_order_when_others_are_canceled() {
         let waiters = Waiters::default();
         let mut list: Vec<Waiter> = (0..5).map(|_| waiters.join(&queue("a"))).collect();
         drop(list.remove(4));
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_wait_list_is_removed() {
+    fn empty_long_poll_wait_list_is_removed() {
         let waiters = Waiters::default();
         let first = waiters.join(&queue("a"));
         assert_eq!(waiters.count(), 1);
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deleted_queue_and_an_advanced_clock_wake_all_receivers() {
+    fn deleting_the_queue_or_advancing_the_clock_wakes_all_long_polls() {
         let waiters = Waiters::default();
         let mut first = waiters.join(&queue("a"));
         let mut second = waiters.join(&queue("b"));

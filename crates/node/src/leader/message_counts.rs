@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_from_topics_count_as_sent() {
+    fn messages_from_topics_count_as_sent_in_queue_metrics() {
         let message_counters = MessageCounters::default();
         let outbox = QueueKey::outbox(
             &TopicKey {

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_keeps_its_unique_id() {
+    fn request_id_is_unique_and_stays_the_same_on_retries() {
         let session = Arc::new(Session::new(7));
         let first = session.begin();
         let second = session.begin();
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn only_requests_before_the_oldest_open_one_are_finished() {
+    fn session_marks_requests_finished_only_below_the_oldest_pending_one() {
         let session = Arc::new(Session::new(7));
         let first = session.begin();
         let second = session.begin();

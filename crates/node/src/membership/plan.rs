@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn the_vote_of_a_dead_node_goes_to_a_learner_of_its_zone_first() {
+    fn dead_voter_is_preferably_replaced_by_a_learner_in_its_zone() {
         for change in [Change::Replace(2), Change::Remove(2)] {
             assert_eq!(voters("1a 2b! 3c 4a? 5b?", change), Ok(vec![1, 3, 5]));
         }

@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_names_and_too_many_are_rejected_with_an_example() {
+    fn invalid_or_too_many_queue_names_in_a_scrape_are_rejected_with_an_example() {
         for query in ["queue=", "queue", "queue=*-failed", "queue=a*b"] {
             let error = NamedQueues::in_query(query);
             assert_eq!(error, Err(NamedQueuesError::NoName), "{query}");

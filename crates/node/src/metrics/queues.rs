@@ -394,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn the_series_of_ten_thousand_empty_queues_keep_to_their_limit_whatever_their_names_are() {
+    fn metrics_of_10000_empty_queues_stay_within_the_size_limit_for_any_names() {
         for name_length in [5, 80] {
             let named = |number: u64| {
                 let mut queue = queue(number, 0, u64::MAX >> (number % 60));

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn scrapes_above_the_limit_are_asked_to_retry() {
+    async fn metrics_scrapes_above_the_limit_are_asked_to_retry() {
         let (limiter, made) = (ScrapeLimiter::default(), Made::default());
         // While a text is rendered, no caller can finish and make room.
         let rendering = limiter.last.lock().await;

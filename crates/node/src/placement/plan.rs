@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn each_group_has_all_zones_and_each_node_its_share_of_replicas_and_leaders() {
+    fn raft_groups_span_all_zones_and_replicas_and_leaders_are_balanced() {
         for (groups, count) in [(6, 3), (6, 6), (9, 9), (18, 9), (64, 30), (7, 12)] {
             let nodes = nodes(1..=count);
             let groups = found(groups, &nodes);
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_node_takes_its_share_from_its_zone_and_nothing_else_moves() {
+    fn new_node_takes_replicas_only_from_nodes_in_its_zone() {
         let before = found(6, &nodes(1..=3));
         let after = plan(&before, &nodes(1..=4), 3);
         assert_eq!(moves(&before, &after), 3);
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_spread_to_a_new_zone_even_if_that_makes_the_load_uneven() {
+    fn raft_groups_spread_to_a_new_zone_even_if_the_load_becomes_uneven() {
         let before = found(4, &nodes([1, 2, 4, 5]));
         let after = plan(&before, &nodes(1..=5), 3);
         assert!(after.iter().all(|voters| voters.contains(&3)));

@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_reaches_running_nodes_with_open_links() {
+    fn stopped_nodes_do_not_count_as_reachable() {
         let three = ClusterView::of_zones(["a", "b", "c"], Some(1));
         assert_eq!(three.reach(1), 3);
         let one_is_down = three.with_state(&[3], ProcessState::Down);
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_without_a_vote_neither_leads_nor_counts() {
+    fn learner_cannot_lead_and_does_not_count_toward_the_quorum() {
         let mut four = ClusterView::of_zones(["a", "b", "c", "d"], Some(1));
         assert_eq!(four.majority(), 3);
         four.nodes[3].votes = false;

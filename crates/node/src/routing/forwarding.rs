@@ -105,7 +105,7 @@ mod tests {
     use crate::leader::protocol::WaitingReceiver;
 
     #[test]
-    fn the_encoding_of_forwarded_requests_does_not_change() {
+    fn encoding_of_forwarded_requests_is_stable() {
         let request = || {
             Box::new(Request {
                 id: RequestId {

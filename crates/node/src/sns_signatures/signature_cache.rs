@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_signature_is_cached_until_many_others_follow() {
+    fn signature_cache_evicts_its_oldest_entry_when_full() {
         let cache = SignatureCache::default();
         let entry = |text: &str| cache.entry(SignatureVersion::Sha1, text);
         let first = entry("first");

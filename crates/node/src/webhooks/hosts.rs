@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_slow_host_does_not_block_others() {
+    async fn slow_webhook_host_does_not_block_other_hosts() {
         let hosts = hosts();
         let slow = hosts.of("http://slow.example/a");
         let open = slow.permits(100).await;
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_that_takes_one_connection_at_a_time_is_not_kept_waiting() {
+    async fn webhook_server_that_accepts_one_connection_at_a_time_is_not_blocked() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("its address");
         let server = async {
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_connection_is_used_again_and_one_that_the_server_closes_loses_no_request() {
+    async fn webhook_connection_is_reused_and_no_request_is_lost_if_the_server_closes_it() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("its address");
         let server = async {

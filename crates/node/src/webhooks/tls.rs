@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_needs_a_certificate_with_its_name_from_a_configured_authority() {
+    async fn webhook_server_needs_a_certificate_for_its_name_from_a_trusted_ca() {
         let (its, another) = (certified(), certified());
         let acceptor = acceptor(&its);
         for (authority, name, is_believed) in [

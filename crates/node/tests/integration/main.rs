@@ -168,7 +168,7 @@ async fn referenced_queue_and_its_policy_are_checked_by_its_own_queue_group() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_metrics_the_clock_and_a_reset_cover_all_groups() {
+async fn list_requests_metrics_clock_advance_and_reset_cover_all_queue_groups() {
     let cluster = Cluster::start(&[("q-00", "q-01"), ("q-00", "dead")]).await;
     cluster.create("dead", json!({})).await.unwrap();
     let names: Vec<String> = (0..20).map(|number| format!("q-{number:02}")).collect();

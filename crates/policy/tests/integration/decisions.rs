@@ -168,7 +168,7 @@ fn resources_are_case_sensitive_and_actions_are_not() {
 }
 
 #[test]
-fn all_conditions_must_hold_for_any_of_their_values() {
+fn every_policy_condition_must_match_at_least_one_of_its_values() {
     for holding in [
         r#"{"StringEquals": {"AWS:UserName": ["other", "billing"]}}"#,
         r#"{"StringLike": {"aws:username": "bill*"}, "Bool": {"aws:SecureTransport": "FALSE"}}"#,
@@ -215,7 +215,7 @@ fn only_negated_conditions_hold_for_absent_keys() {
 }
 
 #[test]
-fn quantifiers_apply_to_keys_with_several_values() {
+fn for_all_values_and_for_any_value_apply_to_multivalued_condition_keys() {
     for (operator, values, is_true) in [
         (
             "ForAllValues:StringEquals",
@@ -313,7 +313,7 @@ fn wildcards_in_values_of_the_request_are_literal() {
 }
 
 #[test]
-fn a_policy_without_statements_decides_nothing() {
+fn policy_without_statements_neither_allows_nor_denies() {
     assert_eq!(
         decision_for(Caller::Root { account: OWNER }, "sqs:SendMessage", "[]"),
         Decision::Nothing
@@ -321,7 +321,7 @@ fn a_policy_without_statements_decides_nothing() {
 }
 
 #[test]
-fn dates_are_compared_across_forms() {
+fn date_conditions_compare_dates_in_different_formats() {
     for (condition, is_true) in [
         (
             r#"{"DateGreaterThan": {"aws:CurrentTime": "2026-01-02T16:30:00+02:00"}}"#,

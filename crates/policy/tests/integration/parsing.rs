@@ -141,7 +141,7 @@ fn policies_written_by_common_tools_are_accepted() {
 }
 
 #[test]
-fn condition_keys_of_aws_that_requests_lack_are_accepted_and_listed() {
+fn unsupported_aws_condition_keys_are_accepted_and_listed() {
     let policy = |key: &str| {
         let statement = format!(
             r#"{{"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "arn:aws:sqs:*:*:${{{key}}}",

@@ -30,7 +30,7 @@ fn applies(elements: &str) -> [bool; 2] {
 }
 
 #[test]
-fn arns_match_in_the_partition_aws_and_in_new_policies_also_in_their_own() {
+fn arn_partition_aws_always_matches_and_the_regional_one_only_in_new_policies() {
     for (partition, matches) in [
         ("aws", [true, true]),
         ("aws-cn", [true, false]),

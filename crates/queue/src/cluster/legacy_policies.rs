@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn policies_from_before_rules_10_keep_the_partition_aws_until_they_are_set_again() {
+    fn policies_from_before_rules_version_10_keep_arn_partition_aws_until_set_again() {
         let orders = QueueKey {
             region: "cn-north-1".to_owned(),
             ..queue("orders")

@@ -216,7 +216,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn behaves_like_an_ordered_set(steps in prop::collection::vec((any::<bool>(), 4000..4300_u64), 0..300)) {
+        fn key_set_behaves_like_an_ordered_set(steps in prop::collection::vec((any::<bool>(), 4000..4300_u64), 0..300)) {
             let mut set = KeySet::default();
             let mut expected = BTreeSet::new();
             for (is_insert, key) in steps {

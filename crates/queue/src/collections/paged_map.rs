@@ -271,7 +271,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn behaves_like_an_ordered_map(
+        fn paged_map_behaves_like_an_ordered_map(
             steps in prop::collection::vec((0..5, 0..600_u32, any::<u8>()), 0..2_000),
             from in 0..600_u32,
         ) {
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn maps_with_other_keys_or_values_differ() {
+    fn paged_maps_with_different_keys_or_values_are_not_equal() {
         assert_ne!(
             of((0..100).map(|key| (key, 0))),
             of((1..101).map(|key| (key, 0)))

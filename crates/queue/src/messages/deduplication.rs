@@ -244,7 +244,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn only_ids_within_the_window_are_duplicates(
+        fn only_ids_within_the_deduplication_window_are_duplicates(
             steps in vec(step(), 0..400)
         ) {
             let mut memory = Deduplication::default();

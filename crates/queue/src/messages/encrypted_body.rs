@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_text_and_truncated_bodies_are_not_encrypted() {
+    fn plaintext_and_truncated_bodies_are_not_mistaken_for_encrypted_ones() {
         for (digests, _) in all_digests() {
             let bytes = header(digests).write(0);
             for length in 0..bytes.len() {

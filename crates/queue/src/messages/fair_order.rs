@@ -357,7 +357,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clones_of_fair_order_share_all_unchanged_groups() {
+    fn clones_of_a_fair_queue_share_all_unchanged_message_groups() {
         let mut order = FairOrder::default();
         for number in 0..10_000 {
             let name: Arc<str> = number.to_string().into();

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clones_of_fifo_order_share_all_unchanged_groups() {
+    fn clones_of_a_fifo_queue_share_all_unchanged_message_groups() {
         let mut order = FifoOrder::default();
         for number in 0..10_000 {
             let key = MessageKey(number);

@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn altered_handles_are_rejected() {
+    fn altered_receipt_handles_are_rejected() {
         let text = HANDLE.to_string();
         for at in 0..text.len() {
             let mut mangled = text.clone().into_bytes();
@@ -115,7 +115,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn handles_survive_a_round_trip_through_text(queue: u64, message: u64, receive_count: u32, token: u64) {
+        fn receipt_handles_round_trip_through_text(queue: u64, message: u64, receive_count: u32, token: u64) {
             let handle = ReceiptHandle {
                 queue: QueueId(queue),
                 message: MessageKey(message),
@@ -126,7 +126,7 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_text_never_panics(text: String) {
+        fn parsing_random_text_as_a_receipt_handle_never_panics(text: String) {
             let _ = text.parse::<ReceiptHandle>();
         }
     }

@@ -76,7 +76,7 @@ mod tests {
     use super::stable_hash;
 
     #[test]
-    fn hashes_are_stable() {
+    fn state_hashes_are_stable() {
         // Worked out by a second program. A string is followed by a byte of 0xff.
         assert_eq!(stable_hash(&"a"), 0x7125_5321_c192_688b);
         assert_eq!(

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn definitions_may_get_optional_properties_unless_a_schema_negates_them() {
+    fn schema_defs_may_gain_optional_properties_unless_they_are_negated() {
         let schema = |line: Value, lines: Value| json!({"$defs": {"line": {"properties": line}}, "properties": {"lines": lines}});
         let (item, more) = (json!({"item": {}}), json!({"item": {}, "count": {}}));
         let lines = json!({"items": {"$ref": "#/$defs/line"}});
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn new_versions_may_only_add_optional_properties() {
+    fn new_topic_schema_version_may_only_add_optional_properties() {
         let order = json!({
             "type": "object",
             "required": ["id"],

@@ -136,7 +136,7 @@ const PAIRS: [(Form, Form); 9] = [
 ];
 
 #[test]
-fn encrypted_duplicates_are_detected() {
+fn fifo_queue_deduplicates_encrypted_bodies() {
     for (first, then) in PAIRS {
         let mut fixture = Fixture::new();
         let original = fixture.send(first);
@@ -148,7 +148,7 @@ fn encrypted_duplicates_are_detected() {
 }
 
 #[test]
-fn encrypted_duplicates_are_detected_by_topics() {
+fn fifo_topic_deduplicates_encrypted_bodies() {
     for (first, then) in PAIRS {
         let mut fixture = Fixture::new();
         let create = TopicCommand::Create {

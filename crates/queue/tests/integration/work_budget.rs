@@ -164,7 +164,7 @@ fn many_delayed_messages_become_visible_within_a_few_batches() {
 }
 
 #[test]
-fn unused_queues_report_pending_maintenance() {
+fn idle_queue_is_due_for_maintenance_when_a_delay_or_the_retention_ends() {
     let changes = AttributeChanges {
         delay: Some(Seconds(5)),
         ..kept_for_a_minute()
@@ -243,7 +243,7 @@ fn names_of_deleted_queues_expire_before_they_are_removed() {
 }
 
 #[test]
-fn purge_and_delete_return_the_messages_as_garbage() {
+fn purge_and_delete_queue_hand_their_messages_to_the_caller_to_free() {
     let purge = |queue| Command::PurgeQueue {
         queue,
         cooldown: Cooldown::Off,

@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn sends_to_a_long_queue_yield_to_deletes_for_one_entry() {
+    fn sends_to_a_backlogged_queue_wait_one_log_entry_so_that_deletes_go_first() {
         let long = |_: &QueueKey| LONG_QUEUE_MESSAGES;
         let mut next = PendingBatch::default();
         for request in [send(1, 9), delete(2), send(3, 9), delete(4)] {
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn small_entry_is_proposed_once_it_has_1_5_times_the_requests_in_flight() {
+    async fn small_batch_is_proposed_once_it_has_1_5_times_the_uncommitted_requests() {
         let small = |requests| batch(requests, 1);
         assert!(in_flight(&[]).has_room_for(&small(1)));
         assert!(!in_flight(&[]).has_room_for(&small(0)));
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn at_most_four_full_entries_are_in_flight() {
+    async fn at_most_four_full_batches_are_replicated_at_a_time() {
         let full = || batch(1, *FULL_BYTES.start());
         for others in 0..4 {
             let others: Vec<PendingBatch> = (0..others).map(|_| batch(100, 100)).collect();
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn entries_grow_with_the_bytes_in_flight() {
+    async fn batch_size_limit_grows_with_the_bytes_being_replicated() {
         let (ask, mut asked) = mpsc::channel(100);
         let mut taken_beside = |others: &[usize]| {
             while ask.try_send(send(0, 64 << 10)).is_ok() {}

@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn ready_tasks_run_between_polls() {
+    async fn other_tasks_run_while_requests_are_coalesced() {
         let (ask, mut asked) = tokio::sync::mpsc::channel(8);
         for _ in 0..8 {
             let ask = ask.clone();

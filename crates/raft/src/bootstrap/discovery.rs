@@ -347,14 +347,14 @@ mod tests {
     }
 
     #[test]
-    fn an_interrupted_bootstrap_continues_on_its_own_node() {
+    fn interrupted_bootstrap_is_resumed_by_the_node_that_began_it() {
         let bootstrapped = |id| [(1, Some(DataStatus::Bootstrapped(id))), (3, NOTHING)];
         assert_eq!(next_of_bootstrap_node(bootstrapped(MINE)), Next::Bootstrap);
         assert_eq!(next_of_bootstrap_node(bootstrapped(8)), Next::Wait);
     }
 
     #[test]
-    fn of_two_bootstrapping_nodes_the_first_one_continues() {
+    fn lower_node_id_wins_when_two_nodes_bootstrap_at_once() {
         let others = [(1, ALSO_BOOTSTRAPS), (3, NOTHING)];
         assert_eq!(next_of_bootstrap_node(others), Next::Wait);
         let others = [(1, NOTHING), (3, ALSO_BOOTSTRAPS)];
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_node_needs_all_entries_of_a_confirmed_leader() {
+    fn node_with_an_empty_disk_must_catch_up_with_a_confirmed_leader() {
         let led = Some(DataStatus::LeaderLog(Some(entry())));
         let others = [(1, NOTHING), (3, led)];
         assert_eq!(next_of_bootstrap_node(others), Next::CatchUp(Some(entry())));

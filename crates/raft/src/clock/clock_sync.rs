@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn initial_queue_time_is_the_median_of_the_wall_clocks() {
+    fn initial_cluster_time_is_the_median_of_the_wall_clocks() {
         for (samples, time) in [
             (&[500, 100, 101][..], 101),
             (&[0, 100, 101], 101),
@@ -216,12 +216,12 @@ mod tests {
     }
 
     #[test]
-    fn round_trips_do_not_delay_the_time_of_equal_clocks() {
+    fn network_latency_does_not_skew_the_time_agreed_from_synchronized_clocks() {
         assert_eq!(agreed(&walls(&[93, 95, 100])), Millis(100));
     }
 
     #[test]
-    fn queue_time_of_a_peer_takes_precedence_over_wall_clocks() {
+    fn cluster_time_known_to_a_peer_takes_precedence_over_wall_clocks() {
         let mut samples = walls(&[500, 501, 502]);
         assert_eq!(known(&samples), None);
         samples[1].reply.queues = Some(Millis(100));

@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn followers_know_the_error_of_their_wall_clock() {
+    fn follower_reports_the_offset_of_its_wall_clock_from_the_leaders_time() {
         for (wall, ahead) in [
             (EPOCH + DAY, 86_400_000),
             (EPOCH, 0),
@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_from_before_the_time_sync_do_not_change_the_time() {
+    fn log_entries_older_than_the_clock_sync_do_not_change_the_queue_time() {
         let mut node = Estimate::default();
         node.settle(9, EPOCH + DAY, seconds(1));
         let settled = node;

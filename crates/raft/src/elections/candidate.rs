@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn votes_count_only_for_their_request() {
+    fn granted_vote_counts_only_for_the_same_term_and_a_log_at_least_as_long() {
         let candidacy = Candidacy::default();
         assert!(!candidacy.has_vote_of(2, &request(5, 1, 9)));
         let heard_leader = Instant::now();
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_candidate_that_hears_a_leader_gives_up() {
+    async fn candidate_abandons_its_election_when_it_hears_from_a_leader() {
         let candidacy = Candidacy::default();
         candidacy.begin(request(5, 1, 9));
         advance(HEARTBEAT_INTERVAL).await;

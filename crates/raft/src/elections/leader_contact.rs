@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_late_timer_extends_the_election_timeout_only_for_seconds() {
+    async fn election_timeout_returns_to_normal_seconds_after_a_scheduling_delay() {
         let (sender, silence) = silence();
         let (_, silence) = waits_on_after(MAX_EXTRA_TIMEOUT, silence).await;
         assert!(lasts_after_a_sign(&sender, &silence).await > 2 * ELECTION_TIMEOUT);

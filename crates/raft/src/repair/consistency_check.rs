@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn larger_states_are_compared_less_often() {
+    fn replica_hashes_are_compared_less_often_for_larger_states() {
         assert!(is_due(2_000, 1_000, 499_999));
         assert!(!is_due(2_001, 1_000, 0));
         assert!(!is_due(1_000, 1_000, 500_000));

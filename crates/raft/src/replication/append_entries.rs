@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn appends_round_trip() {
+    fn append_entries_requests_round_trip() {
         let message = Bytes::from(encode(request()).concat());
         let read = decode(&message).unwrap();
         let sent = request();
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn payloads_are_not_copied() {
+    fn append_entries_payloads_are_not_copied() {
         let message = Bytes::from(encode(request()).concat());
         let read = decode(&message).unwrap();
         let EntryPayload::Normal(Payload(last)) = &read.entries[3].payload else {
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn appends_of_the_wrong_length_are_rejected() {
+    fn append_entries_requests_of_the_wrong_length_are_rejected() {
         let message = Bytes::from(encode(request()).concat());
         for length in 0..message.len() {
             assert!(decode(&message.slice(..length)).is_err(), "{length}");
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn append_encoding_is_stable() {
+    fn append_entries_encoding_is_stable() {
         let head = [
             32, 0, 0, 0, // The length of what follows before the payloads.
             3, 1, 1, 1, // Of the leader of term 3: node 1, committed.

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_is_never_deposed_by_a_vote_for_itself() {
+    fn higher_term_reply_that_names_the_leader_itself_is_read_as_a_later_term() {
         let result_for = |vote| {
             let reply: StreamAppendResult = Err(StreamAppendError::HigherVote(vote));
             decode_reply(&codec::encode(&reply), 2, 1).unwrap()
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn commits_are_reported_with_the_next_entries() {
+    async fn commit_index_is_piggybacked_on_the_next_append_entries() {
         let (sender, mut stream) = requests();
         for request in [append(&[], 7), append(&[], 8), append(&[9, 10], 8)] {
             sender.send(request).unwrap();
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn commits_are_reported_soon_without_further_entries() {
+    async fn commit_index_is_sent_soon_even_without_new_entries() {
         let (sender, mut stream) = requests();
         let began = Instant::now();
         sender.send(append(&[], 7)).unwrap();

@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn new_members_cause_a_snapshot() {
+    fn membership_change_triggers_a_snapshot() {
         let mut members = MembersSeen::begin(0);
         members.update(INITIAL_REVISION, || Some(5));
         assert!(!members.lack(None));

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn values_are_freed_at_once_if_the_queue_is_full() {
+    async fn values_are_dropped_inline_if_the_background_thread_is_backlogged() {
         let (queue, _nobody) = mpsc::channel(1);
         let background_drop = BackgroundDrop { queue };
         background_drop.free(());

@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_with_unreadable_bodies_are_not_copied() {
+    fn compaction_skips_entries_with_unreadable_bodies() {
         let locations = [
             location(1, 0),
             location(1, 10),
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn segment_is_compacted_by_the_live_data_of_all_groups() {
+    fn segment_compaction_considers_the_live_data_of_all_raft_groups() {
         let is_sparse_with = |live_bytes_of_others| {
             let segment = SealedSegment {
                 id: SegmentId(1),

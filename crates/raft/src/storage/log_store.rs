@@ -427,7 +427,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn reads_that_start_with_purged_entries_return_nothing() {
+    async fn log_read_that_starts_at_a_purged_index_returns_no_entries() {
         let folder = tempfile::tempdir().unwrap();
         let options = Options {
             segment_bytes: 1 << 20,

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn summaries_are_cached_until_the_log_is_truncated() {
+    fn log_entry_summaries_are_cached_until_the_log_is_truncated() {
         let seen = RecentEntries::default();
         seen.keep(&entries(1..5, 1), 0);
         assert_eq!(seen.known(3, 0), entries(3..5, 1));
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_latest_summaries_are_cached() {
+    fn only_the_latest_log_entry_summaries_are_cached() {
         let seen = RecentEntries::default();
         seen.keep(&entries(0..MAX_RECENT_ENTRIES + 7, 1), 0);
         assert_eq!(seen.known(0, 0), entries(7..MAX_RECENT_ENTRIES + 7, 1));

@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn adjacent_bodies_of_an_entry_need_one_lookup() {
+    fn adjacent_message_bodies_in_one_log_entry_share_a_segment_lookup() {
         let location = |index, offset| ContentLocation {
             index,
             offset,

@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn messages_in_parts_are_read_as_one() {
+    async fn frame_written_from_several_buffers_is_read_as_one_message() {
         let parts = [&b"mess"[..], b"", b"age"].map(Bytes::from_static);
         let bytes = written(&Frame {
             rpc_id: 7,
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn calls_without_a_service_are_rejected() {
+    async fn rpc_frames_without_a_known_service_are_rejected() {
         for body in [
             &[8, 0, 0, 0, 0, 0, 0, 1, 2, 7, 0, 0, 0][..],
             &[8, 0, 0, 0, 0, 0, 0, 1, 2, 99, 0, 0, 0, 1],

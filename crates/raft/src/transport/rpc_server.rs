@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn handlers_notice_cancelled_calls() {
+    async fn rpc_handlers_notice_canceled_calls() {
         let (mut rpcs, mut passed_on, mut written) = rpcs();
         forward(&mut rpcs, 7).await;
         let mut taken = passed_on.recv().await.unwrap();
@@ -394,7 +394,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn calls_without_a_reply_are_refused() {
+    async fn rpc_gets_an_error_if_its_handler_is_dropped_or_its_raft_group_is_unknown() {
         let (mut rpcs, mut passed_on, mut written) = rpcs();
         forward(&mut rpcs, 7).await;
         drop(passed_on.recv().await.unwrap());
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn finished_calls_are_removed() {
+    async fn rpc_server_forgets_finished_calls() {
         let (mut rpcs, mut passed_on, mut written) = rpcs();
         for number in 0..10_000 {
             forward(&mut rpcs, number).await;

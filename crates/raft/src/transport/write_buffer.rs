@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn large_parts_are_not_copied() {
+    fn write_buffer_does_not_copy_large_payloads() {
         let large = Bytes::from(vec![1; LARGE_BYTES]);
         let outgoing = outgoing(&large);
         let mut slices = [IoSlice::new(&[]); 8];

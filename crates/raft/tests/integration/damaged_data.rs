@@ -6,7 +6,7 @@ use zonemq_wal::Record;
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_votes_again_once_lost_bodies_are_restored() {
+async fn node_votes_again_once_its_lost_message_bodies_are_restored() {
     const BODY: &str = "a body of which a bit flips, and which is a good deal longer than what a \
         snapshot says of each message, so that one of a few dozen like it is due as soon as somebody \
         looks, and not only after many more of them";
@@ -81,7 +81,7 @@ async fn swap_the_last_two_entries(node: u64, folder: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_with_a_different_state_stops() {
+async fn replica_stops_when_its_state_diverges_from_the_others() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     let mut nodes = start_all(&addresses, folder.path()).await;

@@ -368,7 +368,7 @@ async fn leadership_can_be_transferred() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transfer_to_a_stopped_node_does_not_block_the_leader() {
+async fn leadership_transfer_to_a_stopped_node_does_not_block_the_leader() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses().await;
     let mut nodes = start_all(&addresses, folder.path()).await;

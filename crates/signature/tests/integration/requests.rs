@@ -85,7 +85,7 @@ fn edit_authorization(request: &mut Request<Bytes>, old: &str, instead: &str) {
 }
 
 #[test]
-fn one_changed_byte_in_any_signed_part_is_a_mismatch() {
+fn changing_one_signed_byte_invalidates_the_signature() {
     let changes: [fn(&mut Request<Bytes>); 8] = [
         |request| *request.body_mut() = Bytes::from_static(b"{ "),
         |request| *request.method_mut() = http::Method::PUT,

@@ -80,7 +80,7 @@ fn request(form: Vec<u8>) -> Request<Bytes> {
 
 proptest! {
     #[test]
-    fn arbitrary_parameters_are_answered(
+    fn random_parameters_never_cause_a_server_error(
         calls in vec((select(Operation::ALL), btree_map(select(&NAMES[..]), value(), 0..8)), 1..12)
     ) {
         let mut server = Server::new();
@@ -94,7 +94,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_bytes_are_answered(form in vec(any::<u8>(), 0..200)) {
+    fn random_request_bodies_never_cause_a_server_error(form in vec(any::<u8>(), 0..200)) {
         let request = request([b"Version=2010-03-31&Action=Publish&".to_vec(), form].concat());
         if let Err(failure) = zonemq_sns::decode(&request, &zonemq_sqs::Defaults::default(), &zonemq_sqs::Identity::Unverified) {
             let status = failure.into_response("r").status();

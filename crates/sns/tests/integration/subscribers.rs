@@ -290,7 +290,7 @@ fn http_endpoints_can_restore_a_subscription_within_two_days() {
 }
 
 #[test]
-fn a_token_confirms_with_the_arn_of_any_topic_in_its_region() {
+fn confirm_subscription_accepts_a_token_with_any_topic_arn_of_its_region() {
     let mut server = server_with_a_topic();
     server.subscribe(TOPIC, "http", "http://127.0.0.1:8080/orders", &[]);
     let subscriber = |server: &Server| server.logged.state.topics().webhooks().next().expect("one");

@@ -118,7 +118,7 @@ fn batches_return_a_result_for_each_entry() {
 }
 
 #[test]
-fn permissions_are_statements_of_the_policy() {
+fn topic_permissions_are_stored_as_policy_statements() {
     let mut server = server_with_a_topic();
     let add = [
         ("TopicArn", TOPIC),
@@ -166,7 +166,7 @@ fn oversized_and_missing_values_are_rejected() {
 }
 
 #[test]
-fn the_lists_of_tag_operations_are_required_but_may_be_empty() {
+fn tag_and_tag_key_lists_are_required_but_may_be_empty() {
     let mut server = server_with_a_topic();
     for (operation, list, path) in [
         ("TagResource", "Tags", "tags"),

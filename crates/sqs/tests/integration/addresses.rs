@@ -45,7 +45,7 @@ fn get(uri: &str) -> Request<Bytes> {
 }
 
 #[test]
-fn the_region_is_that_of_the_credential_scope() {
+fn request_region_is_taken_from_the_credential_scope() {
     assert_eq!(
         created(
             "AWS4-HMAC-SHA256 Credential=test/20260101/eu-west-3/sqs/aws4_request, \
@@ -56,7 +56,7 @@ fn the_region_is_that_of_the_credential_scope() {
 }
 
 #[test]
-fn an_access_key_of_twelve_digits_is_the_account() {
+fn twelve_digit_access_key_is_used_as_the_account_id() {
     assert_eq!(
         created("AWS4-HMAC-SHA256 Credential=123456789012/20260101/us-west-2/sqs/aws4_request"),
         key("123456789012", "us-west-2", "q")

@@ -95,7 +95,7 @@ fn batch_entry_ids_are_distinct_and_1_to_80_letters_digits_hyphens_and_underscor
 }
 
 #[test]
-fn every_entry_has_a_result_with_its_id() {
+fn every_batch_entry_has_a_result_with_its_id() {
     over_both(|server| {
         let queue = server.queue("q", &json!({"MaximumMessageSize": "1024"}));
         let input = json!({"QueueUrl": queue, "Entries": [
@@ -214,7 +214,7 @@ fn a_batch_without_valid_entries_succeeds_if_its_queue_exists() {
 }
 
 #[test]
-fn cancelled_entries_are_not_client_errors() {
+fn abandoned_batch_entry_fails_with_service_unavailable_and_no_sender_fault() {
     over_both(|server: &mut Server| {
         let reply = Ok(Outcome::Sent(vec![Err(CommandError::RequestAbandoned)]));
         let answer = server.respond_with("SendMessageBatch", &batch(&url("q"), &["a"]), reply);

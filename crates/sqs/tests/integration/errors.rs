@@ -51,7 +51,7 @@ fn fifo_queues_require_a_group_and_a_deduplication_id() {
 }
 
 #[test]
-fn messages_in_fifo_queues_have_no_own_delay() {
+fn fifo_queues_reject_per_message_delays() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
         server.refuses(
@@ -145,7 +145,7 @@ fn standard_queues_reject_fifo_parameters() {
 }
 
 #[test]
-fn each_protocol_has_its_error_for_missing_queues() {
+fn missing_queue_error_has_the_code_of_each_protocol() {
     over_both(|server| {
         let missing = json!({"QueueUrl": "http://sqs.test:9324/000000000000/missing"});
         let text = match server.protocol {
@@ -173,7 +173,7 @@ fn each_protocol_has_its_error_for_missing_queues() {
 }
 
 #[test]
-fn a_queue_of_the_same_name_must_have_the_same_settings() {
+fn create_queue_with_an_existing_name_requires_the_same_attributes() {
     over_both(|server| {
         server.queue("q", &json!({"VisibilityTimeout": "10"}));
         server.queue("q", &json!({"VisibilityTimeout": "10"}));
@@ -192,7 +192,7 @@ fn a_queue_of_the_same_name_must_have_the_same_settings() {
 }
 
 #[test]
-fn the_type_of_a_queue_never_changes() {
+fn queue_cannot_change_between_standard_and_fifo() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({}));
         let set = |value: &str| json!({"QueueUrl": queue, "Attributes": {"FifoQueue": value}});
@@ -431,7 +431,7 @@ fn a_missing_deduplication_id_rejects_the_whole_batch() {
 }
 
 #[test]
-fn cancelled_requests_can_be_retried() {
+fn abandoned_request_gets_a_retryable_error() {
     over_both(|server| {
         let input = send(&url("q"), &json!({}));
         let given_up =
@@ -454,7 +454,7 @@ fn cancelled_requests_can_be_retried() {
 }
 
 #[test]
-fn an_unexpected_reply_is_a_server_error() {
+fn unexpected_state_machine_reply_is_a_server_error() {
     over_both(|server| {
         let batch = json!({"QueueUrl": url("q"), "Entries": [{"Id": "a", "MessageBody": "m"}]});
         for (operation, input) in [

@@ -118,7 +118,7 @@ fn a_receive_returns_messages_of_a_group_in_order_and_locks_it() {
 }
 
 #[test]
-fn messages_behind_a_hidden_one_are_not_received() {
+fn in_flight_message_blocks_later_messages_of_its_group() {
     over_both(|server| {
         let queue = queue(server);
         for body in ["1", "2", "3", "4"] {
@@ -178,7 +178,7 @@ fn a_receive_attempt_id_returns_the_same_messages_again() {
 }
 
 #[test]
-fn dead_letters_of_fifo_queues_get_a_deduplication_id_and_keep_their_time() {
+fn fifo_dead_letters_get_a_deduplication_id_and_keep_their_sent_timestamp() {
     over_both(|server| {
         let dead = server.fifo("dead", &json!({}));
         let policy = json!({"deadLetterTargetArn": arn("dead.fifo"), "maxReceiveCount": 1});
@@ -221,7 +221,7 @@ fn without_a_dead_letter_queue_a_message_blocks_its_group() {
 }
 
 #[test]
-fn high_throughput_requires_both_attributes() {
+fn high_throughput_fifo_requires_both_deduplication_scope_and_throughput_limit() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({}));
         let actual = server.attributes(&queue);

@@ -101,7 +101,7 @@ fn parameters_of_the_content_type_are_allowed() {
 }
 
 #[test]
-fn an_empty_body_is_an_input_without_members() {
+fn empty_request_body_is_treated_as_an_empty_json_object() {
     assert!(
         decode(
             &request("ListQueues", ""),
@@ -285,7 +285,7 @@ fn huge_numbers_are_out_of_range() {
 }
 
 #[test]
-fn requests_without_a_known_target_are_unknown_operations() {
+fn missing_or_unknown_x_amz_target_is_an_unknown_operation() {
     let post = |headers: &[(&str, &str)]| {
         let mut builder = Request::post("/").header("host", "h");
         for (name, value) in headers {

@@ -214,7 +214,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
     #[test]
-    fn arbitrary_bytes_are_rejected(
+    fn random_request_bodies_are_rejected(
         operation in any_operation(),
         body in prop::collection::vec(any::<u8>(), 1..200),
     ) {
@@ -223,7 +223,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_json_is_answered(
+    fn random_json_requests_never_panic(
         operation in any_operation(),
         body in input(),
         reply in outcome(),
@@ -233,7 +233,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_forms_are_answered(
+    fn random_query_protocol_requests_never_panic(
         operation in any_operation(),
         pairs in prop::collection::vec((parameter(), text()), 0..20),
         noise in prop::collection::vec(any::<u8>(), 0..20),
@@ -255,7 +255,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_headers_are_answered(
+    fn random_request_headers_never_panic(
         target in ".{0,40}",
         authorization in "(AWS4-HMAC-SHA256 )?(Credential=)?[ -~]{0,60}",
         host in "[ -~]{0,40}",

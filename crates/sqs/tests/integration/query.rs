@@ -67,7 +67,7 @@ fn error(code: &str, message: &str) -> (u16, String, String) {
 }
 
 #[test]
-fn parameters_are_in_the_form_or_in_the_uri_or_in_both() {
+fn query_parameters_are_read_from_the_body_the_uri_or_both() {
     for request in [
         get("/?Action=PurgeQueue&QueueUrl=http%3A%2F%2Fh%2F000000000000%2Forders"),
         get("/000000000000/orders?Action=PurgeQueue&Version=2012-11-05"),
@@ -127,7 +127,7 @@ fn responses_are_xml_with_the_request_id() {
 }
 
 #[test]
-fn an_unknown_action_and_one_that_is_not_for_queues_are_invalid() {
+fn unknown_action_and_non_queue_action_on_a_queue_url_are_invalid() {
     let invalid = |action: &str| {
         let message = format!("The action {action} is not valid for this endpoint.");
         error("InvalidAction", &message)
@@ -157,7 +157,7 @@ fn an_unknown_action_and_one_that_is_not_for_queues_are_invalid() {
 }
 
 #[test]
-fn a_form_must_name_its_action() {
+fn query_request_without_an_action_is_rejected() {
     let missing = error(
         "MissingAction",
         "The request must contain the parameter Action.",
@@ -167,7 +167,7 @@ fn a_form_must_name_its_action() {
 }
 
 #[test]
-fn other_requests_are_unknown_operations() {
+fn requests_that_match_no_protocol_get_unknown_operation_exception() {
     let unknown = (
         404,
         String::new(),
@@ -240,7 +240,7 @@ fn clients_that_accept_json_get_json() {
 
 /// Requests that cannot be parsed, collected from clients and fuzzers.
 #[test]
-fn malformed_forms_are_client_errors() {
+fn malformed_query_requests_are_client_errors() {
     for form in [
         &b"Action=SendMessage&MessageBody=%"[..],
         b"Action=SendMessage&MessageBody=%zz",
@@ -276,7 +276,7 @@ fn malformed_forms_are_client_errors() {
 }
 
 #[test]
-fn all_operations_are_known() {
+fn query_protocol_recognizes_every_sqs_operation() {
     for &operation in OperationName::ALL {
         let uri = format!("/?Action={operation}");
         if let Err(failure) = decode(&get(&uri), &Defaults::default(), &Identity::Unverified) {

@@ -12,7 +12,7 @@ fn set(queue: &str, attributes: &Value) -> Value {
 }
 
 #[test]
-fn new_standard_queues_have_the_attributes_of_aws() {
+fn new_standard_queue_has_the_default_attributes_of_aws() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         assert_eq!(
@@ -404,7 +404,7 @@ fn unknown_queue_attributes_are_rejected() {
 }
 
 #[test]
-fn queues_have_the_attributes_from_their_creation() {
+fn queue_reports_the_attributes_given_to_create_queue() {
     over_both(|server| {
         let settings = json!({
             "DelaySeconds": "900",

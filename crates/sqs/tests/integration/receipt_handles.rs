@@ -42,7 +42,7 @@ fn an_expired_handle_deletes_in_a_standard_queue_and_not_in_a_fifo_queue() {
 }
 
 #[test]
-fn unknown_handles_are_rejected() {
+fn unknown_receipt_handles_are_rejected() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         let garbage =
@@ -88,7 +88,7 @@ fn unknown_handles_are_rejected() {
 }
 
 #[test]
-fn visibility_timeouts_and_their_sum_are_limited() {
+fn single_and_cumulative_visibility_timeouts_are_limited() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         server.ok("SendMessage", &send(&queue, &json!({})));

@@ -149,7 +149,7 @@ fn messages_are_deleted_after_the_retention_period() {
 }
 
 #[test]
-fn messages_received_three_times_go_to_the_back() {
+fn message_received_three_times_moves_to_the_back_of_the_queue() {
     over_both(|server| {
         let queue = server.queue("q", &json!({"VisibilityTimeout": "0"}));
         for body in ["first", "second"] {
@@ -220,7 +220,7 @@ fn a_receive_returns_one_message_by_default() {
 }
 
 #[test]
-fn numbers_in_a_receive_are_validated() {
+fn numeric_parameters_of_receive_message_are_validated() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         for (parameter, least, most, reason) in [

@@ -75,7 +75,7 @@ fn sources_of_a_dead_letter_queue_are_paginated() {
 }
 
 #[test]
-fn move_tasks_return_messages_as_new_ones() {
+fn move_task_redrives_dead_letters_as_new_messages() {
     over_both(|server| {
         let (dead, live) = pair(server, 1);
         bury(server, &live, &["a", "b"]);
@@ -136,7 +136,7 @@ fn move_tasks_respect_their_rate_and_can_be_cancelled() {
 }
 
 #[test]
-fn tasks_of_deleted_queues_cannot_be_cancelled() {
+fn move_tasks_of_deleted_queues_cannot_be_canceled() {
     over_both(|server| {
         let (dead, live) = pair(server, 1);
         bury(server, &live, &["m"]);
@@ -149,7 +149,7 @@ fn tasks_of_deleted_queues_cannot_be_cancelled() {
 }
 
 #[test]
-fn messages_sent_to_a_dead_letter_queue_have_no_source() {
+fn message_sent_directly_to_a_dead_letter_queue_has_no_source_queue() {
     over_both(|server| {
         let (dead, _) = pair(server, 1);
         send(server, &dead, "stranger");

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pause_between_removals_depends_on_their_number() {
+    fn old_segments_are_deleted_faster_when_many_are_waiting() {
         assert_eq!(pause_between(1), REMOVAL_PAUSE);
         assert_eq!(pause_between(80), REMOVAL_PAUSE);
         assert_eq!(pause_between(2_000), REMOVAL_WAIT / 2_000);

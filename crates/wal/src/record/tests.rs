@@ -124,7 +124,7 @@ fn damaged_records_are_rejected() {
 }
 
 #[test]
-fn records_of_a_previous_use_of_the_file_are_rejected() {
+fn record_left_from_an_earlier_use_of_a_segment_file_is_rejected() {
     let bytes = encoded(&all_kinds()[2]);
     assert_eq!(decoded(&bytes, Seed(1)), None);
 }

@@ -32,7 +32,7 @@ async fn operations(steps: &[Step]) -> u64 {
 }
 
 #[test]
-fn every_failed_operation_stops_the_log_without_loss() {
+fn any_disk_error_stops_the_log_without_losing_acknowledged_writes() {
     run(async {
         let steps = steps();
         let states = states(&steps);
@@ -120,7 +120,7 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
 }
 
 #[test]
-fn writer_that_checks_for_space_leaves_the_last_segment_to_other_records() {
+fn free_space_check_keeps_the_last_segment_in_reserve() {
     run_without_waiting(async {
         let world = FakeWorld::new(9);
         let (wal, _) = Wal::open(&world, options()).await.expect("a new log");

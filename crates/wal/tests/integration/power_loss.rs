@@ -236,7 +236,7 @@ async fn recovered_indexes(world: &FakeWorld) -> Vec<u64> {
 }
 
 #[test]
-fn new_records_are_never_mixed_with_a_removed_tail() {
+fn records_discarded_by_recovery_never_reappear_after_new_writes() {
     run(async {
         let world = FakeWorld::new(1);
         let (wal, _) = Wal::open(&world, options()).await.expect("a new log");

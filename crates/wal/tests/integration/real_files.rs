@@ -83,7 +83,7 @@ async fn lengths(wal: &Wal, count: u64) -> Vec<usize> {
 }
 
 #[tokio::test]
-async fn entries_stay_readable_when_a_part_was_retained_early() {
+async fn entry_stays_readable_if_compaction_copied_part_of_it_before_its_purge() {
     let folder = tempfile::tempdir().expect("a folder");
     let (wal, _) = open(folder.path()).await;
     append(&wal, vec![entry(0, 10), entry(1, 20)]).await;
@@ -190,7 +190,7 @@ fn names(folder: &Path, extension: &str) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test]
-async fn only_the_summary_of_a_purged_segment_is_read() {
+async fn recovery_skips_the_records_of_a_purged_segment() {
     let folder = tempfile::tempdir().expect("a folder");
     let (wal, _) = open(folder.path()).await;
     for index in 0..100 {
@@ -313,7 +313,7 @@ async fn concurrent_appends_share_a_write_and_complete_in_order() {
 
 #[tokio::test]
 #[expect(deprecated, reason = "these names are under test")]
-async fn deprecated_names_write_and_read_a_log() {
+async fn deprecated_api_aliases_still_write_and_read_a_log() {
     use zonemq_wal::{Progress, StoppedLog, Stretch, Stretched, stretches};
 
     let folder = tempfile::tempdir().expect("a folder");

@@ -133,7 +133,7 @@ async fn bytes_pass_both_ways_without_faults() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn held_requests_arrive_when_the_link_is_restored() {
+async fn requests_sent_during_a_partition_arrive_after_it_heals() {
     let mut dialer = dialer();
     let (mut near, mut far) = dialer.connected().await;
     dialer.pass(1, 2, Passage::Held);
@@ -148,7 +148,7 @@ async fn held_requests_arrive_when_the_link_is_restored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn held_replies_arrive_when_the_link_is_restored() {
+async fn replies_sent_during_a_partition_arrive_after_it_heals() {
     let mut dialer = dialer();
     let (mut near, mut far) = dialer.connected().await;
     dialer.pass(2, 1, Passage::Held);
@@ -168,7 +168,7 @@ async fn held_replies_arrive_when_the_link_is_restored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_with_lost_data_stays_silent() {
+async fn connection_that_dropped_data_stays_dead_after_the_link_heals() {
     let mut dialer = dialer();
     let (mut near, mut far) = dialer.connected().await;
     dialer.pass(1, 2, Passage::Swallowed);
@@ -238,7 +238,7 @@ async fn packet_loss_and_bandwidth_limits_cause_delays() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn connecting_needs_both_directions() {
+async fn connecting_fails_if_either_direction_of_the_link_is_cut() {
     let mut dialer = dialer();
     dialer.pass(2, 1, Passage::Held);
     let there = address();
@@ -260,7 +260,7 @@ async fn connecting_needs_both_directions() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cut_link_hides_the_end_of_a_connection() {
+async fn peer_sees_a_connection_close_only_after_the_partition_heals() {
     let mut dialer = dialer();
     let (near, mut far) = dialer.connected().await;
     dialer.pass(1, 2, Passage::Held);
@@ -271,7 +271,7 @@ async fn a_cut_link_hides_the_end_of_a_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn syncs_are_delayed_while_the_rule_applies() {
+async fn fsyncs_are_delayed_while_a_slow_disk_fault_is_active() {
     let faults = SharedFaultRules::new();
     let mut rules = FaultRules::default();
     rules.disk.fsync_millis = 60_000;

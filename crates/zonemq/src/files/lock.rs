@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_nobody_locked_has_no_holder() {
+    fn unlocked_file_reports_no_lock_holder() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("node.pid");
         assert_eq!(holder(&path).expect("readable"), None);

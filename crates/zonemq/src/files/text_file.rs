@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_the_same_in_each_encoding() {
+    fn text_file_yields_the_same_lines_in_every_supported_encoding() {
         let text = "\u{feff}ä\r\n\r\nb";
         let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [text.as_bytes(), &little] {

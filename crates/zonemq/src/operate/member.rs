@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_has_lost_its_data_has_no_copy_and_does_not_vote() {
+    fn node_that_lost_its_data_is_shown_as_empty_and_not_yet_voting() {
         let empty = Listed {
             last_log_index: 0,
             copy: Some("empty".to_owned()),

@@ -41,7 +41,7 @@ fn changes(candidates: &[u64]) -> Leadership {
 }
 
 #[test]
-fn a_leader_in_the_minority_is_replaced_and_its_zone_is_served_elsewhere() {
+fn leader_in_a_minority_is_replaced_and_its_clients_use_other_zones() {
     let after = cluster(3, Some(1)).with_effects(&both_ways(&[1], &[2, 3]));
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, changes(&[2, 3]));
@@ -130,7 +130,7 @@ fn an_election_takes_longer_if_votes_are_slow() {
 }
 
 #[test]
-fn a_write_is_as_slow_as_the_fastest_majority() {
+fn write_latency_is_that_of_the_fastest_majority() {
     let slow = |from, to| Effect::Link {
         from,
         to,
@@ -194,7 +194,7 @@ fn an_election_is_possible_if_too_few_voters_hear_the_leader_in_time() {
 }
 
 #[test]
-fn clients_of_an_unreachable_node_are_served_elsewhere_and_its_vote_stays() {
+fn node_cut_off_from_clients_still_votes_and_its_clients_use_other_nodes() {
     let held = ClientRule {
         requests: Passage::Held,
         answers: Passage::Held,
@@ -212,7 +212,7 @@ fn clients_of_an_unreachable_node_are_served_elsewhere_and_its_vote_stays() {
 }
 
 #[test]
-fn a_restarted_leader_hands_over_and_a_restarted_follower_has_no_impact() {
+fn restart_transfers_leadership_from_a_leader_and_is_harmless_on_a_follower() {
     let three = cluster(3, Some(1));
     let prediction = predict(&three, &[1], TIMEOUT, None);
     assert_eq!(prediction.leadership, changes(&[2, 3]));
@@ -222,7 +222,7 @@ fn a_restarted_leader_hands_over_and_a_restarted_follower_has_no_impact() {
 }
 
 #[test]
-fn a_leader_with_a_full_disk_hands_over_unless_too_few_voters_have_space() {
+fn full_disk_on_the_leader_moves_leadership_unless_too_few_voters_have_space() {
     let full = |node| Effect::Disk {
         node,
         rule: DiskRule {

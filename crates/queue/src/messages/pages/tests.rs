@@ -42,7 +42,7 @@ fn assert_holds(pages: &Pages, expected: &BTreeMap<MessageKey, StoredMessage>) {
 
 proptest! {
     #[test]
-    fn behaves_like_a_map_and_clones_do_not_change(
+    fn message_pages_behave_like_a_map_and_their_clones_are_unaffected_by_writes(
         before in prop::collection::vec(step(), 0..200),
         after in prop::collection::vec(step(), 0..200),
     ) {
@@ -102,7 +102,7 @@ fn page_allocates_at_most_twice_the_space_of_its_messages() {
 }
 
 #[test]
-fn pages_fill_up_despite_clones() {
+fn message_page_is_filled_to_capacity_even_if_it_was_cloned() {
     for cloned_at in 0..64 {
         let mut pages = Pages::default();
         let mut clone = None;

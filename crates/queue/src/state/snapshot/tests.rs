@@ -125,7 +125,7 @@ fn assemble(chunks: impl IntoIterator<Item = SnapshotChunk>) -> Result<State, As
 }
 
 #[test]
-fn a_state_survives_a_round_trip_through_small_chunks() {
+fn state_round_trips_through_small_snapshot_chunks() {
     let state = state();
     let chunks: Vec<Vec<u8>> = state.clone().into_chunks().map(|it| encode(&it)).collect();
     let largest = chunks.iter().map(Vec::len).max().expect("chunks");
@@ -143,14 +143,14 @@ fn a_state_survives_a_round_trip_through_small_chunks() {
 }
 
 #[test]
-fn the_empty_state_is_a_single_chunk() {
+fn snapshot_of_the_empty_state_is_a_single_chunk() {
     let chunks: Vec<SnapshotChunk> = State::default().into_chunks().collect();
     assert_eq!(chunks.len(), 1);
     assert_eq!(assemble(chunks), Ok(State::default()));
 }
 
 #[test]
-fn missing_duplicate_and_extra_chunks_are_detected() {
+fn missing_duplicate_and_extra_snapshot_chunks_are_detected() {
     let chunks: Vec<SnapshotChunk> = state().into_chunks().collect();
     let count = chunks.len();
     assert!(count > 4);
@@ -182,7 +182,7 @@ fn missing_duplicate_and_extra_chunks_are_detected() {
 }
 
 #[test]
-fn chunks_of_different_states_are_rejected() {
+fn mixing_chunks_of_different_snapshots_is_rejected() {
     let of_one: Vec<SnapshotChunk> = state().into_chunks().collect();
     // A second beginning in place of the second chunk.
     let mut mixed = of_one.clone();

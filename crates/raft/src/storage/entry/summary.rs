@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn summaries_name_the_caller_of_a_queue_change() {
+    fn log_entry_summary_names_the_caller_of_a_queue_change() {
         let requester = Requester {
             account: "0".to_owned(),
             principal: None,
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn summaries_have_a_limited_number_of_ids() {
+    fn log_entry_summary_lists_a_limited_number_of_message_ids() {
         let seen = EntrySummary::of(&entry_of(vec![send(8), send(8)]));
         let EntryKind::Batch { message_ids, .. } = seen.kind else {
             panic!("a batch, not {:?}", seen.kind);

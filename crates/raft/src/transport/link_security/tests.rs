@@ -95,7 +95,7 @@ async fn clients_without_a_valid_key_are_refused_with_advice() {
 }
 
 #[tokio::test]
-async fn nodes_that_joined_meanwhile_are_accepted() {
+async fn nodes_that_joined_after_startup_can_authenticate() {
     let to = node(2, &[OLD]);
     assert_eq!(
         dial(&node(4, &[OLD]), &to).await,
@@ -141,7 +141,7 @@ async fn invalid_first_bytes_close_the_connection() {
 }
 
 #[tokio::test]
-async fn a_client_that_sends_nothing_is_not_reported_as_keyless() {
+async fn peer_that_sends_nothing_is_not_reported_as_lacking_the_cluster_key() {
     let (here, there) = duplex(1);
     drop(here);
     let left = node(2, &[OLD]).accept(there).await.err().unwrap();

@@ -59,7 +59,7 @@ async fn unknown_nodes_can_be_reached_after_they_have_connected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_number_of_unknown_callers_is_limited() {
+async fn number_of_remembered_unknown_peers_is_limited() {
     let (peers, _connections) = peers();
     let at: Address = SocketAddr::from(([127, 0, 0, 1], 4)).into();
     for node in 2..200 {

@@ -145,7 +145,7 @@ async fn streams_to_unreachable_peers_fail_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropped_streams_are_cancelled() {
+async fn dropping_an_rpc_stream_cancels_it_on_the_peer() {
     let (client, mut connections) = client();
     let (_sender, receiver) = client.open(Service::Append, GROUP).unwrap();
     let mut peer = accept(&mut connections).await;
@@ -200,7 +200,7 @@ async fn refused_calls_and_unexpected_replies_are_errors() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_end_with_their_connection() {
+async fn pending_rpcs_fail_when_their_connection_closes() {
     let (client, mut connections) = client();
     let (calling, peer, _) = call(&client, &mut connections).await;
     drop(peer);
@@ -209,7 +209,7 @@ async fn calls_end_with_their_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropped_calls_are_cancelled() {
+async fn dropping_an_rpc_cancels_it_on_the_peer() {
     let (client, mut connections) = client();
     let (calling, mut peer, asked) = call(&client, &mut connections).await;
     calling.abort();

@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn each_byte_is_written_as_serde_json_would_at_each_position() {
+    fn json_escaping_matches_serde_json_for_every_byte_at_every_position() {
         for byte in 0..=u8::MAX {
             for at in 0..40 {
                 let mut text = [b'x'; 40];
@@ -94,7 +94,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn texts_are_written_as_serde_json_would(text in "[a-c\"\\\\\n\u{1}é😀]{0,80}") {
+        fn json_string_escaping_matches_serde_json(text in "[a-c\"\\\\\n\u{1}é😀]{0,80}") {
             assert_as_serde_json(text.as_bytes());
         }
     }

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plus_and_percent_are_decoded_and_nothing_else() {
+    fn form_decoding_changes_only_plus_signs_and_percent_escapes() {
         assert_eq!(
             decode(b"a+b%20c%2Bd%e2%82%AC").expect("text"),
             "a b c+d\u{20ac}"
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_without_a_value_is_empty() {
+    fn query_parameter_without_a_value_is_an_empty_string() {
         let root = read(b"&&A&B=&C==&", |_| true).expect("parameters");
         let text = |name: &str| root.children[name].text.as_deref();
         assert_eq!(text("A"), Some(""));

@@ -85,7 +85,7 @@ fn existing_cluster_keeps_its_layout_and_rejects_another() {
 }
 
 #[test]
-fn a_cluster_moves_to_other_ports_with_all_its_nodes() {
+fn changing_the_port_of_a_local_cluster_updates_all_its_nodes() {
     let cluster = plan("--port 9500").expect("a plan");
     let moved = cluster.clone().on_port(Some(9600)).expect("room");
     let ports = moved

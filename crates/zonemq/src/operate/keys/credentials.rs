@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_without_a_secret_or_for_a_session_is_refused() {
+    fn credentials_without_a_secret_or_with_a_session_token_are_rejected() {
         for (profile, expected) in [
             ("default", "has no access key"),
             ("none", "has no access key"),

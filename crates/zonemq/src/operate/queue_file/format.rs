@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_elasticmq_is_recognized_under_any_name() {
+    fn elasticmq_config_is_recognized_under_any_file_name() {
         for name in ["a.conf", "X.CONF", "x.hocon", "x.conf.template", "stdin"] {
             let contents = parsed(name, b"# Configura\xe7\xe3o\nqueues {\n orders {}\n}");
             let contents = contents.expect(name);

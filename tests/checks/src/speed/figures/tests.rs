@@ -91,7 +91,7 @@ fn runs_with_errors_or_a_leader_change_are_excluded() {
 }
 
 #[test]
-fn target_without_a_measurement_is_missed() {
+fn benchmark_target_without_a_measurement_counts_as_missed() {
     for figure in figures(&[]) {
         assert_eq!((figure.median, figure.holds), (None, false), "{figure:?}");
     }

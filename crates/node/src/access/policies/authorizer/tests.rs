@@ -256,7 +256,7 @@ fn a_policy_can_deny_requests_over_plain_http() {
 }
 
 #[test]
-fn the_deciding_statement_is_explained() {
+fn policy_explanation_names_the_deciding_statement() {
     let authorizer = Authorizer::default();
     let explanation = |policy: Option<&str>, account: &str, action: &str| {
         let state = state(policy);
@@ -313,7 +313,7 @@ fn the_deciding_statement_is_explained() {
 }
 
 #[test]
-fn decisions_are_explained_for_each_access_key_of_a_user() {
+fn policy_explanation_covers_each_access_key_of_a_user() {
     let no = r#"{"Statement": {"Sid": "no", "Effect": "Deny", "Action": "*", "Resource": "*"}}"#;
     let mut state = state(None);
     let second = AccessKeyCommand::CreateWithPolicy {
@@ -408,7 +408,7 @@ fn the_leader_rejects_disabled_and_deleted_keys_at_once() {
 }
 
 #[test]
-fn moving_messages_requires_permission_to_send_them() {
+fn move_task_requires_permission_to_send_to_the_destination() {
     let authorizer = Authorizer::default();
     let move_only = r#"{"Statement": {"Effect": "Allow", "Resource": "*",
         "Action": ["sqs:StartMessageMoveTask", "sqs:ReceiveMessage", "sqs:DeleteMessage", "sqs:Get*"]}}"#;

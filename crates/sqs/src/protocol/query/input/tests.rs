@@ -24,7 +24,7 @@ fn complaint(parameters: &str) -> String {
 }
 
 #[test]
-fn lists_are_numbered_and_come_in_the_order_of_their_numbers() {
+fn query_list_parameters_are_ordered_by_their_index() {
     assert_eq!(
         reads("AttributeName.10=c&AttributeName.2=b&AttributeName.1=a"),
         json!({"AttributeNames": ["a", "b", "c"]})
@@ -32,7 +32,7 @@ fn lists_are_numbered_and_come_in_the_order_of_their_numbers() {
 }
 
 #[test]
-fn maps_have_numbered_entries_of_key_and_value() {
+fn query_map_parameters_are_indexed_key_value_pairs() {
     assert_eq!(
         reads(
             "Attribute.1.Name=DelaySeconds&Attribute.1.Value=5&Attribute.2.Name=Policy&Attribute.2.Value="
@@ -46,14 +46,14 @@ fn maps_have_numbered_entries_of_key_and_value() {
 }
 
 #[test]
-fn only_create_queue_has_tags_in_lower_case() {
+fn only_create_queue_spells_its_tags_field_in_lowercase() {
     let parameters = "Tag.1.Key=team&Tag.1.Value=a";
     let input = try_read(OperationName::CreateQueue, parameters).expect("an input");
     assert_eq!(input, json!({"tags": {"team": "a"}}));
 }
 
 #[test]
-fn entries_of_batches_are_structures_with_maps_of_their_own() {
+fn query_batch_entries_can_contain_nested_maps() {
     assert_eq!(
         reads(
             "SendMessageBatchRequestEntry.1.Id=a\
@@ -106,7 +106,7 @@ fn empty_list_parameter_with_the_member_name_is_an_empty_list() {
 }
 
 #[test]
-fn a_single_element_may_omit_its_number() {
+fn query_list_with_one_element_may_omit_the_index() {
     assert_eq!(
         reads("AttributeName=All"),
         json!({"AttributeNames": ["All"]})

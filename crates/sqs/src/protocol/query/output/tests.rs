@@ -89,7 +89,7 @@ fn move_tasks_are_encoded_as_structures_with_numeric_fields() {
 }
 
 #[test]
-fn entries_of_batches_are_named_after_their_operation() {
+fn xml_elements_of_batch_results_are_named_after_the_operation() {
     let output = json!({
         "Failed": [{"Id": "b", "SenderFault": true}],
         "Successful": [{"Id": "a"}],
@@ -111,7 +111,7 @@ fn entries_of_batches_are_named_after_their_operation() {
 }
 
 #[test]
-fn maps_are_lists_in_json() {
+fn query_protocol_json_responses_encode_maps_as_lists() {
     let output = json!({"Attributes": {"DelaySeconds": "0"}});
     let answer = super::json(OperationName::GetQueueAttributes, output, "r");
     let answer: Value = serde_json::from_str(&answer).expect("JSON");

@@ -49,7 +49,7 @@ fn every_fault_kind_for_real_processes_maps_to_a_command() {
 }
 
 #[test]
-fn a_fault_begins_at_its_time_and_ends_by_itself() {
+fn scenario_fault_starts_on_schedule_and_expires_by_itself() {
     let [step] = done(Kind::Kill, "leader", 0.0)
         .try_into()
         .expect("one step");

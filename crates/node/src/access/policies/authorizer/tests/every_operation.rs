@@ -254,7 +254,7 @@ fn key_policy_from_an_earlier_release_allows_unsubscribe_if_it_allows_subscribe(
 }
 
 #[test]
-fn a_confirmation_needs_permission_for_the_topic_of_its_token() {
+fn confirm_subscription_requires_permission_for_the_topic_in_its_token() {
     let other = TOPIC.replace("events", "other");
     for (allowed, is_allowed) in [(TOPIC, true), (other.as_str(), false)] {
         let policy = format!(

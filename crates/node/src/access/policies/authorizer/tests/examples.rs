@@ -242,7 +242,7 @@ fn check(of: Of, statement: &str, refused_for: Option<&str>, requests: Vec<Sent>
 }
 
 #[test]
-fn policies_of_queues_allow_other_accounts() {
+fn queue_policy_can_grant_access_to_other_accounts() {
     for (principal, requests) in [
         // One account, two accounts, everybody.
         (
@@ -298,7 +298,7 @@ fn policies_of_queues_allow_other_accounts() {
 }
 
 #[test]
-fn policies_of_queues_have_conditions_on_time_address_and_transport() {
+fn queue_policy_conditions_can_test_time_source_ip_and_tls() {
     for (condition, requests) in [
         (
             r#"{"DateLessThan": {"aws:CurrentTime": "2026-09-30T12:00Z"}}"#,

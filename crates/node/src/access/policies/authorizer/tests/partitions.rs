@@ -5,7 +5,7 @@ use zonemq_queue::queues::attributes::{AttributeChanges, Change};
 use super::*;
 
 #[test]
-fn a_stored_policy_keeps_its_decisions_until_it_is_set_again() {
+fn stored_policy_keeps_its_old_arn_partition_matching_until_it_is_set_again() {
     let queue = QueueKey {
         region: "us-iso-east-1".to_owned(),
         ..queue()

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn policies_of_access_keys_limit_their_permissions() {
+fn access_key_policy_limits_the_permissions_of_the_key() {
     let owners = |requests: Vec<Sent>| requests.into_iter().map(Sent::of_owner).collect();
     for (statement, requests) in [
         // All queues with a common prefix.

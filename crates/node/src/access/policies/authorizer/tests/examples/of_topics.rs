@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn policies_of_topics_allow_other_accounts() {
+fn topic_policy_can_grant_access_to_other_accounts() {
     let as_guides_have_it = |part: &str| {
         format!(
             r#"{{"Effect": "Allow", "Resource": "arn:aws:sns:eu-west-1:111111111111:events", {part}}}"#
