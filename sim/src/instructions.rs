@@ -32,7 +32,7 @@ const CLIENTS: u64 = 6;
 const SHORT_RUN: Duration = Duration::from_millis(300);
 const LONG_RUN: Duration = Duration::from_secs(1);
 /// The simulation itself and its clients.
-const NOT_THE_NODES: [&str; 6] = [
+const HARNESS_CRATES: [&str; 6] = [
     "turmoil",
     "zonemq_history",
     "zonemq_scenario",
@@ -202,7 +202,7 @@ fn by_crate(text: &str) -> Counts {
                 .nth(1)
                 .and_then(|count| count.parse::<u64>().ok());
             let name = crate_of(names.get(function).unwrap_or(&""));
-            if !std::mem::take(&mut is_of_call) && !NOT_THE_NODES.contains(&name) {
+            if !std::mem::take(&mut is_of_call) && !HARNESS_CRATES.contains(&name) {
                 *counts.entry(name.to_owned()).or_default() += count.unwrap_or_default();
             }
         }

@@ -60,8 +60,8 @@ pub(crate) fn check_kinds(seed: u64) -> anyhow::Result<ExitCode> {
         shown += usize::from(counted.is_some() && matches!(code, Some(0 | 2)));
     }
     println!("{shown} of {} kinds took effect", Kind::ALL.len());
-    let is_whole = shown == Kind::ALL.len();
-    Ok(if is_whole {
+    let all_shown = shown == Kind::ALL.len();
+    Ok(if all_shown {
         ExitCode::SUCCESS
     } else {
         ExitCode::from(HARNESS_FAILED)

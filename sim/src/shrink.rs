@@ -43,17 +43,17 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
         ends: Instant::now() + Duration::from_secs(args.within_seconds),
         enough: args.enough,
         jobs: std::thread::available_parallelism().map_or(1, usize::from),
-        promises: BTreeSet::new(),
+        violated: BTreeSet::new(),
         bar,
     };
     let first = shrinker.attempt(&case)?;
-    if first.promises.is_empty() {
+    if first.violated.is_empty() {
         bail!(
             "{} breaks no promise: there is nothing to make small",
             case.title()
         );
     }
-    shrinker.promises = first.promises;
+    shrinker.violated = first.violated;
     let before = size(&case, &first.calls)?;
     let small = shrinker.run(case)?;
     let small = small.in_file(Path::new(&out))?;
@@ -94,7 +94,7 @@ fn fault_numbers(case: &Case) -> anyhow::Result<Vec<usize>> {
 /// The result of an attempt.
 struct Attempt {
     /// The broken guarantees.
-    promises: BTreeSet<String>,
+    violated: BTreeSet<String>,
     /// The calls while clients worked, ordered by time.
     calls: Vec<CallName>,
     stdout: String,
@@ -110,7 +110,7 @@ struct Shrinker {
     enough: usize,
     jobs: usize,
     /// The case must still break one of these guarantees.
-    promises: BTreeSet<String>,
+    violated: BTreeSet<String>,
     bar: ProgressBar,
 }
 
@@ -253,7 +253,7 @@ impl Shrinker {
                     .collect()
             });
             for (tried, attempt) in some.iter().zip(attempts) {
-                if !attempt?.promises.is_disjoint(&self.promises) {
+                if !attempt?.violated.is_disjoint(&self.violated) {
                     return Ok(Some(tried.clone()));
                 }
             }
@@ -277,9 +277,9 @@ impl Shrinker {
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         let stdout = stdout.replace(&file.display().to_string(), &self.out);
         let lines = stdout.lines().filter_map(|line| line.strip_prefix("  "));
-        let promises = lines.filter_map(|line| line.split_once(':'));
+        let violated = lines.filter_map(|line| line.split_once(':'));
         Ok(Attempt {
-            promises: promises.map(|(promise, _)| promise.to_owned()).collect(),
+            violated: violated.map(|(name, _)| name.to_owned()).collect(),
             calls: calls_in(&history).unwrap_or_default(),
             stdout,
         })

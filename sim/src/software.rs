@@ -144,7 +144,7 @@ fn is_refusal(error: &StartError) -> bool {
         StartError::Log(_)
         | StartError::NotAMember(_)
         | StartError::DuplicateNode(_)
-        | StartError::NewerRules(_)
+        | StartError::UnsupportedRules(_)
         | StartError::LinkKeys(_)
         | StartError::Tls(_) => true,
         // If reading a snapshot fails, only the error text says so.

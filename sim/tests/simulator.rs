@@ -31,7 +31,7 @@ fn scenarios() -> Vec<String> {
 }
 
 /// Scenarios that have their own tests, with additional assertions.
-const PLAYED_ELSEWHERE: [&str; 5] = [
+const TESTED_SEPARATELY: [&str; 5] = [
     "partial-partition",
     "leader-kill",
     "slow-election",
@@ -71,12 +71,12 @@ const FIRST_ROUNDS: [(&str, &str); 23] = [
 fn every_fault_scenario_passes_without_violations() {
     let names = scenarios();
     assert!(names.len() >= 20, "{names:?}");
-    let listed = PLAYED_ELSEWHERE.iter();
+    let listed = TESTED_SEPARATELY.iter();
     for name in listed.chain(FIRST_ROUNDS.iter().map(|(name, _)| name)) {
         assert!(names.iter().any(|it| it == name), "{name} is no scenario");
     }
     let played = names.iter().map(String::as_str);
-    let played = Mutex::new(played.filter(|name| !PLAYED_ELSEWHERE.contains(name)));
+    let played = Mutex::new(played.filter(|name| !TESTED_SEPARATELY.contains(name)));
     let next = || played.lock().expect("no panic").next();
     let play = || {
         while let Some(name) = next() {

@@ -265,12 +265,12 @@ async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() 
     let undone = http.delete(format!("{faults}/1")).send().await;
     let undone: Value = undone.expect("an answer").json().await.expect("JSON");
     assert!(done(&undone), "{undone:#}");
-    let is_whole = |view: &Value| {
+    let is_healed = |view: &Value| {
         let nodes = view["nodes"].as_array().expect("a list");
         let calm = |node: &Value| node["seen"]["faults"] == json!([]);
         nodes.iter().all(calm)
     };
-    views.until("nothing is broken", is_whole).await;
+    views.until("nothing is broken", is_healed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -217,9 +217,9 @@ async fn heal_can_race_with_the_expiry_of_a_fault(cluster: &TestCluster) {
 }
 
 async fn node_restarts_immediately_after_a_kill(cluster: &TestCluster) {
-    const DEATHS: usize = 8;
+    const KILLS: usize = 8;
     cluster.leader().await;
-    for _ in 0..DEATHS {
+    for _ in 0..KILLS {
         // Open connections make a dying process hold its ports a little longer.
         let open: Vec<_> = (0..100)
             .map(|_| std::net::TcpStream::connect(cluster.api(1)).expect("it listens"))

@@ -127,7 +127,7 @@ async fn a_long_poll_survives_the_death_of_the_leader(cluster: &TestCluster) {
 }
 
 async fn abandoned_long_polls_do_not_block_new_ones(cluster: &TestCluster) {
-    const CROWD: usize = 1000;
+    const BURST_SIZE: usize = 1000;
     let quiet = create_queue(&cluster.client(1), "crowded").await;
     let url = create_queue(&cluster.client(1), "stayers").await;
     let body = format!(r#"{{"QueueUrl": "{quiet}", "WaitTimeSeconds": 20}}"#);
@@ -138,7 +138,7 @@ async fn abandoned_long_polls_do_not_block_new_ones(cluster: &TestCluster) {
     );
     for node in 1..=3 {
         let api = Api::of(cluster, node);
-        for _ in 0..CROWD {
+        for _ in 0..BURST_SIZE {
             api.send_and_disconnect(request.as_bytes()).await;
         }
         let client = cluster.client(node);

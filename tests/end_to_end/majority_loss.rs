@@ -105,7 +105,7 @@ async fn backup_of_one_node_restores_a_cluster_that_lost_all_disks(cluster: &mut
     senders.acknowledge(100).await;
     let sent = senders.finish().await;
     cluster.caught_up().await;
-    cluster.end(2).await;
+    cluster.terminate(2).await;
     let backup = tempfile::tempdir().expect("a folder");
     copied(&cluster.node_folder(2), &backup.path().join("n2"));
     cluster.down();
@@ -167,11 +167,11 @@ async fn node_with_a_rolled_back_disk_forms_no_quorum_with_a_stale_node() {
     let cluster = TestCluster::start();
     let url = create_queue(&cluster.client(1), "orders").await;
     cluster.caught_up().await;
-    cluster.end(2).await;
+    cluster.terminate(2).await;
     let backup = tempfile::tempdir().expect("a folder");
     copied(&cluster.node_folder(2), &backup.path().join("n2"));
     restart_and_wait_for_peers(&cluster, 2).await;
-    cluster.end(1).await;
+    cluster.terminate(1).await;
     let mut senders = Senders::start(&[cluster.client(3)], &url, 1);
     senders.acknowledge(10).await;
     let sent = senders.finish().await;

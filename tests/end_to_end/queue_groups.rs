@@ -37,11 +37,11 @@ async fn raft_groups_are_rebalanced_under_load_when_a_node_joins_and_leaves() {
     queues.acknowledge(5).await;
     let queues = queues.finish().await;
     a_node_shows_the_queues_of_groups_that_it_does_not_hold(&cluster).await;
-    let elsewhere = names_apart(&cluster, &status).await;
+    let elsewhere = queues_on_different_nodes(&cluster, &status).await;
     a_dead_letter_queue_shows_its_sources_on_other_nodes(&cluster, &elsewhere).await;
     a_fault_hits_the_leader_of_a_queue(&cluster, &elsewhere[0]).await;
 
-    cluster.end(1).await;
+    cluster.terminate(1).await;
     let folder = cluster.node_folder(1).display().to_string();
     let stored = binary::run(&["check-store", &folder]);
     let stored = String::from_utf8_lossy(&stored.stdout);
@@ -87,7 +87,7 @@ async fn group_of(cluster: &TestCluster, queue: &str) -> usize {
 }
 
 /// Two of the busy queues. The first is led by n4, which has no replica of the second.
-async fn names_apart(cluster: &TestCluster, status: &Status) -> [String; 2] {
+async fn queues_on_different_nodes(cluster: &TestCluster, status: &Status) -> [String; 2] {
     let mut found = [None, None];
     for queue in (0..12).map(|number| format!("busy-{number}")) {
         let group = &status.queue_groups[group_of(cluster, &queue).await];

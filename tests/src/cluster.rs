@@ -303,7 +303,7 @@ impl TestCluster {
     }
 
     /// Stops a node with SIGTERM, and waits until it has exited.
-    pub async fn end(&self, id: u64) {
+    pub async fn terminate(&self, id: u64) {
         let status = self.status();
         let pid = status.nodes.iter().find(|node| node.id == id);
         let pid = pid.and_then(|node| node.pid).expect("it runs");

@@ -26,4 +26,4 @@ pub use endpoint::{Endpoint, NotAnEndpoint};
 pub use load::{BenchError, Progress, run};
 pub use options::{Credentials, Options, OptionsError, QueueKind, Workload};
 pub use processes::{ServerUse, cpu_seconds, resident_bytes};
-pub use results::{Ended, Latency, OperationResults, Results, Timeline};
+pub use results::{EndReason, Latency, OperationResults, Results, Timeline};

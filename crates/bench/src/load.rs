@@ -18,7 +18,7 @@ use crate::connection::CallError;
 use crate::options::{Options, OptionsError, Workload};
 use crate::processes;
 use crate::queues::Queues;
-use crate::results::{Ended, Measured, Results, counted, ms, quotient};
+use crate::results::{EndReason, Measured, Results, counted, ms, quotient};
 use crate::tally::{Operation, Tally, interval_of};
 
 /// Interval of progress updates.
@@ -26,7 +26,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// Filling fails if a queue accepts no messages for so long.
 const FILL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum pause after filling, in which the server can finish background work. The pause is as long as filling took.
-const MAX_REST: Duration = Duration::from_secs(3);
+const MAX_PAUSE_AFTER_FILL: Duration = Duration::from_secs(3);
 /// Number of clients that connect at once.
 const CONNECTING: usize = 64;
 /// Number of clients that fill queues. More would not be faster.
@@ -167,18 +167,18 @@ async fn run_on<Stop: Future<Output = ()>>(
     let ended = loop {
         let elapsed = begun.elapsed();
         let Some(rest) = options.duration.checked_sub(elapsed) else {
-            break Ended::Time;
+            break EndReason::Time;
         };
         tokio::select! {
             () = tokio::time::sleep(rest.min(PROGRESS_INTERVAL)) => {}
-            () = &mut stop => break Ended::Interrupted,
+            () = &mut stop => break EndReason::Interrupted,
         }
         let tally = client_set.tally();
         report(meter.progress(options, &tally));
         if let Workload::Receive { fill } = options.workload
             && tally.of(Operation::Delete).messages >= fill
         {
-            break Ended::Drained;
+            break EndReason::Drained;
         }
     };
     let took = begun.elapsed();
@@ -189,8 +189,8 @@ async fn run_on<Stop: Future<Output = ()>>(
     let tally = client_set.dismiss();
     let took = match ended {
         // After the last message, clients only waited for others.
-        Ended::Drained => tally.of(Operation::Delete).last,
-        Ended::Time | Ended::Interrupted => took,
+        EndReason::Drained => tally.of(Operation::Delete).last,
+        EndReason::Time | EndReason::Interrupted => took,
     };
     let measured = Measured {
         started,
@@ -246,7 +246,7 @@ async fn fill_queues<Stop: Future<Output = ()>>(
         report(Progress::Filling { done, of: fill });
     }
     client_set.dismiss();
-    let rest = begun.elapsed().min(MAX_REST);
+    let rest = begun.elapsed().min(MAX_PAUSE_AFTER_FILL);
     tokio::select! {
         () = tokio::time::sleep(rest) => Ok(()),
         () = &mut stop => Err(BenchError::StoppedEarly),

@@ -31,7 +31,7 @@ pub struct Results {
     pub started_unix_ms: u64,
     /// Duration of the measurement.
     pub seconds: f64,
-    pub ended: Ended,
+    pub ended: EndReason,
     /// Number of messages that were sent, or deleted if the workload deletes messages.
     pub messages: u64,
     pub messages_per_second: f64,
@@ -60,7 +60,7 @@ pub struct Results {
 /// Why a run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ended {
+pub enum EndReason {
     /// The time was over.
     Time,
     /// All messages were deleted.
@@ -113,7 +113,7 @@ pub struct Timeline {
 pub(crate) struct Measured {
     pub(crate) started: SystemTime,
     pub(crate) took: Duration,
-    pub(crate) ended: Ended,
+    pub(crate) ended: EndReason,
     pub(crate) interval: Duration,
     pub(crate) server_cpu_seconds: Option<f64>,
     pub(crate) server_resident_bytes: Option<u64>,
@@ -253,7 +253,7 @@ pub(crate) mod tests {
         let measured = Measured {
             started: UNIX_EPOCH + half,
             took: half * 4,
-            ended: Ended::Time,
+            ended: EndReason::Time,
             interval: half,
             server_cpu_seconds: Some(0.5),
             server_resident_bytes: Some(1 << 20),

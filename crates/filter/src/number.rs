@@ -2,7 +2,7 @@
 
 use serde_json::Number;
 
-const MOST: f64 = 1e9;
+const MAX_MAGNITUDE: f64 = 1e9;
 const DECIMALS: f64 = 1e5;
 
 /// A fixed-point number in units of 0.00001.
@@ -12,7 +12,9 @@ pub(crate) struct Decimal(i64);
 impl Decimal {
     /// Returns nothing for numbers outside of ±10^9.
     pub(crate) fn of(number: &Number) -> Option<Decimal> {
-        let number = number.as_f64().filter(|number| number.abs() <= MOST)?;
+        let number = number
+            .as_f64()
+            .filter(|number| number.abs() <= MAX_MAGNITUDE)?;
         #[expect(clippy::cast_possible_truncation, reason = "it is below 10^15")]
         Some(Decimal((number * DECIMALS).round() as i64))
     }

@@ -13,7 +13,7 @@ const MAX_COMBINATIONS: usize = 150;
 const MAX_KEYS: usize = 5;
 const MAX_NESTED_KEYS: usize = 7;
 /// The match types. An `$or` whose objects use them is an ordinary key, not a choice between keys.
-const NAMES_OF_RULES: [&str; 8] = [
+const OPERATOR_NAMES: [&str; 8] = [
     "anything-but",
     "cidr",
     "equals-ignore-case",
@@ -171,7 +171,7 @@ impl Parser<'_> {
 
 /// Whether `$or` is a choice between keys: two or more objects, none of which is a rule.
 fn are_choices(values: &[Json]) -> bool {
-    let is_rule = |(name, _): &Member| NAMES_OF_RULES.contains(&name.as_str());
+    let is_rule = |(name, _): &Member| OPERATOR_NAMES.contains(&name.as_str());
     let is_choice = |value: &Json| {
         let members = value.as_object();
         members.is_some_and(|members| !members.iter().any(is_rule))

@@ -39,13 +39,13 @@ impl Call {
 
 /// An event that cannot happen after the previous ones.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Disorder {
+pub enum EventOrderError {
     /// Two calls have the same number.
     #[error("call {0} begins twice")]
     BegunTwice(u64),
     /// A call ends that has not begun, or has already ended.
     #[error("call {0} ends, but has not begun")]
-    NotUnderWay(u64),
+    NotPending(u64),
     /// The time goes back.
     #[error("it happens at {at} µs, before the event on the line above")]
     TimeGoesBack {
@@ -72,10 +72,10 @@ pub struct History {
 
 impl History {
     /// Adds the next event.
-    pub fn push(&mut self, event: Event) -> Result<(), Disorder> {
+    pub fn push(&mut self, event: Event) -> Result<(), EventOrderError> {
         let Event { at, kind } = event;
         if at < self.last {
-            return Err(Disorder::TimeGoesBack { at });
+            return Err(EventOrderError::TimeGoesBack { at });
         }
         self.last = at;
         match kind {
@@ -88,7 +88,7 @@ impl History {
                     self.settings.insert(queue.clone(), settings.clone());
                 }
                 if !self.begun.insert(call) {
-                    return Err(Disorder::BegunTwice(call));
+                    return Err(EventOrderError::BegunTwice(call));
                 }
                 self.open.insert(call, self.calls.len());
                 self.calls.push(Call {
@@ -114,8 +114,11 @@ impl History {
         Ok(())
     }
 
-    fn end(&mut self, call: u64, at: u64, end: End) -> Result<(), Disorder> {
-        let index = self.open.remove(&call).ok_or(Disorder::NotUnderWay(call))?;
+    fn end(&mut self, call: u64, at: u64, end: End) -> Result<(), EventOrderError> {
+        let index = self
+            .open
+            .remove(&call)
+            .ok_or(EventOrderError::NotPending(call))?;
         let ended = &mut self.calls[index];
         ended.ended_at = at;
         ended.end = end;

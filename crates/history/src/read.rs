@@ -1,7 +1,7 @@
 //! Reads and writes histories as JSON lines.
 
 use crate::event::Event;
-use crate::history::{Disorder, History};
+use crate::history::{EventOrderError, History};
 
 /// Maximum length of a line.
 const LINE_BYTES: usize = 32 << 20;
@@ -28,7 +28,7 @@ pub enum ReadError {
     OutOfOrder {
         /// Line number, starting with 1.
         line: usize,
-        why: Disorder,
+        why: EventOrderError,
     },
 }
 

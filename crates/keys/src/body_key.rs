@@ -21,7 +21,7 @@ pub struct DataKey(LessSafeKey);
 /// The text was encrypted with another key, or is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("it was not encrypted with this key")]
-pub struct OtherKey;
+pub struct WrongKey;
 
 impl MasterKey {
     /// Creates a master key from these bytes.
@@ -83,11 +83,11 @@ impl DataKey {
         nonce: [u8; NONCE_LEN],
         header: &[u8],
         encrypted: &[u8],
-    ) -> Result<Vec<u8>, OtherKey> {
+    ) -> Result<Vec<u8>, WrongKey> {
         let mut text = encrypted.to_vec();
         let nonce = Nonce::assume_unique_for_key(nonce);
         let opened = self.0.open_in_place(nonce, Aad::from(header), &mut text);
-        let length = opened.map_err(|_| OtherKey)?.len();
+        let length = opened.map_err(|_| WrongKey)?.len();
         text.truncate(length);
         Ok(text)
     }
@@ -120,10 +120,10 @@ mod tests {
                 .decrypt(nonce(first), header, encrypted)
         };
         assert_eq!(read(&master(), 1, 2, header), Ok(b"text".to_vec()));
-        assert_eq!(read(&master(), 2, 2, header), Err(OtherKey));
-        assert_eq!(read(&master(), 1, 3, header), Err(OtherKey));
-        assert_eq!(read(&master(), 1, 2, b"other  "), Err(OtherKey));
-        assert_eq!(read(&master().named("a"), 1, 2, header), Err(OtherKey));
+        assert_eq!(read(&master(), 2, 2, header), Err(WrongKey));
+        assert_eq!(read(&master(), 1, 3, header), Err(WrongKey));
+        assert_eq!(read(&master(), 1, 2, b"other  "), Err(WrongKey));
+        assert_eq!(read(&master().named("a"), 1, 2, header), Err(WrongKey));
     }
 
     #[test]

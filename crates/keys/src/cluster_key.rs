@@ -7,7 +7,7 @@
 
 use ring::hkdf;
 
-use crate::console_pass::PassFor;
+use crate::console_pass::TokenPurpose;
 use crate::hex::{from_hex, to_hex};
 use crate::secret::Secret;
 
@@ -33,7 +33,7 @@ pub enum Purpose {
     /// Seals the secrets of access keys.
     SealedSecrets,
     /// Signs passes.
-    Passes(PassFor),
+    Passes(TokenPurpose),
     /// Names the key in logs, and is not secret.
     Fingerprint,
 }
@@ -55,8 +55,8 @@ impl Purpose {
             Purpose::RootKeyId => "root access key".to_owned(),
             Purpose::RootKeySecret => "root secret".to_owned(),
             Purpose::SealedSecrets => "sealed secrets".to_owned(),
-            Purpose::Passes(PassFor::ConsoleLink) => "links to the console".to_owned(),
-            Purpose::Passes(PassFor::Console) => "sessions of the console".to_owned(),
+            Purpose::Passes(TokenPurpose::ConsoleLink) => "links to the console".to_owned(),
+            Purpose::Passes(TokenPurpose::Console) => "sessions of the console".to_owned(),
             Purpose::Fingerprint => "fingerprint".to_owned(),
         }
     }

@@ -12,7 +12,7 @@ use crate::hex::{from_hex, to_hex};
 
 /// What a pass gives access to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PassFor {
+pub enum TokenPurpose {
     /// Opening the console from a link, once or twice.
     ConsoleLink,
     /// Using the console after that.
@@ -25,7 +25,7 @@ pub struct Passes(hmac::Key);
 
 impl Passes {
     /// Derives the signing key from the cluster key.
-    pub fn new(key: &ClusterKey, what: PassFor) -> Passes {
+    pub fn new(key: &ClusterKey, what: TokenPurpose) -> Passes {
         let secret = key.derive(Purpose::Passes(what));
         Passes(hmac::Key::new(hmac::HMAC_SHA256, secret.expose()))
     }
@@ -55,12 +55,12 @@ mod tests {
     #[test]
     fn console_tokens_are_valid_for_one_purpose_until_they_expire() {
         let key = ClusterKey::new([1; 32]);
-        let passes = Passes::new(&key, PassFor::Console);
+        let passes = Passes::new(&key, TokenPurpose::Console);
         let pass = passes.issue(1_000);
         assert!(passes.admits(&pass, 1_000));
         assert!(!passes.admits(&pass, 1_001));
         assert!(!passes.admits(&pass.replacen("1000", "2000", 1), 1_000));
-        assert!(!Passes::new(&key, PassFor::ConsoleLink).admits(&pass, 1_000));
+        assert!(!Passes::new(&key, TokenPurpose::ConsoleLink).admits(&pass, 1_000));
         for text in ["", "-", "1000", "1000-", "1000-00", "x-00"] {
             assert!(!passes.admits(text, 0), "{text}");
         }

@@ -9,10 +9,10 @@ mod kms_keys;
 mod seal;
 mod secret;
 
-pub use body_key::{DataKey, MasterKey, OtherKey};
+pub use body_key::{DataKey, MasterKey, WrongKey};
 pub use cluster_key::{AccessKey, ClusterKey, InvalidClusterKey, Purpose};
-pub use console_pass::{PassFor, Passes};
+pub use console_pass::{Passes, TokenPurpose};
 pub use hex::{from_hex, to_hex};
 pub use kms_keys::{InvalidKmsKeys, KmsKey, KmsKeys, master_key_name};
-pub use seal::{NotOurs, Sealer};
+pub use seal::{Sealer, UnsealError};
 pub use secret::Secret;

@@ -16,7 +16,7 @@ pub struct Sealer(LessSafeKey);
 /// The secret was sealed with another key or for another purpose, or is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the secret was sealed with another key or for another purpose")]
-pub struct NotOurs;
+pub struct UnsealError;
 
 impl Sealer {
     /// Uses this key.
@@ -44,12 +44,12 @@ impl Sealer {
     }
 
     /// Opens a secret that was sealed for this purpose.
-    pub fn open(&self, what: &str, sealed: &[u8]) -> Result<Secret<Vec<u8>>, NotOurs> {
-        let (random, secret) = sealed.split_first_chunk::<NONCE_LEN>().ok_or(NotOurs)?;
+    pub fn open(&self, what: &str, sealed: &[u8]) -> Result<Secret<Vec<u8>>, UnsealError> {
+        let (random, secret) = sealed.split_first_chunk::<NONCE_LEN>().ok_or(UnsealError)?;
         let mut secret = secret.to_vec();
         let nonce = Nonce::assume_unique_for_key(*random);
         let opened = self.0.open_in_place(nonce, Aad::from(what), &mut secret);
-        let length = opened.map_err(|_| NotOurs)?.len();
+        let length = opened.map_err(|_| UnsealError)?.len();
         secret.truncate(length);
         Ok(Secret::new(secret))
     }

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use zonemq_raft::{DuplicateNode, GroupError, HostError, LinkKeyError, NewerRules};
+use zonemq_raft::{DuplicateNode, GroupError, HostError, LinkKeyError, UnsupportedRules};
 use zonemq_wal::{OpenError, WalFailed};
 
 /// Why a node cannot start.
@@ -31,7 +31,7 @@ pub enum StartError {
     Group(GroupError),
     /// The cluster uses rules of a later release.
     #[error(transparent)]
-    NewerRules(NewerRules),
+    UnsupportedRules(UnsupportedRules),
     /// A key for links to peers is invalid.
     #[error("the keys for links to peers cannot be used: {0}")]
     LinkKeys(LinkKeyError),
@@ -46,7 +46,7 @@ pub enum StartError {
 impl From<GroupError> for StartError {
     fn from(error: GroupError) -> Self {
         match error {
-            GroupError::NewerRules(newer) => StartError::NewerRules(newer),
+            GroupError::UnsupportedRules(newer) => StartError::UnsupportedRules(newer),
             error => StartError::Group(error),
         }
     }
@@ -69,7 +69,7 @@ pub enum NodeFailure {
     Disk(String),
     /// The cluster uses rules of a later release.
     #[error("{0}")]
-    NewerRules(String),
+    UnsupportedRules(String),
     /// The node was removed from the cluster for good. Requests in progress are still served.
     #[error(
         "this node was removed from its cluster. To join again, start it with an empty folder and --join"

@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_raft::{
-    Ended, Exclusion, Group, GroupId, Host, LogThrottle, NodeIdentity, PeerServer, Peers,
-    is_replica,
+    ExclusionReason, Group, GroupId, Host, LogThrottle, NodeIdentity, PeerServer, Peers,
+    StopReason, is_replica,
 };
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
@@ -74,7 +74,7 @@ pub struct Node {
     groups: Arc<Groups>,
     wal: Wal,
     /// Why a replica of a queue group has ended.
-    replica_ended: watch::Receiver<Option<Ended>>,
+    replica_ended: watch::Receiver<Option<StopReason>>,
     is_stopping: Arc<AtomicBool>,
     /// Tells the other nodes not to hand leadership to this one.
     leave: watch::Sender<bool>,
@@ -283,17 +283,17 @@ impl Node {
             biased;
             reason = log_failed => reason,
             ended = any_ended => match (ended, self.wal.check_files().await) {
-                (Ended::NewerRules(newer), _) => NodeFailure::NewerRules(newer.to_string()),
-                (Ended::Excluded(Exclusion::Removed), _) => NodeFailure::NoMember,
-                (Ended::Excluded(Exclusion::DuplicateNode(elsewhere)), _) => {
+                (StopReason::UnsupportedRules(newer), _) => NodeFailure::UnsupportedRules(newer.to_string()),
+                (StopReason::Excluded(ExclusionReason::Removed), _) => NodeFailure::NoMember,
+                (StopReason::Excluded(ExclusionReason::DuplicateNode(elsewhere)), _) => {
                     NodeFailure::DuplicateNode(elsewhere)
                 }
-                (Ended::Excluded(Exclusion::BootstrappedTwice(peer)), _) => {
+                (StopReason::Excluded(ExclusionReason::BootstrappedTwice(peer)), _) => {
                     NodeFailure::BootstrappedTwice(peer)
                 }
                 // Raft noticed the missing files first.
-                (Ended::Failed(_), Some(removed)) => NodeFailure::from(&removed),
-                (Ended::Failed(reason), None) => NodeFailure::Disk(reason),
+                (StopReason::Failed(_), Some(removed)) => NodeFailure::from(&removed),
+                (StopReason::Failed(reason), None) => NodeFailure::Disk(reason),
             },
         }
     }

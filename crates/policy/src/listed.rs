@@ -4,16 +4,16 @@ use serde_json::Value;
 
 /// The values of such an element.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Listed<T> {
+pub(crate) enum MatchList<T> {
     These(Vec<T>),
     AllBut(Vec<T>),
 }
 
-impl<T> Listed<T> {
+impl<T> MatchList<T> {
     pub(crate) fn has(&self, is: impl Fn(&T) -> bool) -> bool {
         match self {
-            Listed::These(these) => these.iter().any(is),
-            Listed::AllBut(these) => !these.iter().any(is),
+            MatchList::These(these) => these.iter().any(is),
+            MatchList::AllBut(these) => !these.iter().any(is),
         }
     }
 }

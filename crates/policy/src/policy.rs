@@ -8,7 +8,7 @@ use crate::absent_key::exists_in_aws;
 use crate::condition_key::{ConditionKey, ContextValue};
 use crate::duplicate_key::duplicate_key_in;
 use crate::error::PolicyError;
-use crate::listed::Listed;
+use crate::listed::MatchList;
 use crate::partition;
 use crate::principal::{Exceptions, Named};
 use crate::request::{Caller, Request};
@@ -97,7 +97,8 @@ impl Policy {
         }
         let policy = Policy::read(kind, text)?;
         let allows_all_but = |statement: &Statement| {
-            statement.effect == Effect::Allow && matches!(statement.principals, Listed::AllBut(_))
+            statement.effect == Effect::Allow
+                && matches!(statement.principals, MatchList::AllBut(_))
         };
         if let Some(index) = policy.statements.iter().position(allows_all_but) {
             return Err(PolicyError::Part {
@@ -152,7 +153,8 @@ impl Policy {
     /// The size of the policy.
     pub fn size(&self) -> Size {
         let statements = || self.statements.iter();
-        let listed = |(Listed::These(them) | Listed::AllBut(them)): &Listed<String>| them.len();
+        let listed =
+            |(MatchList::These(them) | MatchList::AllBut(them)): &MatchList<String>| them.len();
         let most = |count: &dyn Fn(&Statement) -> usize| statements().map(count).max().unwrap_or(0);
         Size {
             statements: self.statements.len(),
@@ -212,7 +214,7 @@ impl Policy {
                 .principals
                 .names(request.caller, partition, exceptions);
             // Earlier releases accepted `NotPrincipal` with `Allow`, which must not allow unsigned requests.
-            let is_all_but = matches!(statement.principals, Listed::AllBut(_));
+            let is_all_but = matches!(statement.principals, MatchList::AllBut(_));
             match (statement.effect, named) {
                 (Effect::Deny, Some(_)) => return Decision::Deny(label),
                 (Effect::Allow, _) if is_all_but && request.caller == Caller::Anonymous => {}

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::listed::{Listed, texts};
+use crate::listed::{MatchList, texts};
 use crate::partition;
 use crate::request::Caller;
 
@@ -40,7 +40,7 @@ pub(crate) enum Exceptions {
     AccountOrUser,
 }
 
-impl Listed<Principal> {
+impl MatchList<Principal> {
     /// Whether and how the element refers to the caller, whose request is for a resource in this partition.
     pub(crate) fn names(
         &self,
@@ -49,14 +49,14 @@ impl Listed<Principal> {
         exceptions: Exceptions,
     ) -> Option<Named> {
         match self {
-            Listed::These(these) if these.iter().any(|it| it.is(caller, partition)) => {
+            MatchList::These(these) if these.iter().any(|it| it.is(caller, partition)) => {
                 Some(Named::Itself)
             }
-            Listed::These(these) => {
+            MatchList::These(these) => {
                 let is_account = these.iter().any(|it| it.is_account_of(caller));
                 is_account.then_some(Named::Account)
             }
-            Listed::AllBut(these) => {
+            MatchList::AllBut(these) => {
                 let is_excepted = is_excepted(these, caller, partition, exceptions);
                 (!is_excepted).then_some(Named::Itself)
             }
@@ -65,7 +65,7 @@ impl Listed<Principal> {
 
     /// The number of different principals.
     pub(crate) fn count(&self) -> usize {
-        let (Listed::These(these) | Listed::AllBut(these)) = self;
+        let (MatchList::These(these) | MatchList::AllBut(these)) = self;
         these.iter().collect::<BTreeSet<_>>().len()
     }
 }

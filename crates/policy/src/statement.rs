@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::condition::Condition;
-use crate::listed::{Listed, texts};
+use crate::listed::{MatchList, texts};
 use crate::partition;
 use crate::principal::{Principal, principals};
 use crate::variable::{Values, Variable};
@@ -34,9 +34,9 @@ pub enum Kind {
 pub(crate) struct Statement {
     pub(crate) sid: Option<String>,
     pub(crate) effect: Effect,
-    pub(crate) principals: Listed<Principal>,
-    pub(crate) actions: Listed<String>,
-    resources: Listed<String>,
+    pub(crate) principals: MatchList<Principal>,
+    pub(crate) actions: MatchList<String>,
+    resources: MatchList<String>,
     pub(crate) conditions: Vec<Condition>,
 }
 
@@ -70,10 +70,10 @@ impl Statement {
             (Kind::Resource, principals) => (
                 principals.ok_or_else(missing("Principal"))?,
                 // By default, the policy applies to its own resource.
-                resources.unwrap_or(Listed::AllBut(Vec::new())),
+                resources.unwrap_or(MatchList::AllBut(Vec::new())),
             ),
             (Kind::Identity, None) => (
-                Listed::These(vec![Principal::Everybody]),
+                MatchList::These(vec![Principal::Everybody]),
                 resources.ok_or_else(missing("Resource"))?,
             ),
             (Kind::Identity, Some(_)) => {
@@ -130,14 +130,14 @@ fn listed<T>(
     parts: &Map<String, Value>,
     name: &str,
     read: impl Fn(&Value) -> Result<Vec<T>, String>,
-) -> Result<Option<Listed<T>>, InvalidElement> {
+) -> Result<Option<MatchList<T>>, InvalidElement> {
     let negated = format!("Not{name}");
     let wrong = |why: String| (name.to_owned(), why);
     match (parts.get(name), parts.get(&negated)) {
         (None, None) => Ok(None),
         (Some(_), Some(_)) => Err(wrong(format!("{name} and {negated} cannot be combined"))),
-        (Some(these), None) => read(these).map(Listed::These).map(Some).map_err(wrong),
-        (None, Some(these)) => read(these).map(Listed::AllBut).map(Some).map_err(wrong),
+        (Some(these), None) => read(these).map(MatchList::These).map(Some).map_err(wrong),
+        (None, Some(these)) => read(these).map(MatchList::AllBut).map(Some).map_err(wrong),
     }
 }
 

@@ -182,7 +182,7 @@ impl Channels {
     }
 
     /// The messages of a move task that have left and are not acknowledged.
-    pub(crate) fn under_way(&self, task: MoveTaskId) -> u64 {
+    pub(crate) fn in_transit(&self, task: MoveTaskId) -> u64 {
         self.moving.get(&task).copied().unwrap_or(0)
     }
 

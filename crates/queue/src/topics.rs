@@ -32,7 +32,7 @@ use crate::topics::endpoint::HttpEndpoint;
 use crate::topics::subscription::Subscription;
 
 pub(crate) use fifo_topic::{Admission, TopicOrder};
-use resubscribe::Ended;
+use resubscribe::EndedSubscription;
 
 /// The limit of AWS for an account.
 const MAX_TOPICS: usize = 100_000;
@@ -65,7 +65,7 @@ pub struct Topics {
     /// Sequence numbers and deduplication of FIFO topics, once a message was published.
     orders: PagedMap<TopicKey, Arc<TopicOrder>>,
     /// Ended subscriptions of HTTP endpoints, which can be restored for a while.
-    ended: PagedMap<(TopicKey, SubscriptionId), Arc<Ended>>,
+    ended: PagedMap<(TopicKey, SubscriptionId), Arc<EndedSubscription>>,
     /// The URL at which the client reached the service when it subscribed an HTTP endpoint.
     called_at: PagedMap<(TopicKey, SubscriptionId), Arc<str>>,
 }
@@ -94,7 +94,7 @@ pub(crate) enum TopicsPart {
     /// After the sequence number of its topic.
     Accepted(TopicKey, Accepted),
     /// After its topic. Since rules 6.
-    Ended(Arc<Ended>),
+    Ended(Arc<EndedSubscription>),
     /// After its active or ended subscription. Since rules 8.
     CalledAt(TopicKey, SubscriptionId, Arc<str>),
 }

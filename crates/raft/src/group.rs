@@ -34,18 +34,18 @@ use crate::repair::acknowledged_index::Acknowledged;
 use crate::repair::consistency_check::ConsistencyCheck;
 use crate::repair::content_repair::ContentRepair;
 use crate::repair::scrub::{Scrub, ScrubStats};
-use crate::replication::append_stream::LEADERSHIP_PROOF_LASTS;
+use crate::replication::append_stream::LEADERSHIP_PROOF_TTL;
 use crate::replication::applied::{self, Applied};
 use crate::replication::network::PeerNetwork;
 use crate::replication::rpc_handlers::GroupService;
 use crate::replication::state_machine::StateMachine;
-use crate::snapshots::file::{NewerRules, SnapshotError};
+use crate::snapshots::file::{SnapshotError, UnsupportedRules};
 use crate::snapshots::schedule::Scheduled;
 use crate::storage::group_store::{GroupStore, Owner, StoreError};
 use crate::storage::log_store::LogStore;
 use crate::storage::message_bodies::MessageBodies;
 use crate::storage::recent_entries::RecentEntries;
-use crate::transport::exclusion::Exclusion;
+use crate::transport::exclusion::ExclusionReason;
 use crate::transport::peers::Peers;
 use crate::types::NodeId;
 
@@ -59,7 +59,7 @@ pub enum GroupError {
     Store(Box<dyn std::error::Error + Send + Sync>),
     /// A later release has upgraded the data.
     #[error(transparent)]
-    NewerRules(NewerRules),
+    UnsupportedRules(UnsupportedRules),
     /// openraft reported an error.
     #[error("Raft cannot be started: {0}")]
     Raft(String),
@@ -68,7 +68,9 @@ pub enum GroupError {
 impl From<StoreError> for GroupError {
     fn from(error: StoreError) -> GroupError {
         match error {
-            StoreError::Snapshot(SnapshotError::NewerRules(newer)) => GroupError::NewerRules(newer),
+            StoreError::Snapshot(SnapshotError::UnsupportedRules(newer)) => {
+                GroupError::UnsupportedRules(newer)
+            }
             error => GroupError::Store(Box::new(error)),
         }
     }
@@ -76,13 +78,13 @@ impl From<StoreError> for GroupError {
 
 /// Why a group has ended, so that the node must stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub enum StopReason {
     /// The cluster uses rules that this build does not know.
-    NewerRules(NewerRules),
+    UnsupportedRules(UnsupportedRules),
     /// Raft could not read or write its data, or the state differs from that of the other nodes.
     Failed(String),
     /// This process must not be a node of the cluster.
-    Excluded(Exclusion),
+    Excluded(ExclusionReason),
 }
 
 /// One Raft group on this node.
@@ -99,7 +101,7 @@ pub struct Group {
     leadership: watch::Receiver<Leadership>,
     membership: Membership,
     consistency_check: ConsistencyCheck,
-    stopped_by: Arc<OnceLock<NewerRules>>,
+    stopped_by: Arc<OnceLock<UnsupportedRules>>,
     scrubbed: Arc<ScrubStats>,
     recent_entries: RecentEntries,
     _tasks: JoinSet<()>,
@@ -335,7 +337,7 @@ impl Group {
     /// Whether this node is certainly the leader and has applied everything that was committed before this call. Sends
     /// no message if a majority has answered a heartbeat recently.
     pub async fn confirm_leadership(&self) -> bool {
-        let option = LinearizerOption::new(Some(LEADERSHIP_PROOF_LASTS), true);
+        let option = LinearizerOption::new(Some(LEADERSHIP_PROOF_TTL), true);
         self.raft.ensure_linearizable(option).await.is_ok()
     }
 
@@ -411,16 +413,16 @@ impl Group {
     }
 
     /// Resolves with the reason when this node must stop.
-    pub async fn ended(&self) -> Ended {
+    pub async fn ended(&self) -> StopReason {
         let reason = tokio::select! {
             biased;
             reason = self.consistency_check.failed() => reason,
             reason = self.raft_ended() => reason,
-            exclusion = self.peers().exclusion() => return Ended::Excluded(exclusion),
+            exclusion = self.peers().exclusion() => return StopReason::Excluded(exclusion),
         };
         match self.stopped_by.get() {
-            Some(newer) => Ended::NewerRules(*newer),
-            None => Ended::Failed(reason),
+            Some(newer) => StopReason::UnsupportedRules(*newer),
+            None => StopReason::Failed(reason),
         }
     }
 

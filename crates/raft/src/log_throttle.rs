@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The same message is logged again after this time.
-const OLD_AFTER: Duration = Duration::from_mins(10);
+const REPEAT_AFTER: Duration = Duration::from_mins(10);
 /// At most this many different messages are logged in that time, since unknown peers can cause any number of them.
-const MAX_SENTENCES: usize = 16;
+const MAX_MESSAGES: usize = 16;
 
 /// Logged messages, and when each was logged last.
 #[derive(Debug, Default)]
@@ -19,8 +19,8 @@ impl LogThrottle {
     /// Whether this message should be logged now.
     pub fn admits(&self, sentence: &str) -> bool {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        logged.retain(|_, at| at.elapsed() < OLD_AFTER);
-        if logged.len() >= MAX_SENTENCES || logged.contains_key(sentence) {
+        logged.retain(|_, at| at.elapsed() < REPEAT_AFTER);
+        if logged.len() >= MAX_MESSAGES || logged.contains_key(sentence) {
             return false;
         }
         logged.insert(sentence.to_owned(), Instant::now());
@@ -40,11 +40,11 @@ mod tests {
         let logged =
             |throttle: &LogThrottle| ["a", "b", "a"].map(|sentence| throttle.admits(sentence));
         assert_eq!(logged(&throttle), [true, true, false]);
-        advance(OLD_AFTER / 2).await;
+        advance(REPEAT_AFTER / 2).await;
         assert_eq!(logged(&throttle), [false; 3]);
         let more = (0..100).filter(|number| throttle.admits(&number.to_string()));
-        assert_eq!(more.count(), MAX_SENTENCES - 2);
-        advance(OLD_AFTER / 2).await;
+        assert_eq!(more.count(), MAX_MESSAGES - 2);
+        advance(REPEAT_AFTER / 2).await;
         assert_eq!(logged(&throttle), [true, true, false]);
     }
 }

@@ -14,7 +14,7 @@ pub const KEPT: Duration = Duration::from_mins(1);
 /// The memory for the events of a node. Under load they go back less than [`KEPT`].
 const MAX_BYTES: usize = 8 << 20;
 /// The most events in one answer, the latest ones.
-const MAX_ANSWERED: usize = 50_000;
+const MAX_RETURNED_EVENTS: usize = 50_000;
 
 /// Records the events of a node. Clones share the buffer. The default records nothing.
 #[derive(Clone, Default)]
@@ -135,15 +135,15 @@ impl Recorder {
         let buffer = shared.locked();
         let from = now.saturating_sub(micros(time));
         let first = buffer.events.partition_point(|event| event.0 < from);
-        let first = first.max(buffer.events.len().saturating_sub(MAX_ANSWERED));
+        let first = first.max(buffer.events.len().saturating_sub(MAX_RETURNED_EVENTS));
         let mut before = buffer.before;
         for event in buffer.events.range(..first) {
             before.update(&event.1);
         }
-        let left_out = first.checked_sub(1).map(|last| buffer.events[last].0 + 1);
+        let omitted = first.checked_sub(1).map(|last| buffer.events[last].0 + 1);
         Recorded {
             now,
-            complete_from: buffer.complete_from.max(from).max(left_out.unwrap_or(0)),
+            complete_from: buffer.complete_from.max(from).max(omitted.unwrap_or(0)),
             before,
             events: buffer.events.range(first..).cloned().collect(),
         }

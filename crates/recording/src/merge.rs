@@ -257,7 +257,7 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
     messages.finish()
 }
 
-/// Every node is told of a fault. It begins and ends at slightly different times on them.
+/// Every node is notified of a fault. It begins and ends at slightly different times on them.
 fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
     let mut events: Vec<(u64, &EventKind)> = tracks.iter().flat_map(Track::events).collect();
     events.sort_by_key(|(at, _)| *at);

@@ -39,7 +39,7 @@ type Kind = (usize, usize, String);
 pub struct Messages {
     rpcs: Vec<Rpc>,
     /// Indexes of messages that have not arrived yet.
-    under_way: BTreeMap<MessageId, usize>,
+    in_transit: BTreeMap<MessageId, usize>,
     /// The description of the next message.
     next: BTreeMap<Kind, String>,
 }
@@ -89,7 +89,7 @@ impl Messages {
         if is_sent {
             let kind = id.kind.clone();
             let words = self.next.remove(&(from, to, kind.clone()));
-            self.under_way.insert(id, self.rpcs.len());
+            self.in_transit.insert(id, self.rpcs.len());
             self.rpcs.push(Rpc {
                 from,
                 to,
@@ -98,11 +98,11 @@ impl Messages {
                 sent: at,
                 received: None,
             });
-        } else if let Some(&index) = self.under_way.get(&id)
+        } else if let Some(&index) = self.in_transit.get(&id)
             // A node that was restarted begins with the same numbers.
             && self.rpcs[index].sent <= at + clock_error
         {
-            self.under_way.remove(&id);
+            self.in_transit.remove(&id);
             let rpc = &mut self.rpcs[index];
             rpc.received = Some(at.max(rpc.sent));
         }

@@ -16,7 +16,7 @@ use crate::time::UnixSeconds;
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const REQUEST: &str = "aws4_request";
 /// Perl's AWS::Signature4 uses this service name if it does not recognize the host.
-const GUESSED: &str = "s3";
+const FALLBACK_SERVICE: &str = "s3";
 /// The tolerance for clock differences, and the lifetime of a signature.
 const VALID_SECONDS: u64 = 15 * 60;
 const CONTENT_HASH: HeaderName = HeaderName::from_static("x-amz-content-sha256");
@@ -213,7 +213,7 @@ impl Claim {
     }
 
     fn check_service(&self, service: &str) -> Result<(), Refusal> {
-        if self.service == service || self.service == GUESSED {
+        if self.service == service || self.service == FALLBACK_SERVICE {
             return Ok(());
         }
         let why = format!("Credential should be scoped to correct service: '{service}'. ");

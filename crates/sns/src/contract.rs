@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::topics::ATTRIBUTE_BYTES;
 
 /// The size of the cache of compiled contracts.
-const MAX_READY: usize = 256;
+const MAX_CACHED: usize = 256;
 /// Maximum length of a reason, which quotes the message.
 const REASON_CHARACTERS: usize = 300;
 
@@ -112,7 +112,7 @@ impl Contracts {
             schema: parsed.and_then(|contract| Schema::compile(&contract.schema).ok()),
         });
         let mut all = locked();
-        if all.len() >= MAX_READY {
+        if all.len() >= MAX_CACHED {
             all.clear();
         }
         all.insert(contract.to_owned(), ready.clone());

@@ -34,7 +34,7 @@ const ATTRIBUTES: [&str; 7] = [
     "TracingConfig",
 ];
 /// Further attributes that only FIFO topics have.
-const OF_FIFO_TOPICS: [&str; 3] = [
+const FIFO_ATTRIBUTES: [&str; 3] = [
     "ArchivePolicy",
     "ContentBasedDeduplication",
     "FifoThroughputScope",
@@ -123,7 +123,7 @@ fn check_attribute(
     caller: &RequestCaller,
 ) -> Result<(), Error> {
     let is_known = ATTRIBUTES.contains(&name)
-        || topic.is_fifo() && OF_FIFO_TOPICS.contains(&name)
+        || topic.is_fifo() && FIFO_ATTRIBUTES.contains(&name)
         || is_about_delivery_logs(name);
     if !is_known {
         return Err(Error::invalid(unknown));

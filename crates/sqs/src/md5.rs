@@ -16,7 +16,7 @@ use crate::protocol::json::as_text;
 pub(crate) struct Md5Sum([u8; 16]);
 
 /// Computing all sums side by side takes about as long as this many of the longest body in sequence.
-const LONG_ENOUGH_TOGETHER: usize = 3;
+const SIMD_BREAK_EVEN: usize = 3;
 
 /// The sum of a message body.
 pub(crate) fn of_body(body: &[u8]) -> Md5Sum {
@@ -28,7 +28,7 @@ pub(crate) fn of_body(body: &[u8]) -> Md5Sum {
 pub(crate) fn of_bodies(bodies: &[&[u8]]) -> Vec<Md5Sum> {
     let longest = bodies.iter().map(|body| body.len()).max().unwrap_or(0);
     let bytes: usize = bodies.iter().map(|body| body.len()).sum();
-    if bytes >= LONG_ENOUGH_TOGETHER * longest {
+    if bytes >= SIMD_BREAK_EVEN * longest {
         simd::sums(bodies)
     } else {
         bodies.iter().map(|body| of_body(body)).collect()

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use zonemq_history::event::{Event, EventKind, Operation, Outcome};
-use zonemq_history::{Disorder, History};
+use zonemq_history::{EventOrderError, History};
 
 /// The time since the start of a run. It is monotonic.
 #[derive(Clone)]
@@ -100,7 +100,7 @@ impl Recorder {
     }
 
     /// All events until now, for the judge.
-    pub fn history(&self) -> Result<History, Disorder> {
+    pub fn history(&self) -> Result<History, EventOrderError> {
         let mut history = History::default();
         for event in self.events() {
             history.push(event)?;

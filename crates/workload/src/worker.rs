@@ -14,7 +14,7 @@ use crate::recorded_client::{CallResult, RecordedClient};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum number of successive requests to a queue that returns messages.
-const ROUNDS_OF_A_QUEUE: u32 = 20;
+const MAX_ROUNDS_PER_QUEUE: u32 = 20;
 /// Maximum number of retries for a FIFO message with an unknown result.
 const RETRIES: u32 = 3;
 /// Processing time of a message that blocks others.
@@ -178,7 +178,7 @@ impl<N: Network, C: Random> Worker<N, C> {
                 if *queue == "dead" && self.is_working() {
                     continue;
                 }
-                for _ in 0..ROUNDS_OF_A_QUEUE {
+                for _ in 0..MAX_ROUNDS_PER_QUEUE {
                     let is_slow = self.workload == Workload::Turns && self.is_working();
                     let most = if is_slow { 1 } else { 10 };
                     let (result, messages) = self.client.receive(queue, most).await;

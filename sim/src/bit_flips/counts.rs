@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::stored::{BitPosition, DataKind};
-use super::trial::{Notice, Outcome};
+use super::trial::{DetectedAt, Outcome};
 use crate::report::HARNESS_FAILED;
 
 impl Outcome {
@@ -41,11 +41,11 @@ impl Tally {
             return;
         }
         match outcome.notice {
-            Notice::Never => self.harmless += one(outcome.is_good()),
-            Notice::AtStart => self.at_start += 1,
-            Notice::ByScrub => self.by_scrub += 1,
+            DetectedAt::Never => self.harmless += one(outcome.is_good()),
+            DetectedAt::AtStart => self.at_start += 1,
+            DetectedAt::ByScrub => self.by_scrub += 1,
         }
-        self.repaired += one(outcome.notice != Notice::Never && outcome.is_good());
+        self.repaired += one(outcome.notice != DetectedAt::Never && outcome.is_good());
         self.untold += one(outcome.is_unreported);
         self.lost += one(!outcome.lost.is_empty());
         self.unrepaired += one(!outcome.unrepaired.is_empty());

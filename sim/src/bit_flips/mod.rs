@@ -24,13 +24,13 @@ use zonemq_sim_determinism::ProcessCopy;
 use self::counts::Counts;
 use self::fixture::Fixture;
 use self::stored::{BitPosition, Stored};
-use self::trial::{Ending, Notice, Outcome};
+use self::trial::{DetectedAt, Ending, Outcome};
 use crate::args::FlipsArgs;
 use crate::observer::Observer;
 
 /// Every 37th trial ends by receiving all messages through the node. This is a prime number, so all bits of a byte
 /// are included, with any other stride.
-const DRAIN_EACH: u64 = 37;
+const DRAIN_ONE_IN: u64 = 37;
 
 /// The messages of the simulating process, one per line.
 #[derive(Serialize, Deserialize)]
@@ -169,11 +169,11 @@ fn simulate(args: &FlipsArgs, pipe: &mut PipeWriter) -> anyhow::Result<()> {
             collect(&mut running, pipe)?;
         }
         let place = stored.place(number).context("a bit of the store")?;
-        let is_drained = args.bit.is_some() || number % DRAIN_EACH == 0;
+        let is_drained = args.bit.is_some() || number % DRAIN_ONE_IN == 0;
         let ending = if is_drained {
             Ending::Drained
         } else {
-            Ending::AsItIs
+            Ending::NotDrained
         };
         let copy = begin(&mut fixture, Some(&place), ending)?;
         running.push_back((number, place, copy));
@@ -227,7 +227,7 @@ fn outcome(mut copy: ProcessCopy) -> anyhow::Result<Outcome> {
 /// Checks that a trial without a flip reports nothing and loses nothing. Otherwise trials prove nothing.
 fn check_without_flip(fixture: &mut Fixture) -> anyhow::Result<()> {
     let outcome = outcome(begin(fixture, None, Ending::Drained)?)?;
-    let is_quiet = outcome.notice == Notice::Never && outcome.warnings.is_empty();
+    let is_quiet = outcome.notice == DetectedAt::Never && outcome.warnings.is_empty();
     if !outcome.is_good() || !is_quiet || !outcome.is_drained {
         bail!("without a flip it is not as it should be: {outcome:?}");
     }

@@ -25,11 +25,11 @@ const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 /// Maximum number of elections until the node has won one.
 const ELECTIONS: usize = 30;
 /// Repaired damage is reported again at each start, until the segment is deleted.
-const STAYS: &str = "a write that was durable is damaged";
+const REPEATED_WARNING: &str = "a write that was durable is damaged";
 
 /// When the node reported the damage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Notice {
+pub(super) enum DetectedAt {
     /// Never.
     #[default]
     Never,
@@ -43,13 +43,13 @@ pub(super) enum Notice {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ending {
     Drained,
-    AsItIs,
+    NotDrained,
 }
 
 /// The result of a trial.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Outcome {
-    pub(super) notice: Notice,
+    pub(super) notice: DetectedAt,
     /// Whether necessary damage was not reported.
     pub(super) is_unreported: bool,
     /// Lost or wrong data.
@@ -79,7 +79,7 @@ pub(super) fn run(fixture: &mut Fixture, place: Option<&BitPosition>, ending: En
         mut outcome,
     } = trial;
     outcome.is_unreported =
-        outcome.notice == Notice::Never && place.is_some_and(BitPosition::must_be_reported);
+        outcome.notice == DetectedAt::Never && place.is_some_and(BitPosition::must_be_reported);
     let panics = panics();
     outcome
         .lost
@@ -112,13 +112,13 @@ impl Trial<'_> {
         if !self.is_repaired() {
             return Ok(());
         }
-        self.note_warnings(Notice::AtStart);
+        self.note_warnings(DetectedAt::AtStart);
         if let Some(first) = first {
             self.compare_with_before(first);
         }
         self.wait_for_repair()?;
-        self.note_warnings(Notice::ByScrub);
-        if self.outcome.notice != Notice::Never && self.is_repaired() {
+        self.note_warnings(DetectedAt::ByScrub);
+        if self.outcome.notice != DetectedAt::Never && self.is_repaired() {
             self.fixture.cluster.crash(damaged, Crash::Process);
             self.start_again()?;
         }
@@ -132,9 +132,9 @@ impl Trial<'_> {
         self.outcome.unrepaired.is_empty()
     }
 
-    fn note_warnings(&mut self, when: Notice) {
+    fn note_warnings(&mut self, when: DetectedAt) {
         let mut warnings = self.fixture.take_warnings();
-        if !warnings.is_empty() && self.outcome.notice == Notice::Never {
+        if !warnings.is_empty() && self.outcome.notice == DetectedAt::Never {
             self.outcome.notice = when;
         }
         self.outcome.warnings.append(&mut warnings);
@@ -145,13 +145,13 @@ impl Trial<'_> {
         let damaged = self.fixture.damaged;
         self.fixture.cluster.restart(damaged);
         let mut first = None;
-        let is_whole = self.fixture.until(CATCH_UP_TIMEOUT, |fixture| {
+        let has_caught_up = self.fixture.until(CATCH_UP_TIMEOUT, |fixture| {
             first = first.or_else(|| fixture.cluster.status(damaged));
             !fixture.refusals.is_empty() || is_up_to_date(fixture)
         })?;
         let fixture = &mut *self.fixture;
         self.outcome.unrepaired.append(&mut fixture.refusals);
-        if !is_whole {
+        if !has_caught_up {
             let standing = fixture.cluster.describe_positions();
             let votes = fixture.cluster.group(damaged).map(|group| group.votes());
             self.outcome.unrepaired.push(format!(
@@ -173,7 +173,8 @@ impl Trial<'_> {
                 before.vote_term, first.vote_term
             ));
         }
-        if first.last_log_index < before.last_log_index && self.outcome.notice == Notice::Never {
+        if first.last_log_index < before.last_log_index && self.outcome.notice == DetectedAt::Never
+        {
             self.outcome.lost.push(format!(
                 "its log ended at {} and ends at {}, and it tells nobody",
                 before.last_log_index, first.last_log_index
@@ -221,7 +222,7 @@ impl Trial<'_> {
             .fixture
             .take_warnings()
             .into_iter()
-            .partition(|line| line.contains(STAYS));
+            .partition(|line| line.contains(REPEATED_WARNING));
         self.outcome.is_reported_again = !stays.is_empty();
         unrepaired.extend(new.into_iter().map(after));
         Ok(())

@@ -11,7 +11,7 @@ use crate::joining::JoinRequest;
 /// Maximum number of hosts, because each host makes each step slower.
 const MAX_NEW_NODES: usize = 4;
 /// Probability per millisecond, so that the leader is killed at any point of the change.
-const STRIKES_EACH_MILLISECOND: f64 = 0.3;
+const KILL_PROBABILITY: f64 = 0.3;
 
 impl Injector {
     /// A new machine replaces one of the fault's targets.
@@ -83,10 +83,7 @@ impl Injector {
         let Some(leader) = cluster.leader().filter(|leader| cluster.is_joint(*leader)) else {
             return;
         };
-        if self
-            .random
-            .draw(|rng| rng.random_bool(STRIKES_EACH_MILLISECOND))
-        {
+        if self.random.draw(|rng| rng.random_bool(KILL_PROBABILITY)) {
             self.kills_leader_in_joint = false;
             cluster.crash(leader, Crash::Process);
             self.start_later(cluster, leader);

@@ -1,18 +1,18 @@
 //! Disks that return to an old state, like those of virtual machines that are restored from a snapshot.
 //!
 //! A node can only learn from its peers that this has happened. `crates/raft/README.md` describes the limit: it does
-//! not notice the loss of data about which it told no peer. So a disk is rolled back far enough for every peer to
+//! not notice the loss of data that it reported to no peer. So a disk is rolled back far enough for every peer to
 //! notice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use zonemq_raft::ReportedDiskTimes;
+use zonemq_raft::ReportedDiskTimestamps;
 use zonemq_world::World;
 
 use super::injector::Injector;
 use crate::cluster::{Cluster, HostIndex};
-use crate::world::disk::PastDisk;
+use crate::world::disk::DiskSnapshot;
 
 /// Interval between saved states of each disk.
 const SAVE_INTERVAL: Duration = Duration::from_millis(250);
@@ -21,8 +21,8 @@ const SAVE_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 struct DiskState {
     at: Duration,
-    disk: PastDisk,
-    reported: ReportedDiskTimes,
+    disk: DiskSnapshot,
+    reported: ReportedDiskTimestamps,
 }
 
 /// The saved states of all disks.
@@ -33,7 +33,7 @@ pub(super) struct DiskHistories {
     voters: BTreeSet<u64>,
     of_disks: BTreeMap<HostIndex, Vec<DiskState>>,
     /// The disk times that were reported to peers since then.
-    reported: BTreeMap<HostIndex, ReportedDiskTimes>,
+    reported: BTreeMap<HostIndex, ReportedDiskTimestamps>,
 }
 
 impl DiskHistories {

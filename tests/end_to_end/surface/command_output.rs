@@ -63,7 +63,7 @@ const STARTS: &[(&str, &str)] = &[
     ),
 ];
 /// Another test runs a scenario, which takes long, and has a list of its own.
-const ASKED_ELSEWHERE: &str = "run --json";
+const TESTED_SEPARATELY: &str = "run --json";
 
 /// One line for each key that commands print about a cluster, and when they start one.
 pub(super) fn of_commands(cluster: &TestCluster, content: &Content) -> BTreeSet<String> {
@@ -108,7 +108,7 @@ fn assert_complete() {
     let commands = include_str!("../../surface/commands.txt").lines();
     for command in commands.filter_map(|line| line.strip_suffix(" --json")) {
         let all = COMMANDS.iter().chain(FAULTS).chain(STARTS);
-        let mut asked = all.map(|(_, words)| *words).chain([ASKED_ELSEWHERE]);
+        let mut asked = all.map(|(_, words)| *words).chain([TESTED_SEPARATELY]);
         assert!(
             asked.any(|words| words.starts_with(&format!("{command} "))),
             "{command} --json is new: add it to tests/end_to_end/surface/answers.rs"

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::Api;
 
-/// All names begin with [`super::shape::OURS`].
+/// All names begin with [`super::shape::NAME_PREFIX`].
 const QUEUES: &str = r#"
 [queues.our-orders]
 attributes = { DelaySeconds = 0 }

@@ -19,7 +19,7 @@ const NESTED: [(&str, &str, &str); 3] = [
 ];
 /// The keys of a queue in a file for `ElasticMQ`. There, unknown keys are ignored, so each is tried with a value that it
 /// cannot have.
-const OF_ELASTICMQ: [&str; 10] = [
+const ELASTICMQ_KEYS: [&str; 10] = [
     "contentBasedDeduplication",
     "copyTo",
     "deadLettersQueue.maxReceiveCount",
@@ -46,7 +46,7 @@ pub(super) fn keys() -> BTreeSet<String> {
         refusal_of_queues(folder.path(), "queues.toml", &text)
     };
     describe("queue file: ", &of_queues, &mut lines);
-    for key in OF_ELASTICMQ {
+    for key in ELASTICMQ_KEYS {
         let letters = "deadLettersQueue { name = x, maxReceiveCount = 1 }";
         // The second queue is always refused, but only after all values of the first were read.
         let text = format!("queues {{ a {{ {letters}, {key} = [] }}, {UNKNOWN} = [] }}");

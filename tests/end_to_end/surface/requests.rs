@@ -101,7 +101,7 @@ const FAULT: &str = r#"{"words": "our-fault", "left_millis": 600000, "effects": 
     {"on": "clients", "node": 1, "rule": {}}]}"#;
 /// Paths that other tests ask: they need a link that `zonemq console` prints, the certificate of a real topic, a
 /// message that a queue holds, or a node that waits for its setup.
-const ASKED_ELSEWHERE: [&str; 7] = [
+const TESTED_SEPARATELY: [&str; 7] = [
     "/_aws/sqs/messages",
     "/_aws/sqs/messages/",
     "/_aws/sqs/messages/{region}/{account}/{name}",
@@ -160,7 +160,7 @@ async fn assert_complete(operator: &Operator, node: SocketAddr) {
     for path in documented.filter(|name| name.starts_with('/')) {
         let is_asked = asked.iter().any(|(_, asked)| is_example(asked, path));
         assert!(
-            is_asked || ASKED_ELSEWHERE.contains(&path),
+            is_asked || TESTED_SEPARATELY.contains(&path),
             "{path} {what_to_do}"
         );
     }

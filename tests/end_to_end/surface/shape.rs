@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 /// Names of everything that this test creates begin with it. In JSON, a key with such a name is not part of the shape.
-pub(super) const OURS: &str = "our-";
+pub(super) const NAME_PREFIX: &str = "our-";
 
 /// The combined shape of several responses to the same request.
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl Shape {
             Value::Object(entries) => {
                 if !is_closed {
                     for (key, value) in entries {
-                        let is_name = key.contains(OURS) || key.parse::<u64>().is_ok();
+                        let is_name = key.contains(NAME_PREFIX) || key.parse::<u64>().is_ok();
                         let key = if is_name { "*" } else { key };
                         let dot = if path.is_empty() { "" } else { "." };
                         self.add_at(&format!("{path}{dot}{key}"), value, closed);

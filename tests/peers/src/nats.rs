@@ -24,7 +24,7 @@ pub(crate) const SYNC_ALWAYS: &str = "sync_interval: always";
 const FIRST_STREAM: &str = "first";
 const NODES: usize = 3;
 const READY_WITHIN: Duration = Duration::from_mins(1);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The cluster, which stops when this is dropped.
 pub(crate) struct Nats {
@@ -160,7 +160,7 @@ impl Nats {
                 "NATS has no stream with {NODES} replicas: {:?}",
                 stream.map(|it| it.cached_info().clone())
             );
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -178,20 +178,20 @@ impl Brokers {
 
     /// Waits until all servers are idle, so that background work of one load does not affect the next.
     async fn quiet(&self) {
-        const AT_MOST: Duration = Duration::from_secs(30);
-        const LOOK_EVERY: Duration = Duration::from_millis(500);
+        const MAX_WAIT: Duration = Duration::from_secs(30);
+        const POLL_INTERVAL: Duration = Duration::from_millis(500);
         /// A share of one core. Twelve idle servers use less.
         const BUSY: f64 = 0.2;
         let pids: Vec<u32> = self.clusters.iter().flat_map(Cluster::pids).collect();
-        let deadline = Instant::now() + AT_MOST;
+        let deadline = Instant::now() + MAX_WAIT;
         while Instant::now() < deadline {
             let before = cpu_seconds(&pids);
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             // If a server has died, the next load fails.
             let (Some(before), Some(after)) = (before, cpu_seconds(&pids)) else {
                 return;
             };
-            if after - before < BUSY * LOOK_EVERY.as_secs_f64() {
+            if after - before < BUSY * POLL_INTERVAL.as_secs_f64() {
                 return;
             }
         }

@@ -13,7 +13,7 @@ use nix::unistd::Pid;
 
 /// Three Erlang nodes on a busy machine need most of this to form a cluster.
 const READY_WITHIN: Duration = Duration::from_mins(2);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time for a killed process to exit.
 const GONE_WITHIN: Duration = Duration::from_secs(10);
 
@@ -62,7 +62,7 @@ impl Server {
             if Instant::now() > deadline {
                 bail!("a server is not ready in time; its last words:\n  {end}");
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

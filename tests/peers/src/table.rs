@@ -8,7 +8,7 @@ use crate::rounds::Durability;
 /// Shown for a value that was not measured.
 const NOTHING: &str = "-";
 /// The goal for the ratio. The required minimum is 1.
-const AIM: f64 = 3.0;
+const TARGET_RATIO: f64 = 3.0;
 
 /// One table for each load, the settings of the clients, and the verdict.
 pub(crate) fn render(record: &Record) -> String {
@@ -109,7 +109,7 @@ fn write_verdict(out: &mut String, record: &Record) -> std::fmt::Result {
     for row in record.rows.iter().filter(|row| record.is_judged(row)) {
         writeln!(
             out,
-            "{:<40} {:>4} in flight  must >= 1  aim {AIM}  is {:>6}  {}",
+            "{:<40} {:>4} in flight  must >= 1  aim {TARGET_RATIO}  is {:>6}  {}",
             record.subjects[row.subject].name,
             row.in_flight,
             shown(row.median_ahead, 2),
@@ -121,7 +121,7 @@ fn write_verdict(out: &mut String, record: &Record) -> std::fmt::Result {
 
 fn verdict(row: &Row) -> &'static str {
     match row.median_ahead {
-        Some(ahead) if ahead >= AIM => "ok, as aimed at",
+        Some(ahead) if ahead >= TARGET_RATIO => "ok, as aimed at",
         Some(ahead) if ahead >= 1.0 => "ok",
         _ => "MISSED",
     }

@@ -342,11 +342,11 @@ fn nested_lists_do_not_take_exponential_time() {
     let rules: Vec<String> = keys.iter().map(|key| format!(r#""{key}":[1]"#)).collect();
     let policy = format!(r#"{{"a":{{{}}}}}"#, rules.join(","));
     // Each element has all keys except one, in separate lists.
-    let element = |left_out: usize| {
+    let element = |omitted: usize| {
         let members: Vec<String> = keys
             .iter()
             .enumerate()
-            .filter(|(at, _)| *at != left_out)
+            .filter(|(at, _)| *at != omitted)
             .map(|(_, key)| format!(r#""{key}":[[1],[2],[1]]"#))
             .collect();
         format!("{{{}}}", members.join(","))

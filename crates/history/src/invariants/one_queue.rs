@@ -19,12 +19,12 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             .collect();
         if ids.len() > messages.moves.len() + 1 {
             let last = message.deliveries.last().map_or(0, |d| d.call.ended_at);
-            let story = format!(
+            let explanation = format!(
                 "message {body} was delivered under {} ids, though only {} move tasks were begun",
                 ids.len(),
                 messages.moves.len()
             );
-            report.add(Invariant::OneQueue, last, story);
+            report.add(Invariant::OneQueue, last, explanation);
         }
         check_way(body, message, report);
     }

@@ -28,16 +28,16 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             continue;
         }
         if message.first_tried_at().is_some_and(|tried| tried > at) {
-            let story = format!("{delivered}, before it was sent");
-            report.add(Invariant::NoPhantom, at, story);
+            let explanation = format!("{delivered}, before it was sent");
+            report.add(Invariant::NoPhantom, at, explanation);
         }
         for delivery in &message.deliveries {
             let id = delivery.delivery.message_id.as_str();
             let known = *bodies.entry(id).or_insert(body);
             if known != *body {
-                let story =
+                let explanation =
                     format!("messages {known} and {body} were both delivered under the id {id}");
-                report.add(Invariant::Integrity, delivery.call.ended_at, story);
+                report.add(Invariant::Integrity, delivery.call.ended_at, explanation);
             }
         }
         let ids = |id: &str| {
@@ -50,11 +50,11 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         // A move task assigns new ids, and so may a send with an unknown result.
         let all_known = message.sends.iter().all(|send| send.accepted.is_some());
         if all_known && messages.moves.is_empty() && !ids(&first.delivery.message_id) {
-            let story = format!(
+            let explanation = format!(
                 "{delivered} under the id {}, which is not the id that its sender received",
                 first.delivery.message_id
             );
-            report.add(Invariant::Integrity, at, story);
+            report.add(Invariant::Integrity, at, explanation);
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::verdict::Invariant;
 
 /// Microseconds that queue time can lose when the leader changes: each leader learns it from entries that it may
 /// apply a tenth of a second late.
-const LOST_WITH_LEADERS: u64 = 500_000;
+const FAILOVER_DRIFT_MICROS: u64 = 500_000;
 
 /// Messages are not delivered during their delay, or after their retention period.
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
@@ -39,7 +39,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             continue;
         };
         let retention_micros = retention * 1000;
-        let latest = retention_micros + clock_error(retention_micros) + LOST_WITH_LEADERS;
+        let latest = retention_micros + clock_error(retention_micros) + FAILOVER_DRIFT_MICROS;
         let late = message.deliveries.iter().find(|delivered| {
             let advanced = messages
                 .advances

@@ -3,7 +3,7 @@
 
 use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::{HeaderMap, Method};
-use zonemq_keys::{ClusterKey, PassFor, Passes};
+use zonemq_keys::{ClusterKey, Passes, TokenPurpose};
 
 use super::request_time::Now;
 
@@ -21,8 +21,8 @@ impl ConsoleSessions {
     pub(crate) fn new(keys: &[ClusterKey]) -> ConsoleSessions {
         let passes = |what| keys.iter().map(|key| Passes::new(key, what)).collect();
         ConsoleSessions {
-            links: passes(PassFor::ConsoleLink),
-            cookies: passes(PassFor::Console),
+            links: passes(TokenPurpose::ConsoleLink),
+            cookies: passes(TokenPurpose::Console),
         }
     }
 
@@ -96,7 +96,7 @@ mod tests {
         let key = ClusterKey::new([1; 32]);
         let sessions = ConsoleSessions::new(std::slice::from_ref(&key));
         let now = Now::from(UnixSeconds(1_000));
-        let link = Passes::new(&key, PassFor::ConsoleLink).issue(1_060);
+        let link = Passes::new(&key, TokenPurpose::ConsoleLink).issue(1_060);
         let cookie = sessions.open(&link, now).unwrap();
         let cookie = cookie.split(';').next().unwrap();
         assert_eq!(sessions.open(&link, Now::from(UnixSeconds(1_061))), None);

@@ -127,7 +127,7 @@ impl GroupQuery {
                 .into_iter()
                 .find(|it| running.contains_key(it))
         };
-        let asks_leader = self.is_for_leaders() && node.groups.are_several();
+        let asks_leader = self.is_for_leaders() && node.groups.is_sharded();
         if asks_leader {
             leader.or(here)
         } else {

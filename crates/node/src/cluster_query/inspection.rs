@@ -8,8 +8,8 @@ use crate::http::url_query::with_query;
 use crate::leader::queue_history::Window;
 
 /// Query parameter that asks for the answer of this node only.
-pub(crate) const OF_THIS_NODE: &str = "of";
-const THIS_NODE: (&str, &str) = (OF_THIS_NODE, "this-node");
+pub(crate) const NODE_PARAMETER: &str = "of";
+const THIS_NODE: (&str, &str) = (NODE_PARAMETER, "this-node");
 
 /// A query, sent as JSON over the link. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

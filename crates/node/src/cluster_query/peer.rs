@@ -23,7 +23,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// A recording has tens of thousands of events.
 const RECORDING_TIMEOUT: Duration = Duration::from_secs(10);
 /// A working link responds within this time, so that no other way is tried.
-const HEAD_START: Duration = Duration::from_millis(30);
+const HEDGE_DELAY: Duration = Duration::from_millis(30);
 
 /// Whether a member, which may be this node, answers a query.
 pub(crate) async fn responds<W: World>(
@@ -68,7 +68,7 @@ async fn query_remote<W: World>(
         if !member.api.is_loopback() {
             return Err("its link does not respond".to_owned());
         }
-        sleep(HEAD_START).await;
+        sleep(HEDGE_DELAY).await;
         let path = query.path();
         let asked = send_as_operator(node, &member.api, Method::GET, &path, Bytes::new());
         match asked.await? {

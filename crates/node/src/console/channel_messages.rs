@@ -34,7 +34,7 @@ pub(super) async fn of_queue<W: World>(
     queue: &QueueKey,
     limit: usize,
 ) -> Vec<ChannelMessage> {
-    if !node.groups.are_several() {
+    if !node.groups.is_sharded() {
         return Vec::new();
     }
     let question = GroupQuery::InChannels(queue.clone(), limit);

@@ -19,7 +19,7 @@ pub(super) const MAX_SOURCES: usize = 10;
 /// A group names no more dead-letter queues of other groups than this.
 const MAX_QUEUES: usize = 5_000;
 /// The groups are asked at most this often, however many consoles there are.
-const ASK_PAUSE: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Dead-letter queues, each with some of its sources.
 pub(super) type Links = Vec<(QueueKey, Vec<QueueKey>)>;
@@ -27,7 +27,7 @@ pub(super) type Links = Vec<(QueueKey, Vec<QueueKey>)>;
 /// The sources that are in another group than their dead-letter queue. Those of a group that does not answer are left
 /// out.
 pub(super) async fn in_other_groups<W: World>(node: &NodeState<W>) -> Arc<SourcesByQueue> {
-    if !node.groups.are_several() {
+    if !node.groups.is_sharded() {
         return Arc::default();
     }
     let latest = || {
@@ -35,7 +35,7 @@ pub(super) async fn in_other_groups<W: World>(node: &NodeState<W>) -> Arc<Source
         latest.unwrap_or_else(PoisonError::into_inner)
     };
     if let Some((at, sources)) = &*latest()
-        && at.elapsed() < ASK_PAUSE
+        && at.elapsed() < REFRESH_INTERVAL
     {
         return Arc::clone(sources);
     }

@@ -11,7 +11,7 @@ use super::queue_list::{page_of, part_in};
 use super::queue_report::QueueReport;
 use super::recording::recorded_here;
 use crate::admin::responses::Status;
-use crate::cluster_query::inspection::{Inspection, OF_THIS_NODE};
+use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::cluster_query::peer::query_peer;
 use crate::config::Member;
 use crate::event_catalog::topics::{topics_in, topics_of};
@@ -74,7 +74,7 @@ pub(super) async fn answer_of_leader<W: World>(
     let members = node.member_list.current();
     let mut others = members.iter();
     let leader = others.find(|it| Some(it.id) == leader && it.id != node.config.id);
-    let of_leader = match leader.filter(|_| text_in(uri, OF_THIS_NODE).is_none()) {
+    let of_leader = match leader.filter(|_| text_in(uri, NODE_PARAMETER).is_none()) {
         Some(leader) => query_node(node, leader, query).await.ok(),
         None => None,
     };

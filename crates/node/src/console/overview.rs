@@ -124,7 +124,7 @@ async fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
         .ask_all(node, |replicas| ready(queues_in(&replicas)))
         .await;
     let is_complete = parts.iter().all(Result::is_ok);
-    let mut all: Vec<Listed> = parts.into_iter().flatten().flatten().collect();
+    let mut all: Vec<OverviewEntry> = parts.into_iter().flatten().flatten().collect();
     all.sort_by(|one, other| one.key.cmp(&other.key));
     let more = all.len() > MAX_QUEUES || !is_complete;
     all.truncate(MAX_QUEUES);
@@ -143,19 +143,19 @@ async fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
 
 /// A queue whose dead-letter sources are not known yet.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Listed {
+pub(super) struct OverviewEntry {
     key: QueueKey,
     dead_letter_queue: Option<QueueKey>,
     overview: QueueOverview,
 }
 
 /// The first queues of some groups.
-pub(super) fn queues_in(replicas: &[Arc<LeaderService>]) -> Vec<Listed> {
+pub(super) fn queues_in(replicas: &[Arc<LeaderService>]) -> Vec<OverviewEntry> {
     replicas.iter().flat_map(|it| first_queues(it)).collect()
 }
 
 /// The first queues of one group: one more than is shown, if there are so many.
-fn first_queues(service: &LeaderService) -> Vec<Listed> {
+fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
     let stamp = service.group.time().now();
     let waiting = service.waiters.by_queue();
     let message_counters = &service.message_counters;
@@ -183,7 +183,7 @@ fn first_queues(service: &LeaderService) -> Vec<Listed> {
                 dead_letter_queue: target.as_ref().map(|target| target.name.clone()),
                 dead_letter_sources: Vec::new(),
             };
-            queues.push(Listed {
+            queues.push(OverviewEntry {
                 key: key.clone(),
                 dead_letter_queue: target,
                 overview,

@@ -12,7 +12,7 @@ use zonemq_world::World;
 use super::node_queries::{answer_of_leader, query_node};
 use super::queue_list::{page_of, part_in};
 use crate::cluster_query::group_queries::{GroupQuery, complete};
-use crate::cluster_query::inspection::{Inspection, OF_THIS_NODE};
+use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::QueueQuery;
 use crate::http::url_query::{number_in, text_in};
@@ -39,7 +39,7 @@ pub(super) async fn list<W: World>(
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
     let query = QueueQuery::of(&uri)?;
-    if !node.groups.are_several() {
+    if !node.groups.is_sharded() {
         let leader = node.cluster().status().leader;
         return answer_of_leader(&node, leader, &uri, &Inspection::Queues(query)).await;
     }
@@ -93,7 +93,7 @@ pub(super) async fn history<W: World>(
     let mut window = own.window(service.group.time().now(), intervals);
     window.from_millis = number_in(&uri, "from_millis", window.from_millis)?;
     window.interval_millis = number_in(&uri, "interval_millis", window.interval_millis)?.max(1);
-    if text_in(&uri, OF_THIS_NODE).is_some() {
+    if text_in(&uri, NODE_PARAMETER).is_some() {
         return Ok(Json(own.curves(&queue, window)).into_response());
     }
     let query = Inspection::QueueHistory(queue.clone(), window);

@@ -20,7 +20,7 @@ pub(super) async fn topics<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
-    if node.groups.are_several() {
+    if node.groups.is_sharded() {
         let parts = GroupQuery::Topics.ask_all(&node, |replicas| ready(topics_in(&replicas)));
         return Ok(Json(topics_of(&complete(parts.await)?)).into_response());
     }

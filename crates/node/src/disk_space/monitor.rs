@@ -58,7 +58,7 @@ impl DiskSpace {
 pub(super) struct LeaderDecision {
     pub(super) refuses_sends: bool,
     pub(super) full_disks: Vec<u64>,
-    /// Whether the leader has a majority, if this node follows and was told.
+    /// Whether the leader has a majority, if this node is a follower and knows it.
     pub(super) leader_hears_majority: Option<bool>,
     /// Whether this node leads, and has paused replication to followers with full disks: they get small snapshots
     /// only.

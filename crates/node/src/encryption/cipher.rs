@@ -18,7 +18,7 @@ const DATA_KEY_LIFETIME: Duration = Duration::from_mins(1);
 /// Limit of texts per data key. Each text gets a random nonce: a counter would repeat itself if a virtual machine is
 /// cloned or restored with its memory. A header of version 1 has room for 64 random bits: among 2¹⁶ texts, two have
 /// the same nonce with one in 2³³ data keys. With the 96 bits of version 2, with one in 2⁶⁵.
-const MAX_TEXTS: u32 = 1 << 16;
+const MAX_ENCRYPTIONS: u32 = 1 << 16;
 /// Names of the keys that AWS manages, the first if a queue names none.
 const AWS_MANAGED: [&str; 3] = ["", "alias/aws/sqs", "alias/aws/sns"];
 /// Cached keys for decryption. Deriving one again costs a few hashes.
@@ -180,7 +180,7 @@ impl Cipher {
         let encrypting = EncryptionKey {
             number,
             key: key.clone(),
-            texts_left: MAX_TEXTS - 1,
+            texts_left: MAX_ENCRYPTIONS - 1,
             until: now + DATA_KEY_LIFETIME,
         };
         data_keys.encrypting.insert(name.to_owned(), encrypting);
@@ -382,10 +382,14 @@ mod tests {
     async fn data_key_is_rotated_before_random_nonces_are_likely_to_collide() {
         let cipher = cipher(None);
         let mut keys = Vec::new();
-        for _ in 0..=MAX_TEXTS {
+        for _ in 0..=MAX_ENCRYPTIONS {
             keys.push(cipher.data_key("", &of_cluster()).0);
         }
-        assert!(keys[..MAX_TEXTS as usize].iter().all(|key| *key == keys[0]));
-        assert_ne!(keys[MAX_TEXTS as usize], keys[0]);
+        assert!(
+            keys[..MAX_ENCRYPTIONS as usize]
+                .iter()
+                .all(|key| *key == keys[0])
+        );
+        assert_ne!(keys[MAX_ENCRYPTIONS as usize], keys[0]);
     }
 }

@@ -8,7 +8,7 @@ pub(super) const MAX_FAULTS: usize = 100;
 /// All links of nine nodes, several times.
 const MAX_EFFECTS: usize = 1000;
 /// Enough for a list of all groups and links.
-const MAX_WORDS_BYTES: usize = 1000;
+const MAX_DESCRIPTION_BYTES: usize = 1000;
 /// Leaves room for the next number.
 const MAX_NUMBER: u64 = 1_000_000_000;
 /// Longer than any experiment.
@@ -88,7 +88,7 @@ impl Fault {
         if self.effects.is_empty() || self.effects.len() > MAX_EFFECTS {
             return Err(FaultError::Effects);
         }
-        if self.words.len() > MAX_WORDS_BYTES {
+        if self.words.len() > MAX_DESCRIPTION_BYTES {
             return Err(FaultError::OutOfRange("words", "at most 1000 bytes"));
         }
         if self.number > MAX_NUMBER {

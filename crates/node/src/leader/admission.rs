@@ -40,10 +40,10 @@ mod tests {
 
     #[tokio::test]
     async fn admission_control_releases_a_burst_of_tasks_in_small_batches() {
-        const CROWD: usize = 1000;
+        const BURST_SIZE: usize = 1000;
         let admission = Admission::default();
         let continued = Arc::new(AtomicUsize::new(0));
-        for _ in 0..CROWD {
+        for _ in 0..BURST_SIZE {
             let (admission, continued) = (admission.clone(), continued.clone());
             tokio::spawn(async move {
                 admission.admitted().await;
@@ -51,7 +51,7 @@ mod tests {
             });
         }
         let mut before = 0;
-        while before < CROWD {
+        while before < BURST_SIZE {
             yield_now().await;
             let now = continued.load(Relaxed);
             assert!(now - before <= MAX_CONCURRENT, "{before} and then {now}");

@@ -25,7 +25,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Items that were all taken are acknowledged this much later, together with those that follow. No client waits for that.
 const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(100);
 /// How long a channel waits for a node with a readable copy of a published message, before it goes on without it.
-const UNREADABLE_FOR: Duration = Duration::from_mins(1);
+const UNREADABLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// The pause between two searches for dead-letter queues that have refused a letter.
 const SEARCH_PAUSE: Duration = Duration::from_secs(5);
 
@@ -142,7 +142,7 @@ impl Channel<'_> {
         let mut contents = self.from.group.contents(&places).await.into_iter();
         let delivery = delivery.map_contents(|_| contents.next().flatten());
         if delivery.lacks_published_content() {
-            if last_progress.elapsed() < UNREADABLE_FOR {
+            if last_progress.elapsed() < UNREADABLE_TIMEOUT {
                 return Err(ProposeError::Unreadable.into());
             }
             tracing::error!(

@@ -19,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// With very many queues, the pause is this many times as long as a check.
 const PAUSE_FACTOR: u32 = 100;
 /// Queues to update at once; the next check finds the others.
-const AT_ONCE: usize = 1_000;
+const MAX_QUEUES_PER_CHECK: usize = 1_000;
 
 /// Runs until the group ends.
 pub(crate) async fn run(me: u64, group: Arc<Group>, session: Arc<Session>) {
@@ -44,7 +44,7 @@ fn expired(group: &Group) -> Vec<QueueKey> {
     group.read(|state| {
         state
             .queues_with_due_maintenance(now)
-            .take(AT_ONCE)
+            .take(MAX_QUEUES_PER_CHECK)
             .cloned()
             .collect()
     })

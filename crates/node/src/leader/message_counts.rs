@@ -19,7 +19,7 @@ use super::message_events::{EventKind, MessageEvents};
 /// Each needs about 300 bytes. Further queues are counted only in the total, until others are deleted.
 const MAX_QUEUES: usize = 100_000;
 /// Requests may wait while so many are compared or dropped.
-const COMPARED_AT_ONCE: usize = 250;
+const QUEUES_PER_LOCK: usize = 250;
 
 /// Counts of all queues. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -220,7 +220,7 @@ impl MessageCounters {
         loop {
             let counted = self.queues.read().unwrap_or_else(PoisonError::into_inner);
             let next = counted.range((after, Bound::Unbounded));
-            let next = next.take(COMPARED_AT_ONCE);
+            let next = next.take(QUEUES_PER_LOCK);
             let next: Vec<Arc<QueueKey>> = next.map(|(queue, _)| Arc::clone(queue)).collect();
             drop(counted);
             let is_gone = |queue: &&Arc<QueueKey>| !there.contains(&***queue);
@@ -231,7 +231,7 @@ impl MessageCounters {
                     counted.remove(queue);
                 }
             }
-            let Some(last) = next.into_iter().nth(COMPARED_AT_ONCE - 1) else {
+            let Some(last) = next.into_iter().nth(QUEUES_PER_LOCK - 1) else {
                 return;
             };
             after = Bound::Excluded(last);

@@ -11,11 +11,11 @@ use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_queue::time::{Millis, Seconds};
 
 /// Older events are dropped.
-const KEPT_MILLIS: u64 = 3_600_000;
+const RETENTION_MILLIS: u64 = 3_600_000;
 /// Each takes 64 bytes: 16 MB.
 const MAX_EVENTS: usize = 250_000;
 /// Events that are searched at once, while no request can record its own.
-const SEARCHED_AT_ONCE: usize = 10_000;
+const EVENTS_PER_LOCK: usize = 10_000;
 
 /// Events of all messages. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -93,7 +93,7 @@ impl MessageEvents {
             let buffer = self.locked();
             history.since = buffer.since;
             let first = next.max(buffer.dropped) - buffer.dropped;
-            let searched = buffer.events.iter().skip(first).take(SEARCHED_AT_ONCE);
+            let searched = buffer.events.iter().skip(first).take(EVENTS_PER_LOCK);
             let mut count = 0;
             for event in searched {
                 count += 1;
@@ -130,7 +130,7 @@ impl MessageEvent {
 
 impl Buffer {
     fn push(&mut self, event: MessageEvent, most: usize) {
-        let is_old = |first: &MessageEvent| event.at.millis_since(first.at) > KEPT_MILLIS;
+        let is_old = |first: &MessageEvent| event.at.millis_since(first.at) > RETENTION_MILLIS;
         while self.events.len() >= most || self.events.front().is_some_and(is_old) {
             self.since = self.events.pop_front().map(|event| event.at);
             self.dropped += 1;
@@ -203,7 +203,7 @@ mod tests {
             buffer.push(event(at), 2);
         }
         assert_eq!((buffer.events.len(), buffer.since), (2, Some(Millis(1))));
-        buffer.push(event(KEPT_MILLIS + 3), 9);
+        buffer.push(event(RETENTION_MILLIS + 3), 9);
         assert_eq!((buffer.events.len(), buffer.since), (2, Some(Millis(2))));
         let events = MessageEvents(Arc::new(Mutex::new(buffer)));
         assert_eq!(events.of(ID).events.len(), 2);

@@ -12,7 +12,7 @@ use super::queue_history::{QueueReading, STEP};
 use super::service::LeaderService;
 
 /// Queues that are read at once, which takes about a hundred microseconds: no entry is applied meanwhile.
-const READ_AT_ONCE: usize = 250;
+const QUEUES_PER_READ: usize = 250;
 
 /// The current state of one queue. `None` if it does not exist.
 pub(crate) fn read_queue(leader: &LeaderService, queue: &QueueKey) -> Option<QueueReading> {
@@ -42,10 +42,10 @@ fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
     loop {
         let after = all.last().map(|queue| &queue.key);
         let (now, next) = leader.group.read(|state| {
-            let next = state.queue_statistics(after, READ_AT_ONCE);
+            let next = state.queue_statistics(after, QUEUES_PER_READ);
             (state.queue_time(stamp), next)
         });
-        let is_last = next.len() < READ_AT_ONCE;
+        let is_last = next.len() < QUEUES_PER_READ;
         all.extend(next.into_iter().map(|(key, holds)| QueueReading {
             moved: counters.counts(&key),
             oldest_age_millis: holds.oldest_sent_at.map(|at| now.millis_since(at)),

@@ -228,7 +228,7 @@ async fn change<W: World>(
         ChangeRequest::Join(new_node) => return join(&node, new_node).await,
         ChangeRequest::Replace { node } => Change::Replace(node),
         ChangeRequest::Remove { node } => Change::Remove(node),
-        ChangeRequest::Drain { node: id } if node.groups.are_several() => Change::DrainGroups(id),
+        ChangeRequest::Drain { node: id } if node.groups.is_sharded() => Change::DrainGroups(id),
         ChangeRequest::Drain { node } => Change::Drain(node),
         ChangeRequest::Undrain { node } => Change::Undrain(node),
     };
@@ -386,7 +386,7 @@ async fn apply_change<W: World>(
     Ok(AcceptedChange {
         voters,
         new_voters,
-        moves_queue_groups: node.groups.are_several(),
+        moves_queue_groups: node.groups.is_sharded(),
     })
 }
 

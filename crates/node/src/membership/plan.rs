@@ -7,11 +7,11 @@ use zonemq_queue::cluster::members::NodeRole;
 use super::zone_risk::{ZoneRisk, zone_risk};
 
 /// Three voters tolerate the loss of one. With this many zones, five are worth it, which tolerate the loss of two.
-const ZONES_FOR_FIVE: usize = 5;
+const ZONES_FOR_FIVE_VOTERS: usize = 5;
 
 /// The best number of voters for a group in a cluster with this many zones.
 pub(crate) fn voters_for_zones(zones: usize) -> usize {
-    if zones >= ZONES_FOR_FIVE { 5 } else { 3 }
+    if zones >= ZONES_FOR_FIVE_VOTERS { 5 } else { 3 }
 }
 
 /// A member, as far as the plan depends on it.

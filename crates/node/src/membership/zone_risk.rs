@@ -1,4 +1,4 @@
-//! Checks the distribution of nodes over zones. Raft needs a majority of nodes, but users are promised a majority of
+//! Checks the distribution of nodes over zones. Raft needs a majority of nodes, but the guarantee is a majority of
 //! zones.
 
 use std::cmp::Reverse;

@@ -14,7 +14,7 @@ use zonemq_world::World;
 use super::named_queues::NamedQueues;
 
 /// The pause after rendering, relative to its duration: this uses a hundredth of one processor.
-const PAUSE_SHARE: u32 = 100;
+const PAUSE_FACTOR: u32 = 100;
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// Callers that may wait at the same time. Each gets one text a second.
 const MAX_WAITING: usize = 64;
@@ -104,7 +104,7 @@ impl ScrapeLimiter {
             named,
             text: text.clone(),
         });
-        last.next = Some(Instant::now() + MAX_PAUSE.min(begun.elapsed() * PAUSE_SHARE));
+        last.next = Some(Instant::now() + MAX_PAUSE.min(begun.elapsed() * PAUSE_FACTOR));
         Ok(text)
     }
 }

@@ -11,7 +11,7 @@ use zonemq_world::World;
 use crate::node_state::NodeState;
 
 /// Long enough for the operator to recover the other nodes as well.
-const DECISION_LASTS: Duration = Duration::from_mins(5);
+const DECISION_TTL: Duration = Duration::from_mins(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Recovers a replica once for each decision. Runs until it is dropped.
@@ -19,7 +19,7 @@ pub(super) async fn follow_decisions<W: World>(node: Arc<NodeState<W>>, group: A
     let mut decisions = node.recovery.subscribe();
     loop {
         let decision = *decisions.borrow_and_update();
-        while let Some((_, from)) = decision.filter(|(at, _)| at.elapsed() < DECISION_LASTS)
+        while let Some((_, from)) = decision.filter(|(at, _)| at.elapsed() < DECISION_TTL)
             && let Err(RecoveryError::NoReplica(_)) = group.recover_from(from).await
         {
             sleep(RETRY_PAUSE).await;

@@ -11,7 +11,7 @@ use tokio::time::interval;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::command::Event;
 use zonemq_queue::ids;
-use zonemq_raft::{Ended, Group, GroupError, GroupId, Host, Leadership, is_replica};
+use zonemq_raft::{Group, GroupError, GroupId, Host, Leadership, StopReason, is_replica};
 use zonemq_wal::RecoveredGroup;
 use zonemq_world::World;
 
@@ -33,7 +33,7 @@ pub(crate) struct Replicas {
     /// Where the leader of each group is published, beginning with group 1.
     pub(crate) leaders: Vec<watch::Sender<Leadership>>,
     /// Gets the reason if a replica has ended, so that the node must stop.
-    pub(crate) ended: watch::Sender<Option<Ended>>,
+    pub(crate) ended: watch::Sender<Option<StopReason>>,
 }
 
 impl Replicas {
@@ -85,7 +85,7 @@ impl<W: World> ReplicaSupervisor<W> {
         self.node.groups.route(ids::GroupId(self.id.0))
     }
 
-    async fn run(self, mut log: RecoveredGroup) -> Ended {
+    async fn run(self, mut log: RecoveredGroup) -> StopReason {
         loop {
             match self.hold(log).await {
                 Ok(removed) => log = removed,
@@ -95,7 +95,7 @@ impl<W: World> ReplicaSupervisor<W> {
     }
 
     /// Waits until the group belongs here, and runs its replica until it has moved on. Returns what is left of its log.
-    async fn hold(&self, log: RecoveredGroup) -> Result<RecoveredGroup, Ended> {
+    async fn hold(&self, log: RecoveredGroup) -> Result<RecoveredGroup, StopReason> {
         let (node, route) = (&self.node, self.route());
         let (events, applied) = mpsc::channel(WAITING_EVENTS);
         let group = tokio::select! {
@@ -126,14 +126,14 @@ impl<W: World> ReplicaSupervisor<W> {
             "a queue group has moved to other nodes: its data here is dropped"
         );
         let removed = group.remove_replica(committed).await;
-        removed.map_err(|error| Ended::Failed(error.to_string()))
+        removed.map_err(|error| StopReason::Failed(error.to_string()))
     }
 
     async fn start(
         &self,
         log: RecoveredGroup,
         events: mpsc::Sender<Vec<Event>>,
-    ) -> Result<Group, Ended> {
+    ) -> Result<Group, StopReason> {
         let node = &self.node;
         if !is_replica(&log) {
             self.until_wanted(log.purged.is_some()).await;
@@ -145,8 +145,8 @@ impl<W: World> ReplicaSupervisor<W> {
         };
         let group = Group::start(&node.world, &self.host, config, log, events).await;
         group.map_err(|error| match error {
-            GroupError::NewerRules(newer) => Ended::NewerRules(newer),
-            error => Ended::Failed(format!("queue group {}: {error}", self.id.0)),
+            GroupError::UnsupportedRules(newer) => StopReason::UnsupportedRules(newer),
+            error => StopReason::Failed(format!("queue group {}: {error}", self.id.0)),
         })
     }
 

@@ -14,7 +14,7 @@ use crate::disk_space::decision::FreeSpace;
 use crate::disk_space::monitor::{DiskMonitor, DiskSpace};
 use crate::leader::service::LeaderService;
 use crate::routing::groups::Groups;
-use crate::routing::route::{GroupReport, REPORT_LASTS, Route};
+use crate::routing::route::{GroupReport, REPORT_TTL, Route};
 
 /// Reports are forwarded to this group id, which no group has. The answer is the report of the other node.
 pub(crate) const REPORTS: GroupId = GroupId(u32::MAX);
@@ -114,7 +114,7 @@ impl Reports {
         }
         let mut heard = self.locked();
         heard.insert(report.node, (Instant::now(), report));
-        heard.retain(|_, (at, _)| at.elapsed() < REPORT_LASTS);
+        heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
         let is_any_full = heard.values().any(|(_, it)| it.disk.is_full);
         self.disk_monitor.note_any_full(is_any_full);
     }
@@ -127,7 +127,7 @@ impl Reports {
     /// The disks of the nodes that have just reported.
     pub(crate) fn disks(&self) -> BTreeMap<u64, DiskSpace> {
         let heard = self.locked();
-        let current = heard.values().filter(|(at, _)| at.elapsed() < REPORT_LASTS);
+        let current = heard.values().filter(|(at, _)| at.elapsed() < REPORT_TTL);
         current.map(|(_, it)| (it.node, it.disk)).collect()
     }
 
@@ -142,7 +142,7 @@ impl Reports {
     fn is_ready(&self, node: u64, also: impl Fn(&NodeReport) -> bool) -> bool {
         self.locked().get(&node).is_some_and(|(at, report)| {
             let has_space = FreeSpace::from(report.disk) == FreeSpace::Ample;
-            at.elapsed() < REPORT_LASTS && report.is_ready && has_space && also(report)
+            at.elapsed() < REPORT_TTL && report.is_ready && has_space && also(report)
         })
     }
 

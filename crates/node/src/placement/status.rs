@@ -66,7 +66,7 @@ pub(crate) fn health_problem<W: World>(node: &NodeState<W>) -> Option<&'static s
     let groups = node.groups.queue_groups();
     if node.router.awaits_queue_groups() {
         Some("the queue groups of this new cluster are being bootstrapped")
-    } else if node.groups.are_several() && (groups.is_empty() || !knows_others()) {
+    } else if node.groups.is_sharded() && (groups.is_empty() || !knows_others()) {
         Some("this node does not know the state of the queue groups yet")
     } else if groups.iter().any(is_behind) {
         Some("this node is catching up in a queue group")

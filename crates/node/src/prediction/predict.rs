@@ -16,7 +16,7 @@ const MAX_ROUND_TRIP_MILLIS: u64 = timing::millis(timing::MAX_ROUND_TRIP);
 /// Slower votes miss the first round of an election.
 const QUICK_VOTE_MILLIS: u64 = 100;
 /// Lost packets are retransmitted. With this loss rate, some packet is lost twice every few seconds, and is late.
-const OFTEN: f64 = 0.1;
+const HIGH_LOSS_RATE: f64 = 0.1;
 
 /// Each prediction begins with this term, so it includes an explanation for readers who are new to Raft.
 const VOTERS: &str = "voters (nodes whose votes count)";
@@ -290,7 +290,7 @@ fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
     let links = after.links();
     let hears = |id: &u64| {
         let rule = links.link(leader, *id);
-        let retransmission = if rule.loss < OFTEN {
+        let retransmission = if rule.loss < HIGH_LOSS_RATE {
             0
         } else {
             ELECTION_TIMEOUT_MILLIS

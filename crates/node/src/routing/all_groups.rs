@@ -32,7 +32,7 @@ impl Router {
     /// keys, and how far its clock was advanced. Those that cannot be reached catch up before their next request, as
     /// far as their node knows.
     pub(crate) async fn spread_cluster_changes(&self) -> Result<(), Unavailable> {
-        if !self.groups.are_several() {
+        if !self.groups.is_sharded() {
             return Ok(());
         }
         let index = self

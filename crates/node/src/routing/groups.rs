@@ -94,7 +94,7 @@ impl Groups {
     }
 
     /// Whether queues are spread over queue groups.
-    pub(crate) fn are_several(&self) -> bool {
+    pub(crate) fn is_sharded(&self) -> bool {
         self.directory().is_in_force()
     }
 

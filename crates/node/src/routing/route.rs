@@ -13,7 +13,7 @@ use crate::leader::request_ids::Session;
 use crate::leader::service::LeaderService;
 
 /// Nodes report once a second. An older report says nothing about the present.
-pub(crate) const REPORT_LASTS: Duration = Duration::from_secs(3);
+pub(crate) const REPORT_TTL: Duration = Duration::from_secs(3);
 
 /// What the leader of a queue group tells all nodes while it has a majority. It is part of the format on the link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +81,7 @@ impl Route {
     pub(crate) fn current_report(&self) -> Option<Arc<GroupReport>> {
         let latest = self.report.borrow();
         let (at, report) = latest.as_ref()?;
-        (at.elapsed() < REPORT_LASTS).then(|| report.clone())
+        (at.elapsed() < REPORT_TTL).then(|| report.clone())
     }
 
     /// Keeps a report unless a later leader has just sent one. Terms can go back only by a recovery.

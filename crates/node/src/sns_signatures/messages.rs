@@ -20,8 +20,8 @@ use crate::node_state::NodeState;
 
 /// Name of the key among the shared secrets.
 const KEY_NAME: &str = "the key that signs messages of topics";
-/// How long a node goes by the signature version that a leader has told it.
-const VERSION_LASTS: Duration = Duration::from_secs(1);
+/// How long a node caches the signature version that a leader reported.
+const VERSION_TTL: Duration = Duration::from_secs(1);
 
 impl<W: World> NodeState<W> {
     pub(crate) async fn sign_received(&self, messages: &[Notified]) -> Signatures {
@@ -67,7 +67,7 @@ impl<W: World> NodeState<W> {
             });
         }
         let mut known = self.signer.versions.lock().await;
-        known.retain(|_, (at, _)| at.elapsed() < VERSION_LASTS);
+        known.retain(|_, (at, _)| at.elapsed() < VERSION_TTL);
         if let Some((_, version)) = known.get(topic) {
             return *version;
         }

@@ -41,7 +41,7 @@ pub enum CertificateError {
     Key(pem::Error),
     /// Key and certificate do not match.
     #[error("the key does not match the certificate")]
-    OtherKey,
+    WrongKey,
     /// The kind of key or certificate is not supported.
     #[error("certificate and key cannot be used: {0}")]
     Unusable(rustls::Error),
@@ -60,7 +60,7 @@ impl Certificate {
         certified
             .map(|certified| Certificate(Arc::new(certified)))
             .map_err(|error| match error {
-                rustls::Error::InconsistentKeys(_) => CertificateError::OtherKey,
+                rustls::Error::InconsistentKeys(_) => CertificateError::WrongKey,
                 error => CertificateError::Unusable(error),
             })
     }

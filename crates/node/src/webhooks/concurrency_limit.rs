@@ -7,7 +7,7 @@ use std::time::Duration;
 const MIN_LIMIT: usize = 10;
 const MAX_LIMIT: usize = 100;
 /// Slower responses do not raise the limit: the server may handle requests one by one.
-const QUICK: Duration = Duration::from_secs(5);
+const FAST_RESPONSE: Duration = Duration::from_secs(5);
 
 /// What the outcome of a request says about the server's load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl ConcurrencyLimit {
     pub(super) fn learn(&mut self, load: Load, begun: Round) {
         match load {
             // Below the limit, fast responses say nothing about more requests.
-            Load::Answered(after) if after < QUICK && self.free() == 0 => self.grow(),
+            Load::Answered(after) if after < FAST_RESPONSE && self.free() == 0 => self.grow(),
             Load::Overloaded if begun == self.round => {
                 self.limit = (self.limit / 2).max(MIN_LIMIT);
                 self.slow_growth_from = self.limit;
@@ -91,7 +91,7 @@ impl ConcurrencyLimit {
 mod tests {
     use super::*;
 
-    const SOON: Load = Load::Answered(Duration::from_millis(500));
+    const FAST_LOAD: Load = Load::Answered(Duration::from_millis(500));
 
     /// Ends all open requests and begins as many as allowed; returns how many.
     fn next_round(limiter: &mut ConcurrencyLimit, begun: &mut Round, load: Load) -> usize {
@@ -114,11 +114,11 @@ mod tests {
         let mut limiter = ConcurrencyLimit::default();
         let first = limiter.free();
         let mut begun = limiter.begin(first);
-        let rounds = [(); 5].map(|()| next_round(&mut limiter, &mut begun, SOON));
+        let rounds = [(); 5].map(|()| next_round(&mut limiter, &mut begun, FAST_LOAD));
         assert_eq!((first, rounds), (10, [20, 40, 80, 100, 100]));
         // Once for all requests in progress.
         assert_eq!(next_round(&mut limiter, &mut begun, Load::Overloaded), 50);
-        assert_eq!(next_round(&mut limiter, &mut begun, SOON), 51);
+        assert_eq!(next_round(&mut limiter, &mut begun, FAST_LOAD), 51);
         for _ in 0..5 {
             next_round(&mut limiter, &mut begun, Load::Overloaded);
         }
@@ -129,13 +129,13 @@ mod tests {
     fn webhook_concurrency_does_not_grow_for_slow_or_idle_endpoints() {
         let mut limiter = ConcurrencyLimit::default();
         let mut begun = limiter.begin(10);
-        let slow = Load::Answered(QUICK);
+        let slow = Load::Answered(FAST_RESPONSE);
         assert_eq!(next_round(&mut limiter, &mut begun, slow), 10);
         for _ in 0..5 {
             limiter.end();
         }
         for _ in 0..20 {
-            limiter.learn(SOON, begun);
+            limiter.learn(FAST_LOAD, begun);
         }
         assert_eq!(limiter.free(), 5);
     }

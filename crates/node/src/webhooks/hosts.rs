@@ -22,7 +22,7 @@ use crate::http::client::Connection;
 const MAX_REQUESTS: usize = 1_000;
 const MIN_REQUESTS: usize = 10;
 /// The share of open files for these requests, besides the shares of clients and peers.
-const OPEN_FILES_PART: usize = 16;
+const OPEN_FILES_DIVISOR: usize = 16;
 /// How long idle connections are kept. Servers keep theirs for 5 s and more.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The same while other requests are in progress: a server that accepts one connection at a time would wait for this
@@ -51,7 +51,7 @@ struct Open {
 
 impl Hosts {
     pub(super) fn new(open_files: usize, tls: Arc<Tls>) -> Hosts {
-        let most = (open_files / OPEN_FILES_PART).clamp(MIN_REQUESTS, MAX_REQUESTS);
+        let most = (open_files / OPEN_FILES_DIVISOR).clamp(MIN_REQUESTS, MAX_REQUESTS);
         Hosts {
             by_origin: Mutex::default(),
             open: Arc::new(Open {

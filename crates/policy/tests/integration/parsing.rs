@@ -73,7 +73,7 @@ fn unsupported_elements_are_rejected_with_their_position() {
 }
 
 /// Policies that AWS accepts, in the form in which common tools write them.
-const OF_TOOLS: [(&str, &str); 9] = [
+const TOOL_POLICIES: [(&str, &str); 9] = [
     (
         "SQS's console, and AddPermission",
         r#"{"Version": "2012-10-17", "Id": "__default_policy_ID", "Statement": [{"Sid": "__owner_statement",
@@ -134,7 +134,7 @@ const OF_TOOLS: [(&str, &str); 9] = [
 
 #[test]
 fn policies_written_by_common_tools_are_accepted() {
-    for (tool, policy) in OF_TOOLS {
+    for (tool, policy) in TOOL_POLICIES {
         let read = Policy::parse(policy);
         assert!(read.is_ok(), "{tool}: {read:?}");
     }

@@ -45,7 +45,7 @@ impl State {
         self.channels.directory = Directory::with_pinned_names(queue_groups, queues, topics);
     }
 
-    /// The directory, as far as this group has been told.
+    /// The directory, as far as this group knows it.
     pub fn directory(&self) -> &Directory {
         &self.channels.directory
     }

@@ -12,7 +12,7 @@ use crate::message::ContentLocation;
 
 /// The limit for nodes. Each has a copy of the cluster's own group, whose leader serves them all.
 pub const MAX_MEMBERS: usize = 32;
-/// How many removed nodes are reported. Older ones are rejected without being told that they were removed.
+/// How many removed nodes are reported. Older ones are rejected without learning that they were removed.
 const MAX_REMOVED: usize = 1000;
 
 /// The zone and addresses of a node.

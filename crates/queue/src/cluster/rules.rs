@@ -110,7 +110,7 @@ impl RulesVersion {
     }
 
     /// Whether CancelMessageMoveTask distinguishes a deleted source queue from an unknown task.
-    pub fn supports_missing_sources(self) -> bool {
+    pub fn reports_deleted_move_source(self) -> bool {
         self.0 >= 8
     }
 

@@ -36,7 +36,7 @@ impl Lookup {
 }
 
 /// How long a receipt handle is valid.
-const HANDLE_LASTS: Seconds = LONGEST_VISIBILITY;
+const HANDLE_TTL: Seconds = LONGEST_VISIBILITY;
 
 impl Messages {
     /// Deletes a message. In a standard queue, the handle of any delivery is valid; in a FIFO queue, only that of the
@@ -51,7 +51,7 @@ impl Messages {
         match self.find(queue, handle) {
             Ok(message) => {
                 let is_current = message.is_delivery_in_flight(handle);
-                let is_old = message.last_received_at + HANDLE_LASTS < now;
+                let is_old = message.last_received_at + HANDLE_TTL < now;
                 let has_expired = match self.order {
                     Order::Fifo { .. } => !is_current,
                     Order::Standard(_) => is_old && rules.match_sqs_exactly(),

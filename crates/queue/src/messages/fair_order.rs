@@ -16,7 +16,7 @@ use crate::ids::MessageKey;
 use crate::time::{Millis, Seconds};
 
 /// After as many deliveries, a message goes to the back of the queue.
-const RECEIVES_BEFORE_THE_BACK: u32 = 3;
+const RECEIVES_BEFORE_REQUEUE: u32 = 3;
 /// A group with fewer messages in flight is never noisy.
 const NOISY_IN_FLIGHT: u64 = 30;
 /// Nor is a group with at most a tenth of all messages in flight.
@@ -184,7 +184,7 @@ impl FairOrder {
 
     /// The position of a message that becomes visible. `back` is the last position.
     pub(crate) fn position(key: MessageKey, receive_count: u32, back: u64) -> Position {
-        if receive_count >= RECEIVES_BEFORE_THE_BACK {
+        if receive_count >= RECEIVES_BEFORE_REQUEUE {
             Position(back)
         } else {
             Position::of(key)

@@ -11,7 +11,7 @@ use crate::messages::receive_attempts::ReceivedBefore;
 use crate::time::{Millis, Seconds};
 
 /// The limit of dead letters that one receive moves. The next receive continues.
-const DEAD_LETTERS_IN_A_RECEIVE: usize = 1_000;
+const DEAD_LETTERS_PER_RECEIVE: usize = 1_000;
 
 /// The result of a receive.
 #[derive(Debug, Default)]
@@ -38,7 +38,7 @@ impl Messages {
             received: Vec::with_capacity(if self.can_receive() { max.into() } else { 0 }),
             ..Receipts::default()
         };
-        let most_dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_IN_A_RECEIVE);
+        let most_dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
         let until = if is_injected(Bug::ReceiveHidesNothing) {
             now
         } else {
@@ -85,7 +85,7 @@ impl Messages {
             Order::Standard(order) => order.first().map(|(_, key)| key).into_iter().collect(),
             Order::Fifo { order, .. } => {
                 let mut left = wanted;
-                let dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_IN_A_RECEIVE);
+                let dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
                 let turn = order.first().take(wanted + dead_letters);
                 let is_wanted = |key: &MessageKey| {
                     let is_wanted = left > 0;

@@ -22,7 +22,7 @@ use crate::state::{Context, State};
 use crate::time::Millis;
 
 /// The limit of one command, so that it does not delay others for long.
-const MESSAGES_IN_A_COMMAND: u64 = 500;
+const MESSAGES_PER_COMMAND: u64 = 500;
 
 impl State {
     pub(crate) fn start_move_task(
@@ -81,7 +81,7 @@ impl State {
         id: MoveTaskId,
     ) -> Reply<ContentLocation> {
         let rules = self.cluster.rules;
-        if rules.supports_missing_sources() && self.catalog.find(source).is_err() {
+        if rules.reports_deleted_move_source() && self.catalog.find(source).is_err() {
             return Err(CommandError::MoveSourceDoesNotExist);
         }
         let has_ended = rules.match_sqs_exactly() && self.move_tasks.has_ended(source, id);
@@ -91,7 +91,7 @@ impl State {
             CommandError::MoveTaskDoesNotExist
         };
         let task = self.move_tasks.find_running(source, id).ok_or(refusal)?;
-        let moved = task.moved + self.channels.under_way(id);
+        let moved = task.moved + self.channels.in_transit(id);
         self.move_tasks.end(source, id, MoveTaskStatus::Cancelled);
         Ok(Outcome::MoveTaskCancelled { moved })
     }
@@ -113,13 +113,13 @@ impl State {
         }
         let (mut count, mut arrived, mut end) = (0, 0, None);
         // No more messages than there were at the start, since some may return as dead letters in the meantime.
-        for ordinal in 0..allowance(&task, self.channels.under_way(id), now) {
+        for ordinal in 0..allowance(&task, self.channels.in_transit(id), now) {
             match self.move_first(source, &task, ordinal, context) {
                 Ok(Step::Arrived) => arrived += 1,
-                Ok(Step::Left) => {}
+                Ok(Step::InTransit) => {}
                 Ok(Step::ChannelFull) => break,
                 Ok(Step::NothingLeft) => {
-                    let have_arrived = self.channels.under_way(id) == 0;
+                    let have_arrived = self.channels.in_transit(id) == 0;
                     end = have_arrived.then_some(MoveTaskStatus::Completed);
                     break;
                 }
@@ -162,7 +162,7 @@ impl State {
                 .and_then(|message| message.dead_letter_source().cloned());
             let Some(source) = source else { continue };
             let step = self.move_one((queue, *key), source, None, ordinal, context);
-            count += u64::from(matches!(step, Ok(Step::Arrived | Step::Left)));
+            count += u64::from(matches!(step, Ok(Step::Arrived | Step::InTransit)));
         }
         Ok(Outcome::MessagesMoved { count })
     }
@@ -229,7 +229,7 @@ impl State {
             message,
         };
         self.send_item(group, Kind::Moved(transfer, task), context);
-        Ok(Step::Left)
+        Ok(Step::InTransit)
     }
 
     /// Adds a message that was taken from another queue, as a new message with a new id. Fails if the queue does not
@@ -260,15 +260,15 @@ impl State {
 enum Step {
     Arrived,
     /// It is in a channel.
-    Left,
+    InTransit,
     ChannelFull,
     NothingLeft,
 }
 
 /// The number of messages that the task may move now.
-fn allowance(task: &MoveTask, under_way: u64, now: Millis) -> u64 {
-    let gone = task.moved + under_way;
-    let left = (task.to_move - gone).min(MESSAGES_IN_A_COMMAND);
+fn allowance(task: &MoveTask, in_transit: u64, now: Millis) -> u64 {
+    let gone = task.moved + in_transit;
+    let left = (task.to_move - gone).min(MESSAGES_PER_COMMAND);
     let Some(rate) = task.max_per_second else {
         return left;
     };

@@ -21,7 +21,7 @@ use crate::time::{Millis, Seconds};
 /// The waiting time of AWS after DeleteQueue and between purges.
 const COOLDOWN: Seconds = Seconds(60);
 /// Deleted queues that one command removes from the list.
-const FORGOTTEN_AT_ONCE: usize = 100;
+const EVICTIONS_PER_COMMAND: usize = 100;
 /// As recommended by AWS.
 const TAG_LIMIT: usize = 50;
 
@@ -189,7 +189,7 @@ impl Catalog {
     /// Removes a limited number, which exceeds the number that is added: a hundred thousand at once would block the
     /// node.
     fn forget_deleted(&mut self, now: Millis) {
-        for _ in 0..FORGOTTEN_AT_ONCE {
+        for _ in 0..EVICTIONS_PER_COMMAND {
             let Some((at, key)) = self.deleted_by_age.first() else {
                 return;
             };

@@ -13,7 +13,7 @@ use crate::topics::endpoint::{Confirmation, HttpEndpoint, Token};
 
 /// An ended subscription.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Ended {
+pub(crate) struct EndedSubscription {
     pub(super) subscriber: Subscriber,
     at: Millis,
 }
@@ -37,7 +37,7 @@ impl Topics {
         }
         let is_kept = subscriber.http_endpoint.is_some() && subscriber.is_confirmed();
         if is_kept && self.ended.len() < MAX_HTTP_ENDPOINTS {
-            let ended = Ended {
+            let ended = EndedSubscription {
                 subscriber,
                 at: now,
             };
@@ -46,7 +46,7 @@ impl Topics {
     }
 
     /// Drops all ended subscriptions that do not `stay`.
-    pub(super) fn forget_ended(&mut self, stay: impl Fn(&Ended) -> bool) {
+    pub(super) fn forget_ended(&mut self, stay: impl Fn(&EndedSubscription) -> bool) {
         let gone = self.ended.iter().filter(|(_, ended)| !stay(ended));
         let gone: Vec<_> = gone.map(|(key, _)| key.clone()).collect();
         for key in gone {

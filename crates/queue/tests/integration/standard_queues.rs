@@ -249,7 +249,7 @@ impl Fixture {
             })
             .collect();
         assert_eq!(predicted, expected);
-        // Readiness does not look at retention: it may promise what has expired, never the reverse.
+        // Readiness does not look at retention: it may report what has expired, never the reverse.
         if !predicted.is_empty() {
             assert_eq!(ready, Readiness::Now);
         }

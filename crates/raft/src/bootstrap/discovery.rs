@@ -34,7 +34,7 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(
 const LOG_AFTER: Duration = Duration::from_secs(5);
 
 /// A leader contacts its followers far more often than this, even if a few round trips are needed.
-const CALLED_WITHIN: Duration = Duration::from_secs(2);
+const LEADER_CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The data status of each other node, if it answered.
 type Answers = BTreeMap<NodeId, Option<DataStatus>>;
@@ -111,7 +111,7 @@ impl Discovery {
         let is_cluster = self.group == GroupId::CLUSTER;
         if is_cluster && bootstrap && self.others().next().is_none() && self.can_be_called() {
             // This node may have lost its disk after other nodes had joined: give them time to call.
-            sleep(CALLED_WITHIN).await;
+            sleep(LEADER_CONTACT_TIMEOUT).await;
         }
         // Continue an interrupted bootstrap under the same id.
         let cluster_id = self

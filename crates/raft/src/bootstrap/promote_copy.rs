@@ -11,7 +11,7 @@ use crate::types::{NodeId, Vote};
 
 /// The lost voter may have led in later terms than the learner knows. Skipping this many terms keeps its entries apart
 /// from new ones.
-const TERMS_PASSED_OVER: u64 = 1_000;
+const SKIPPED_TERMS: u64 = 1_000;
 
 /// Why a learner's data cannot be used for a voter.
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +50,7 @@ pub async fn promote_copy<W: World>(
         return Err(PromoteError::QueueGroups);
     }
     let (term, _) = stored.vote.ok_or(PromoteError::Empty)?;
-    let vote = Vote::new(term + TERMS_PASSED_OVER, voter);
+    let vote = Vote::new(term + SKIPPED_TERMS, voter);
     let payload = codec::encode(&vote).into();
     let (wal, _) = Wal::open(world, log).await?;
     let group = GroupId::CLUSTER;

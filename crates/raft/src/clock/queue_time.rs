@@ -147,7 +147,7 @@ impl QueueTime {
             return;
         };
         let distance = Duration::from_millis(ahead.unsigned_abs());
-        let is_far = distance > wall_clock::FAR;
+        let is_far = distance > wall_clock::MAX_CLOCK_OFFSET;
         let was_far = std::mem::replace(&mut self.locked().wall_is_far, is_far);
         if is_far != was_far {
             wall_clock::log_offset(ahead > 0, distance.as_secs(), is_far);

@@ -16,7 +16,7 @@ use zonemq_wal::GroupId;
 use super::leader_contact::LeaderContact;
 use super::node_heartbeats::{Delegation, NodeHeartbeats};
 use super::timing::{
-    BEATS_OF_A_DELEGATION, IDLE_AFTER, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE,
+    IDLE_AFTER, OWN_HEARTBEAT_ONE_IN, PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE,
 };
 use crate::elections::leadership::Leadership;
 use crate::membership::members::{GroupMembers, Membership};
@@ -103,7 +103,7 @@ impl Heartbeats {
             vote: metrics.vote,
             followers,
             is_idle,
-            between: [Instant::now(), self.of_node.next(BEATS_OF_A_DELEGATION)],
+            between: [Instant::now(), self.of_node.next(OWN_HEARTBEAT_ONE_IN)],
         })
     }
 

@@ -6,14 +6,14 @@ use std::time::Duration;
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(80);
 
 /// A group that leaves heartbeats to its node still sends one in this many.
-pub(crate) const BEATS_OF_A_DELEGATION: u64 = 9;
+pub(crate) const OWN_HEARTBEAT_ONE_IN: u64 = 9;
 
 /// A group without new entries for this long is idle: its node sends no heartbeats in between.
 pub(crate) const IDLE_AFTER: Duration = Duration::from_secs(5);
 
 /// The time of the heartbeats that an idle group leaves out. Its followers wait this much longer.
 pub(crate) const IDLE_PAUSE: Duration =
-    Duration::from_millis((BEATS_OF_A_DELEGATION - 1) * millis(HEARTBEAT_INTERVAL));
+    Duration::from_millis((OWN_HEARTBEAT_ONE_IN - 1) * millis(HEARTBEAT_INTERVAL));
 
 /// How long a node votes for no other node after it has heard its leader.
 pub const LEADER_LEASE: Duration = Duration::from_millis(200);
@@ -60,16 +60,16 @@ const MAX_PAUSE: Duration = Duration::from_millis(1_200);
 
 /// On a busy machine, every step between the leader's timer and the follower's state may be late. So a follower whose
 /// own timers fire late waits longer: by this many times the delay, up to the limit below.
-const HOPS_OF_A_HEARTBEAT: u32 = 8;
+const SCHEDULING_DELAY_FACTOR: u32 = 8;
 pub(crate) const MAX_EXTRA_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Longer delays change nothing, so they are capped here and decay sooner.
 pub(crate) const MAX_SCHEDULING_DELAY: Duration =
-    Duration::from_millis(millis(MAX_EXTRA_TIMEOUT) / HOPS_OF_A_HEARTBEAT as u64);
+    Duration::from_millis(millis(MAX_EXTRA_TIMEOUT) / SCHEDULING_DELAY_FACTOR as u64);
 
 /// How much longer than [`ELECTION_TIMEOUT`] a node waits if its timers fire this late.
 pub(crate) fn extra_timeout(scheduling_delay: Duration) -> Duration {
-    (scheduling_delay * HOPS_OF_A_HEARTBEAT).min(MAX_EXTRA_TIMEOUT)
+    (scheduling_delay * SCHEDULING_DELAY_FACTOR).min(MAX_EXTRA_TIMEOUT)
 }
 
 /// How long a candidate waits for votes in a round; the first one is 0. A vote is durable before it is sent, so on slow
@@ -103,7 +103,7 @@ const _: () = {
     // A heartbeat that was answered before a delegation keeps the lease until the next one is answered.
     assert!(
         millis(QUORUM_LEASE)
-            >= BEATS_OF_A_DELEGATION * millis(HEARTBEAT_INTERVAL) + millis(MAX_ROUND_TRIP)
+            >= OWN_HEARTBEAT_ONE_IN * millis(HEARTBEAT_INTERVAL) + millis(MAX_ROUND_TRIP)
     );
     // A vote can arrive from the most distant node.
     assert!((millis(FIRST_ROUND) << MAX_DOUBLINGS) > 2 * millis(MAX_ROUND_TRIP));

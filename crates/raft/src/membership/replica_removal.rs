@@ -1,7 +1,7 @@
 //! A node gives up its replica of a queue group that has moved to other nodes, and frees its space.
 //!
 //! If the group ever returns, the node is treated as if its disk had been emptied: it takes part in nothing until a
-//! leader has told it what it may have acknowledged (`bootstrap/discovery.rs`). It keeps only its vote.
+//! leader has sent it what it may have acknowledged (`bootstrap/discovery.rs`). It keeps only its vote.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -25,16 +25,16 @@ use crate::transport::peers::Peers;
 /// A peer that does not answer in this time counts as not asked.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Ask all peers again while it is not clear which replica is wrong.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
-const ASK_AGAIN: usize = 60;
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_RETRIES: usize = 60;
 /// A replica that is more comparisons behind than this finds no hashes to compare with.
-const REMEMBERED: usize = 256;
+const MAX_HASHES: usize = 256;
 /// Hashing this many messages takes about a tenth of a second, so larger states are compared less often.
-const MESSAGES_AT_EACH: u64 = 500_000;
+const MESSAGES_PER_INTERVAL: u64 = 500_000;
 
 /// Whether the state after this entry is compared. All replicas agree on this.
 fn is_due(index: u64, every: u64, messages: u64) -> bool {
-    index.is_multiple_of(every * (1 + messages / MESSAGES_AT_EACH))
+    index.is_multiple_of(every * (1 + messages / MESSAGES_PER_INTERVAL))
 }
 
 /// Asks a peer for the hash of its state after an entry.
@@ -68,7 +68,7 @@ impl Hashes {
     fn insert(&self, index: u64, hash: u64) {
         let mut hashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         hashes.insert(index, hash);
-        if hashes.len() > REMEMBERED {
+        if hashes.len() > MAX_HASHES {
             hashes.pop_first();
         }
     }
@@ -195,7 +195,7 @@ impl Work {
     }
 
     async fn compare(&self, index: u64, mine: u64) {
-        for _ in 0..ASK_AGAIN {
+        for _ in 0..MAX_RETRIES {
             let replicas = self.membership.now().all().len();
             let others = self.ask(index).await;
             match judge(mine, &others, replicas) {
@@ -213,7 +213,7 @@ impl Work {
                         index,
                         "the states of two nodes differ: the others are asked which one is right"
                     );
-                    sleep(ASK_AGAIN_AFTER).await;
+                    sleep(RETRY_INTERVAL).await;
                 }
             }
         }

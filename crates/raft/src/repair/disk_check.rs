@@ -3,7 +3,7 @@
 
 use crate::elections::vote_guard::Completeness;
 use crate::group::Group;
-use crate::repair::rollback_detection::ReportedDiskTimes;
+use crate::repair::rollback_detection::ReportedDiskTimestamps;
 use crate::storage::entry;
 use crate::types::NodeId;
 
@@ -47,7 +47,7 @@ impl Group {
     }
 
     /// The disk times that were reported to peers so far.
-    pub fn reported_disk_times(&self) -> ReportedDiskTimes {
+    pub fn reported_disk_times(&self) -> ReportedDiskTimestamps {
         self.peers().me.disk_times.reported_so_far()
     }
 

@@ -85,11 +85,11 @@ impl Notes {
 /// The disk times that were reported to peers at some moment. The simulator uses this to decide how far it rolls a disk
 /// back.
 #[derive(Clone, Debug)]
-pub struct ReportedDiskTimes(Notes);
+pub struct ReportedDiskTimestamps(Notes);
 
-impl ReportedDiskTimes {
+impl ReportedDiskTimestamps {
     /// Whether this peer would notice if the disk went back to this moment from a later one.
-    pub fn differs_for(&self, peer: NodeId, later: &ReportedDiskTimes) -> bool {
+    pub fn differs_for(&self, peer: NodeId, later: &ReportedDiskTimestamps) -> bool {
         later.0.sent(peer).confirmed > self.0.sent(peer).latest
     }
 }
@@ -289,8 +289,8 @@ impl DiskTimes {
     }
 
     /// The disk times that were reported so far.
-    pub(crate) fn reported_so_far(&self) -> ReportedDiskTimes {
-        ReportedDiskTimes(self.notes().clone())
+    pub(crate) fn reported_so_far(&self) -> ReportedDiskTimestamps {
+        ReportedDiskTimestamps(self.notes().clone())
     }
 
     async fn write(

@@ -68,7 +68,7 @@ pub(super) const COMMIT_PAUSE: Duration =
 
 /// For this long after an answer of a majority, no other node can lead. Shorter than the lease, because openraft may
 /// count an append that still waits here as answered.
-pub(crate) const LEADERSHIP_PROOF_LASTS: Duration = LEADER_LEASE.saturating_sub(COMMIT_PAUSE);
+pub(crate) const LEADERSHIP_PROOF_TTL: Duration = LEADER_LEASE.saturating_sub(COMMIT_PAUSE);
 
 /// Returns the next append that is worth sending. An append without entries only reports what is committed, and so does
 /// the next one with entries. So it waits a moment for that one and is dropped if it arrives. Replies are cumulative,

@@ -20,7 +20,9 @@ use zonemq_recording::{EventKind, Recorder};
 use crate::clock::queue_time::QueueTime;
 use crate::repair::consistency_check::ConsistencyCheck;
 use crate::replication::applied::{Applied, AppliedBytes};
-use crate::snapshots::file::{AppliedState, NewerRules, Snapshot, SnapshotError, SnapshotFile};
+use crate::snapshots::file::{
+    AppliedState, Snapshot, SnapshotError, SnapshotFile, UnsupportedRules,
+};
 use crate::snapshots::store::SnapshotStore;
 use crate::storage::background_drop::BackgroundDrop;
 use crate::storage::compaction::Compactor;
@@ -45,16 +47,16 @@ pub(crate) struct Replica {
     /// The newest rules that this build knows.
     pub(crate) knows: RulesVersion,
     /// Set when an entry needs newer rules, which ends the replica.
-    pub(crate) stopped_by: Arc<OnceLock<NewerRules>>,
+    pub(crate) stopped_by: Arc<OnceLock<UnsupportedRules>>,
 }
 
 impl Replica {
     fn check(&self, needed: RulesVersion) -> io::Result<()> {
-        NewerRules::check(needed, self.knows).map_err(|newer| self.stop(newer))
+        UnsupportedRules::check(needed, self.knows).map_err(|newer| self.stop(newer))
     }
 
     /// Returns the error that makes openraft stop.
-    fn stop(&self, newer: NewerRules) -> io::Error {
+    fn stop(&self, newer: UnsupportedRules) -> io::Error {
         io::Error::other(*self.stopped_by.get_or_init(|| newer))
     }
 }
@@ -193,7 +195,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     ) -> Result<(), io::Error> {
         let installed = self.snapshot_store.install(&snapshot).await;
         let installed = installed.map_err(|error| match error {
-            SnapshotError::NewerRules(newer) => self.replica.stop(newer),
+            SnapshotError::UnsupportedRules(newer) => self.replica.stop(newer),
             error => io::Error::other(error),
         })?;
         self.replica.check(installed.state.cluster().rules)?;

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
 use crate::codec;
-use crate::snapshots::file::{AppliedState, NewerRules, SnapshotError, SnapshotFile, SnapshotInfo};
+use crate::snapshots::file::{
+    AppliedState, SnapshotError, SnapshotFile, SnapshotInfo, UnsupportedRules,
+};
 use crate::snapshots::transfer::{ReceiveError, SnapshotReceiver};
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
@@ -45,7 +47,7 @@ pub(crate) async fn fetch(
     snapshot_receiver: &SnapshotReceiver,
     at_least: Option<u64>,
     contents_through: Option<u64>,
-) -> Result<(SnapshotFile, AppliedState), NewerRules> {
+) -> Result<(SnapshotFile, AppliedState), UnsupportedRules> {
     loop {
         for node in others {
             match fetch_from(peers, *node, snapshot_receiver, at_least, contents_through).await {
@@ -53,7 +55,7 @@ pub(crate) async fn fetch(
                     tracing::warn!(node, "installed the snapshot of a peer");
                     return Ok(installed);
                 }
-                Err(FetchError::Snapshot(SnapshotError::NewerRules(newer))) => {
+                Err(FetchError::Snapshot(SnapshotError::UnsupportedRules(newer))) => {
                     return Err(newer);
                 }
                 Err(problem) => {

@@ -90,7 +90,7 @@ pub(crate) enum SnapshotError {
     #[error("it is damaged: {0}")]
     Damaged(String),
     #[error(transparent)]
-    NewerRules(#[from] NewerRules),
+    UnsupportedRules(#[from] UnsupportedRules),
 }
 
 /// openraft's type for a snapshot.
@@ -102,18 +102,18 @@ pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFile>;
     "this cluster uses rules {}, and this build of zonemq knows the rules up to {}: start a later release on this \
      node", needed.0, known.0
 )]
-pub struct NewerRules {
+pub struct UnsupportedRules {
     needed: RulesVersion,
     known: RulesVersion,
 }
 
-impl NewerRules {
+impl UnsupportedRules {
     /// Checks that a build can apply entries by the needed rules.
-    pub(crate) fn check(needed: RulesVersion, known: RulesVersion) -> Result<(), NewerRules> {
+    pub(crate) fn check(needed: RulesVersion, known: RulesVersion) -> Result<(), UnsupportedRules> {
         if needed <= known {
             Ok(())
         } else {
-            Err(NewerRules { needed, known })
+            Err(UnsupportedRules { needed, known })
         }
     }
 }
@@ -254,7 +254,7 @@ pub(crate) async fn read<F: DiskFile>(
             Frame::Piece(piece) => {
                 assembly.push(piece).map_err(SnapshotError::damaged)?;
                 // With newer rules, the following frames may have an unknown format.
-                NewerRules::check(assembly.rules(), RulesVersion::NEWEST)?;
+                UnsupportedRules::check(assembly.rules(), RulesVersion::NEWEST)?;
             }
             Frame::End => is_complete = true,
         }

@@ -229,7 +229,7 @@ fn is_due(since_last: SinceLast, log_bytes: u64) -> bool {
 }
 
 /// The log is calm if it grows by less than this part of the configured size between two checks.
-const CALM: u64 = 128;
+const SLOW_GROWTH_DIVISOR: u64 = 128;
 
 /// Frees the space of deleted bodies if the log grows too slowly for that. The rounds wait until it is calm, so they
 /// cost no throughput.
@@ -253,7 +253,8 @@ impl DeletedBodies {
             self.rounds_owed = ROUNDS_TO_FREE_SPACE;
         }
         let before = std::mem::replace(&mut self.applied_bytes, since_last.applied_bytes);
-        let is_calm = since_last.applied_bytes.saturating_sub(before) <= log_bytes / CALM;
+        let is_calm =
+            since_last.applied_bytes.saturating_sub(before) <= log_bytes / SLOW_GROWTH_DIVISOR;
         let is_due = self.rounds_owed > 0 && is_calm && since_last.time >= PAUSE;
         self.rounds_owed -= u8::from(is_due);
         is_due

@@ -38,7 +38,7 @@ const BLANK: u8 = 0;
 const BATCH: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 /// The kind, and the length of the head.
-const HEAD_START: usize = 5;
+const HEAD_OFFSET: usize = 5;
 const CHECKSUM_BYTES: usize = 4;
 /// An estimate of what a content has beside the size that SQS counts: lengths, the sender's account, the checksum,
 /// and the header and tag of an encrypted body. If it is too small, the whole entry is copied into a larger buffer.
@@ -273,15 +273,15 @@ fn put_content(content: &Content, into: &mut Vec<u8>) -> u32 {
 /// Returns the encoded head of a batch, and the offset of the first content.
 fn head_of(bytes: &[u8]) -> Result<(&[u8], usize), EntryError> {
     let (&[kind, ref length @ ..], _) = bytes
-        .split_first_chunk::<HEAD_START>()
+        .split_first_chunk::<HEAD_OFFSET>()
         .ok_or(EntryError::Short)?;
     if kind != BATCH {
         return Err(EntryError::Kind(kind));
     }
     let end = (u32::from_le_bytes(*length) as usize)
-        .checked_add(HEAD_START)
+        .checked_add(HEAD_OFFSET)
         .ok_or(EntryError::Short)?;
-    let head = bytes.get(HEAD_START..end).ok_or(EntryError::Short)?;
+    let head = bytes.get(HEAD_OFFSET..end).ok_or(EntryError::Short)?;
     Ok((head, end))
 }
 

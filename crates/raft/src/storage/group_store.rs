@@ -21,7 +21,7 @@ use crate::repair::content_repair::ContentRepair;
 use crate::replication::applied::{Applied, AppliedBytes};
 use crate::replication::state_machine::{Replica, StateMachine, Watchers};
 use crate::snapshots::fetch;
-use crate::snapshots::file::{AppliedState, NewerRules, SnapshotError, SnapshotFile};
+use crate::snapshots::file::{AppliedState, SnapshotError, SnapshotFile, UnsupportedRules};
 use crate::snapshots::store::{Loaded, SnapshotStore};
 use crate::snapshots::transfer::SnapshotReceiver;
 use crate::storage::compaction::Compactor;
@@ -56,7 +56,7 @@ pub(crate) struct GroupStore {
     pub(crate) compactor: Compactor,
     pub(crate) time: QueueTime,
     pub(crate) machine: StateMachine,
-    pub(crate) stopped_by: Arc<OnceLock<NewerRules>>,
+    pub(crate) stopped_by: Arc<OnceLock<UnsupportedRules>>,
 }
 
 /// Identifies the group, and configures its store.
@@ -189,7 +189,9 @@ async fn loaded_or_fetched(
         }
         Ok(None) => return Ok(Default::default()),
         Ok(Some(loaded)) => return Ok((Some(loaded.snapshot_file), loaded.applied)),
-        Err(error @ (SnapshotError::Disk(_) | SnapshotError::NewerRules(_))) => return Err(error),
+        Err(error @ (SnapshotError::Disk(_) | SnapshotError::UnsupportedRules(_))) => {
+            return Err(error);
+        }
         Err(error) if others.is_empty() => return Err(error),
         Err(problem) => {
             tracing::error!(%problem, "the snapshot cannot be used: fetching one from the peers");
@@ -217,7 +219,7 @@ fn usable(
 ) -> Result<Option<Loaded>, SnapshotError> {
     let loaded = loaded?;
     if let Some(loaded) = &loaded {
-        NewerRules::check(loaded.applied.state.cluster().rules, knows)?;
+        UnsupportedRules::check(loaded.applied.state.cluster().rules, knows)?;
     }
     let last_applied = loaded
         .as_ref()

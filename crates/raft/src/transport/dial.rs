@@ -14,7 +14,7 @@ use crate::transport::write_buffer::WriteBuffer;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The deadline for the TLS handshake.
-const PROVES_WITHIN: Duration = Duration::from_secs(3);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Opens connections to one peer.
 pub(crate) struct Dialer<N> {
@@ -44,7 +44,7 @@ impl<N: Network> Dialer<N> {
         let mut refused = io::ErrorKind::NotFound.into();
         for mode in &self.modes {
             let stream = timeout(CONNECT_TIMEOUT, self.network.connect(address)).await??;
-            match timeout(PROVES_WITHIN, mode.begin(stream)).await? {
+            match timeout(HANDSHAKE_TIMEOUT, mode.begin(stream)).await? {
                 Ok(stream) => return Ok(stream),
                 Err(error) => refused = error,
             }

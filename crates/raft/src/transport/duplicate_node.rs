@@ -25,7 +25,7 @@ pub struct DuplicateNode {
 }
 
 /// No running node takes longer to answer.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the incarnation of the process that runs with this node's id at an address, if there is one.
 pub(crate) async fn at<N: Network>(
@@ -37,7 +37,7 @@ pub(crate) async fn at<N: Network>(
     let dialer = Dialer { network, modes };
     let greeting = Greeting::new(&me.cluster, me.node, me.node);
     let answer = dialer.greet([&address].into_iter(), &greeting);
-    let answer = timeout(ANSWERS_WITHIN, answer).await.ok()?.ok()?;
+    let answer = timeout(REPLY_TIMEOUT, answer).await.ok()?.ok()?;
     answer.check(&me.cluster, me.node).ok()?;
     answer.incarnation
 }

@@ -20,7 +20,7 @@ pub(crate) enum PeerReport {
 
 /// Why this process must not be part of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Exclusion {
+pub enum ExclusionReason {
     /// The node was removed for good.
     Removed,
     /// Another process runs with the same id.

@@ -67,7 +67,7 @@ pub(crate) enum SecurityError {
         "a node tried to connect that has another cluster key or is not a member: give all nodes the same \
          --cluster-key"
     )]
-    OtherKey,
+    WrongKey,
     #[error(
         "the peer has another cluster key, or does not know this node as a member: give all nodes the same \
          --cluster-key"
@@ -104,7 +104,7 @@ struct Keys {
     /// The public keys of the known members.
     members: Expected,
     takes_plain: bool,
-    /// Removed nodes. They are still accepted, so that they can be told.
+    /// Removed nodes. They are still accepted, so that they can learn of their removal.
     removed: RwLock<BTreeSet<NodeId>>,
 }
 
@@ -210,7 +210,7 @@ impl LinkSecurity {
         };
         let stream = TlsAcceptor::from(config).accept(stream).await;
         let stream = stream.map_err(|error| match error.kind() {
-            io::ErrorKind::InvalidData => io::Error::other(SecurityError::OtherKey),
+            io::ErrorKind::InvalidData => io::Error::other(SecurityError::WrongKey),
             _ => error,
         })?;
         let key = stream
@@ -219,7 +219,7 @@ impl LinkSecurity {
             .peer_certificates()
             .and_then(<[_]>::first);
         let node = key.and_then(|key| self.0.members.node_of(key.as_ref()));
-        let node = node.ok_or_else(|| io::Error::other(SecurityError::OtherKey))?;
+        let node = node.ok_or_else(|| io::Error::other(SecurityError::WrongKey))?;
         let proven = VerifiedIdentity::Node(node);
         Ok((Box::new(stream), proven))
     }

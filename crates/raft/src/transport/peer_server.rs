@@ -244,7 +244,7 @@ async fn read(
         let Frame { rpc_id, content } =
             timeout(SILENCE_LIMIT, Frame::read_from(&mut reader)).await??;
         if server.peers.me.security.was_removed(peer) {
-            // The peer is told the reason when it connects again.
+            // The peer learns the reason when it connects again.
             return Err(io::Error::other(GreetingError::Removed { from: peer }));
         }
         match content {

@@ -15,7 +15,7 @@ use zonemq_world::{Address, Random, World};
 
 use crate::transport::connection::PeerAddresses;
 use crate::transport::duplicate_node::{self, DuplicateNode};
-use crate::transport::exclusion::{Exclusion, PeerReport};
+use crate::transport::exclusion::{ExclusionReason, PeerReport};
 use crate::transport::frame::{Service, TrafficClass};
 use crate::transport::identity::{Incarnation, NodeIdentity};
 use crate::transport::link_security::LinkKeyError;
@@ -157,12 +157,12 @@ impl Peers {
         })
     }
 
-    /// Records that this node was removed from the cluster. If it calls, it is told so.
+    /// Records that this node was removed from the cluster. If it calls, it is notified.
     pub fn forget(&self, node: NodeId) -> Result<(), LinkKeyError> {
         if self.me.security.was_removed(node) {
             return Ok(());
         }
-        // It must be able to authenticate in order to be told.
+        // It must be able to authenticate in order to be notified.
         self.me.security.admit(node)?;
         self.me.security.remove(node);
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
@@ -210,7 +210,7 @@ impl Peers {
     }
 
     /// Resolves when this process must leave the cluster.
-    pub(crate) async fn exclusion(&self) -> Exclusion {
+    pub(crate) async fn exclusion(&self) -> ExclusionReason {
         let mut peer_report = self.peer_report.subscribe();
         loop {
             let now = peer_report.borrow_and_update().clone();
@@ -218,11 +218,13 @@ impl Peers {
                 PeerReport::Nothing => {}
                 PeerReport::KnownAt(at) => {
                     if let Err(elsewhere) = self.check_single_instance(&at).await {
-                        return Exclusion::DuplicateNode(elsewhere);
+                        return ExclusionReason::DuplicateNode(elsewhere);
                     }
                 }
-                PeerReport::Removed => return Exclusion::Removed,
-                PeerReport::BootstrappedTwice(peer) => return Exclusion::BootstrappedTwice(peer),
+                PeerReport::Removed => return ExclusionReason::Removed,
+                PeerReport::BootstrappedTwice(peer) => {
+                    return ExclusionReason::BootstrappedTwice(peer);
+                }
             }
             // The sender lives as long as `self`.
             let _ = peer_report.changed().await;

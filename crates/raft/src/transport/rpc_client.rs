@@ -180,7 +180,7 @@ impl RpcClient {
             .map_err(|_| RpcError::Disconnected(self.node))
     }
 
-    /// Ends an RPC on this side. The peer is told, unless it has ended its own side already.
+    /// Ends an RPC on this side. The peer is notified, unless it has ended its own side already.
     fn close(&self, rpc_id: u64, is_over: bool) {
         self.pending.locked().remove(&rpc_id);
         if !is_over {

@@ -34,7 +34,7 @@ pub struct ForwardedRequest {
     pub reply: ReplyTo,
 }
 
-/// Sends the reply to a [`ForwardedRequest`]. If it is dropped, the other node is told that there is none.
+/// Sends the reply to a [`ForwardedRequest`]. If it is dropped, the other node learns that there is none.
 #[derive(Debug)]
 pub struct ReplyTo {
     /// `None` once the reply is sent.
@@ -191,7 +191,7 @@ impl RunningRpcs {
             // Waits while many requests are being forwarded, which slows the peer's clients down.
             Service::Forward => {
                 let forwarded = self.pass_on(responder, group, message);
-                // If this node is stopping, the request is dropped and the peer is told.
+                // If this node is stopping, the request is dropped and the peer is notified.
                 let _ = self.services.forwarded.send(forwarded).await;
             }
             // Waits in a task of its own: views may be slow, and client requests must not wait behind them.

@@ -110,7 +110,7 @@ async fn replica_stops_when_its_state_diverges_from_the_others() {
         ended = timeout(TIMEOUT, odd.group.ended()) => ended.expect("it stops"),
         () = traffic => unreachable!("traffic goes on for ever"),
     };
-    let is_so = |ended: &Ended| matches!(ended, Ended::Failed(reason) if reason.contains("its memory may be faulty"));
+    let is_so = |ended: &StopReason| matches!(ended, StopReason::Failed(reason) if reason.contains("its memory may be faulty"));
     assert!(is_so(&ended), "{ended:?}");
     odd.stop().await;
     let sent = propose(&nodes, send(sequence, "after it")).await;

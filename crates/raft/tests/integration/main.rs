@@ -20,8 +20,8 @@ use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::testing;
 use zonemq_raft::{
-    Ended, ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, Host, LinkKey, NodeIdentity,
-    PeerServer, Peers, ProposeError,
+    ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, Host, LinkKey, NodeIdentity,
+    PeerServer, Peers, ProposeError, StopReason,
 };
 use zonemq_wal::{Options, Wal};
 use zonemq_world::real::RealWorld;

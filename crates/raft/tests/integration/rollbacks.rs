@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use zonemq_raft::{CopyState, DuplicateNode, Exclusion, Role};
+use zonemq_raft::{CopyState, DuplicateNode, ExclusionReason, Role};
 
 use super::*;
 
@@ -40,7 +40,10 @@ async fn a_duplicate_node_stops_and_the_original_continues() {
         node: 3,
         at: addresses[&3].into(),
     };
-    assert_eq!(ended, Ok(Ended::Excluded(Exclusion::DuplicateNode(runs))));
+    assert_eq!(
+        ended,
+        Ok(StopReason::Excluded(ExclusionReason::DuplicateNode(runs)))
+    );
     second.stop().await;
 
     let sent = propose(&nodes, send(2, "one")).await;

@@ -14,9 +14,9 @@ const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 /// 30 August 2015, 12:36.
 const SIGNED_AT: UnixSeconds = UnixSeconds(1_440_938_160);
 /// Here, the session token is added to the URI after signing. Some services require that, SQS does not.
-const OF_OTHER_SERVICES: (&str, &str) = ("post-sts-header-after", "query");
+const OTHER_SERVICE_CASES: (&str, &str) = ("post-sts-header-after", "query");
 /// HTTP does not allow spaces in the path.
-const NO_HTTP: [&str; 2] = ["get-space-normalized", "get-space-unnormalized"];
+const INVALID_HTTP_CASES: [&str; 2] = ["get-space-normalized", "get-space-unnormalized"];
 
 fn suite() -> PathBuf {
     let metadata = Command::new(env!("CARGO"))
@@ -70,7 +70,7 @@ fn requests_of_the_aws_test_suite_are_accepted() {
             .expect("a name")
             .to_string_lossy()
             .into_owned();
-        if NO_HTTP.contains(&name.as_str()) {
+        if INVALID_HTTP_CASES.contains(&name.as_str()) {
             continue;
         }
         // Cases that the crate has added lack the data for signing.
@@ -78,7 +78,7 @@ fn requests_of_the_aws_test_suite_are_accepted() {
             continue;
         }
         let forms = ["header", "query"].into_iter();
-        for form in forms.filter(|form| (name.as_str(), *form) != OF_OTHER_SERVICES) {
+        for form in forms.filter(|form| (name.as_str(), *form) != OTHER_SERVICE_CASES) {
             let Ok(text) = fs::read_to_string(case.join(format!("{form}-signed-request.txt")))
             else {
                 continue;

@@ -31,14 +31,14 @@ const THROTTLE: Shape = Shape::Object(&[("maxReceivesPerSecond", Shape::Rate)]);
 const REQUEST: Shape = Shape::Object(&[("headerContentType", Shape::ContentType)]);
 
 /// `sicklyRetryPolicy` and `guaranteed` are deprecated, but SNS still accepts and returns them.
-const OF_SUBSCRIPTION: Shape = Shape::Object(&[
+const SUBSCRIPTION_POLICY: Shape = Shape::Object(&[
     ("guaranteed", Shape::Boolean),
     ("healthyRetryPolicy", Shape::Retries),
     ("requestPolicy", REQUEST),
     ("sicklyRetryPolicy", Shape::Retries),
     ("throttlePolicy", THROTTLE),
 ]);
-const OF_TOPIC: Shape = Shape::Object(&[(
+const TOPIC_POLICY: Shape = Shape::Object(&[(
     "http",
     Shape::Object(&[
         ("defaultHealthyRetryPolicy", Shape::Retries),
@@ -51,12 +51,12 @@ const OF_TOPIC: Shape = Shape::Object(&[(
 
 /// Checks the policy of a topic.
 pub(crate) fn of_topic(policy: &Value) -> Result<(), String> {
-    check(policy, OF_TOPIC, "")
+    check(policy, TOPIC_POLICY, "")
 }
 
 /// Checks the policy of a subscription.
 pub(crate) fn of_subscription(policy: &Value) -> Result<(), String> {
-    check(policy, OF_SUBSCRIPTION, "")
+    check(policy, SUBSCRIPTION_POLICY, "")
 }
 
 /// `path` names the member, and is empty for the whole policy.

@@ -247,7 +247,7 @@ fn open_files(folder: &Path) -> usize {
 #[tokio::test]
 async fn a_log_with_many_segments_keeps_few_files_open() {
     // The segments that are being read, the current one and the next one. For a moment there may be one more.
-    const MOST: usize = 2 + 1 + 1 + 1;
+    const MAX_OPEN_FILES: usize = 2 + 1 + 1 + 1;
     let folder = tempfile::tempdir().expect("a folder");
     let (wal, _) = open(folder.path()).await;
     let entries = 300 * 15;
@@ -256,14 +256,14 @@ async fn a_log_with_many_segments_keeps_few_files_open() {
         let entries = (first..first + 15).map(|index| entry(index, 4_000));
         append(&wal, entries.collect()).await;
     }
-    assert!(open_files(folder.path()) <= MOST);
+    assert!(open_files(folder.path()) <= MAX_OPEN_FILES);
     wal.close().await;
     for _ in 0..2 {
         let (wal, recovered) = open(folder.path()).await;
         assert_eq!(recovered.groups[&GROUP].entries.len() as u64, entries);
         assert!(wal.sealed_segments(GROUP).len() >= 299);
         assert_eq!(lengths(&wal, entries).await, vec![4_000; 300 * 15]);
-        assert!(open_files(folder.path()) <= MOST);
+        assert!(open_files(folder.path()) <= MAX_OPEN_FILES);
         wal.close().await;
     }
 }

@@ -57,7 +57,7 @@ pub(crate) struct SweepArgs {
 pub(crate) async fn run(args: SweepArgs) -> ExitCode {
     sweep(&args).await.unwrap_or_else(|failure| {
         print_error!("{failure}");
-        run::UNJUDGED.into()
+        run::NO_VERDICT.into()
     })
 }
 

@@ -92,7 +92,7 @@ impl Audience {
         matches!(self, Audience::Network | Audience::Tests)
     }
 
-    /// Whether it is a server for tests, which runs until it is told to stop.
+    /// Whether it is a server for tests, which runs until it is stopped.
     pub(crate) fn is_of_tests(self) -> bool {
         matches!(self, Audience::LocalTests | Audience::Tests)
     }

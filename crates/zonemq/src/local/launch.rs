@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// When a node stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lifetime {
-    /// When it is told to.
+    /// Only when it is stopped explicitly.
     Detached,
     /// Also when the supervising `up` ends, even by SIGKILL.
     FollowsUp,

@@ -52,12 +52,12 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<ExitCode, Failure> {
     let _held = lock_stopped(&args.node, world.disk())?;
     prepare(&args.node, &args.backup, world.disk())?;
     copy(&args.node, &args.backup, world.disk())?;
-    let is_whole = check_store::check_node(&args.backup, &owner).await?;
+    let is_intact = check_store::check_node(&args.backup, &owner).await?;
     print_line!(
         "If the node is started with --cluster-key, also back up that file, because messages are encrypted \
          with it."
     );
-    Ok(check_store::exit_code(is_whole))
+    Ok(check_store::exit_code(is_intact))
 }
 
 /// Copies a backup into the data folder of a node. Succeeds if the copy is intact.
@@ -70,8 +70,8 @@ pub(crate) async fn restore(args: RestoreArgs) -> Result<ExitCode, Failure> {
     prepare(&args.backup, &args.node, world.disk())?;
     let _held = lock_stopped(&args.node, world.disk())?;
     copy(&args.backup, &args.node, world.disk())?;
-    let is_whole = check_store::check_node(&args.node, &owner).await?;
-    Ok(check_store::exit_code(is_whole))
+    let is_intact = check_store::check_node(&args.node, &owner).await?;
+    Ok(check_store::exit_code(is_intact))
 }
 
 fn owner_of(folder: &Path) -> Result<Identity, Failure> {

@@ -33,15 +33,15 @@ const PROBLEMS_SHOWN: usize = 20;
 
 /// Prints the contents of each node. Succeeds if all data is intact.
 pub(crate) async fn run(args: CheckStoreArgs) -> Result<ExitCode, Failure> {
-    let mut is_whole = true;
+    let mut is_intact = true;
     for folder in node_folders(&args.folder)? {
-        is_whole &= check(&folder).await?;
+        is_intact &= check(&folder).await?;
     }
-    Ok(exit_code(is_whole))
+    Ok(exit_code(is_intact))
 }
 
-pub(crate) fn exit_code(is_whole: bool) -> ExitCode {
-    if is_whole {
+pub(crate) fn exit_code(is_intact: bool) -> ExitCode {
+    if is_intact {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

@@ -25,7 +25,7 @@ use crate::terminal::table;
 
 const PATH: &str = "/admin/members";
 /// A small copy takes seconds, and a node must keep up for five more before it votes. A large copy takes longer.
-const WATCHED_FOR: Duration = Duration::from_mins(1);
+const WATCH_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// While clients send, a node that is up to date can lag behind by this many entries.
 const ENTRIES_IN_FLIGHT: u64 = 100;
@@ -86,7 +86,7 @@ enum Change {
 
 /// A member in the response of a node.
 #[derive(Clone, Debug, Deserialize)]
-struct Listed {
+struct MemberRow {
     id: u64,
     zone: String,
     api: String,
@@ -167,7 +167,7 @@ pub(crate) async fn replace_here(node: u64, data: &DataArgs) -> Result<(), Failu
     if watch(&operator, Change::Replace, node).await != Watched::Over {
         let late = anyhow!(
             "n{node} was not replaced within {} s",
-            WATCHED_FOR.as_secs()
+            WATCH_TIMEOUT.as_secs()
         );
         return Err(late.into());
     }
@@ -214,7 +214,7 @@ enum Watched {
 
 /// Waits until the change of a node is complete.
 async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> Watched {
-    let until = Instant::now() + WATCHED_FOR;
+    let until = Instant::now() + WATCH_TIMEOUT;
     while Instant::now() < until {
         let Ok(answer) = ask_at(PATH, operator, None).await else {
             return Watched::Silence;
@@ -228,7 +228,7 @@ async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> Watched {
 }
 
 /// Whether the change is complete. A follower may not know of it yet.
-fn is_over(listed: &[Listed], change: Change, node: u64) -> bool {
+fn is_over(listed: &[MemberRow], change: Change, node: u64) -> bool {
     let wanted = listed.iter().find(|it| it.id == node);
     let wanted = wanted.map(|it| it.wanted.as_str());
     let is_heard = match change {
@@ -236,7 +236,7 @@ fn is_over(listed: &[Listed], change: Change, node: u64) -> bool {
         Change::Drain => wanted == Some("drained"),
         Change::Undrain => matches!(wanted, Some("learner" | "voter")),
     };
-    is_heard && listed.iter().all(Listed::is_settled)
+    is_heard && listed.iter().all(MemberRow::is_settled)
 }
 
 /// Deletes the data of a removed node, and stops its process.
@@ -309,12 +309,12 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
     Ok(node)
 }
 
-fn parsed(answer: &str) -> Result<Vec<Listed>, Failure> {
+fn parsed(answer: &str) -> Result<Vec<MemberRow>, Failure> {
     let listed = serde_json::from_str(answer).context("a node sent an unexpected response")?;
     Ok(listed)
 }
 
-impl Listed {
+impl MemberRow {
     fn is_settled(&self) -> bool {
         let wanted = match self.wanted.as_str() {
             "voter" => Some("voter"),
@@ -368,7 +368,7 @@ impl Listed {
     }
 }
 
-fn render_table(listed: &[Listed]) -> String {
+fn render_table(listed: &[MemberRow]) -> String {
     let has_groups = listed.iter().any(|it| !it.queue_groups.is_empty());
     let header = ["node", "zone", "API address", "standing", "copy"].into_iter();
     let header: Vec<_> = header.chain(has_groups.then_some("queue groups")).collect();
@@ -407,8 +407,8 @@ fn render_table(listed: &[Listed]) -> String {
 mod tests {
     use super::*;
 
-    fn member(now: Option<&str>, wanted: &str, applied_index: Option<u64>) -> Listed {
-        Listed {
+    fn member(now: Option<&str>, wanted: &str, applied_index: Option<u64>) -> MemberRow {
+        MemberRow {
             id: 2,
             zone: "b".to_owned(),
             api: "127.0.0.1:1".to_owned(),
@@ -425,7 +425,7 @@ mod tests {
 
     #[test]
     fn node_that_lost_its_data_is_shown_as_empty_and_not_yet_voting() {
-        let empty = Listed {
+        let empty = MemberRow {
             last_log_index: 0,
             copy: Some("empty".to_owned()),
             ..member(Some("voter"), "voter", Some(0))
@@ -456,7 +456,7 @@ mod tests {
     #[test]
     fn stale_member_list_does_not_count_as_a_completed_change() {
         let stays = member(Some("voter"), "voter", None);
-        let other = Listed {
+        let other = MemberRow {
             id: 1,
             ..member(Some("voter"), "voter", None)
         };

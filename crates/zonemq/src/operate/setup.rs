@@ -93,7 +93,7 @@ impl SetupPlan {
         }
     }
 
-    /// What nodes are told when they start. One that replaces an emulator is for tests, whatever it keeps.
+    /// The setup that nodes get at startup. One that replaces an emulator is for tests, whatever it keeps.
     pub(crate) fn for_nodes(&self, is_for_tests: bool) -> Setup {
         let file = self.file.as_ref().map(QueueFile::definitions);
         let is_of_elasticmq = file.as_ref().is_some_and(|it| it.is_of_elasticmq);

@@ -40,7 +40,7 @@ pub(crate) struct TestArgs {
     service: ServiceArgs,
 }
 
-/// Runs until it is told to stop.
+/// Runs until it is stopped.
 pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
     let service = ServiceArgs {
         auth: args.service.auth.or(Some(Auth::Off)),

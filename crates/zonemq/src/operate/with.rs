@@ -113,7 +113,7 @@ async fn run_with_cluster(
                 interrupts += u32::from(stop == Stop::Interrupted);
                 // The command also receives Ctrl-C, and can end in its own way. Only the second one is forwarded as
                 // SIGTERM.
-                if let Some(pid) = pid && (stop == Stop::Told || interrupts > 1) {
+                if let Some(pid) = pid && (stop == Stop::Terminated || interrupts > 1) {
                     launch::signal(Pid::from_raw(pid), Signal::SIGTERM)?;
                 }
             }

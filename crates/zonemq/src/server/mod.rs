@@ -114,7 +114,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
             error!(%failure, "this node stops");
             return Err(match failure {
                 NodeFailure::Disk(reason) => Failure::Disk(reason),
-                NodeFailure::NewerRules(sentence) => Failure::Usage(sentence),
+                NodeFailure::UnsupportedRules(sentence) => Failure::Usage(sentence),
                 NodeFailure::DuplicateNode(_) | NodeFailure::BootstrappedTwice(_) => {
                     Failure::Usage(failure.to_string())
                 }
@@ -140,7 +140,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
 
 /// Waits for a signal, and then gives load balancers this time to notice that the node stops. Ctrl-C does not wait.
 async fn stop_requested(node: &Node, stop: &mut StopSignal, delay: Duration) {
-    if stop.next().await == Stop::Told && !delay.is_zero() {
+    if stop.next().await == Stop::Terminated && !delay.is_zero() {
         node.announce_shutdown();
         info!(?delay, "reporting 503 on /health before stopping");
         let _ = tokio::time::timeout(delay, stop.received()).await;
@@ -407,7 +407,7 @@ fn failed_start(error: StartError) -> Failure {
     match error {
         StartError::NotAMember(_)
         | StartError::DuplicateNode(_)
-        | StartError::NewerRules(_)
+        | StartError::UnsupportedRules(_)
         | StartError::LinkKeys(_)
         | StartError::Tls(_) => Failure::Usage(error.to_string()),
         StartError::Log(_) => Failure::Disk(error.to_string()),

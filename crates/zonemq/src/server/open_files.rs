@@ -6,7 +6,7 @@ use zonemq_node::NodeConfig;
 use crate::failure::Failure;
 
 /// What macOS always allows (`OPEN_MAX`). Its hard limit is infinite by default, or more than it grants.
-const ALWAYS_GRANTED: rlim_t = 10_240;
+const MACOS_OPEN_MAX: rlim_t = 10_240;
 
 /// Raises the limit as far as allowed, and returns it. Shells and service managers set 1,024 for the sake of old
 /// programs, but allow far more.
@@ -31,9 +31,9 @@ pub(crate) fn raise_limit() -> Result<usize, Failure> {
 /// The highest finite limit that `set` accepts. It is never lower than before.
 fn raised(soft: rlim_t, hard: rlim_t, set: impl Fn(rlim_t) -> bool) -> rlim_t {
     if soft == RLIM_INFINITY {
-        return ALWAYS_GRANTED;
+        return MACOS_OPEN_MAX;
     }
-    [hard, hard.min(ALWAYS_GRANTED)]
+    [hard, hard.min(MACOS_OPEN_MAX)]
         .into_iter()
         .find(|&limit| limit != RLIM_INFINITY && limit > soft && set(limit))
         .unwrap_or(soft)

@@ -10,7 +10,7 @@ pub(crate) enum Stop {
     /// SIGINT from Ctrl-C, which all processes in a terminal receive.
     Interrupted,
     /// SIGTERM or SIGHUP.
-    Told,
+    Terminated,
 }
 
 /// Handles SIGINT, SIGTERM and SIGHUP from its creation on.
@@ -38,8 +38,8 @@ impl StopSignal {
     pub(crate) async fn next(&mut self) -> Stop {
         tokio::select! {
             _ = self.interrupt.recv() => Stop::Interrupted,
-            _ = self.terminate.recv() => Stop::Told,
-            _ = self.hangup.recv() => Stop::Told,
+            _ = self.terminate.recv() => Stop::Terminated,
+            _ = self.hangup.recv() => Stop::Terminated,
         }
     }
 }

@@ -11,7 +11,7 @@ use super::file::FileState;
 
 /// The state of a disk at a time.
 #[derive(Debug)]
-pub(crate) struct PastDisk {
+pub(crate) struct DiskSnapshot {
     files: BTreeMap<u64, FileState>,
     directories: BTreeSet<PathBuf>,
     names: BTreeMap<PathBuf, u64>,
@@ -50,14 +50,14 @@ impl SimDisk {
     }
 
     /// The state that would survive a loss of power now.
-    pub(crate) fn durable(&self) -> PastDisk {
+    pub(crate) fn durable(&self) -> DiskSnapshot {
         let state = self.locked();
         let names = state.durable_names.clone();
         let files = names.values().filter_map(|number| {
             let file = state.files.get(number)?;
             Some((*number, file.as_durable()))
         });
-        PastDisk {
+        DiskSnapshot {
             files: files.collect(),
             directories: state.directories.clone(),
             names,
@@ -65,7 +65,7 @@ impl SimDisk {
     }
 
     /// Restores an earlier state. The node must not be running.
-    pub(crate) fn roll_back(&self, past: &PastDisk) {
+    pub(crate) fn roll_back(&self, past: &DiskSnapshot) {
         let mut state = self.locked();
         let files = past.files.iter();
         state.files = files

@@ -18,7 +18,7 @@ use rand::Rng;
 use tokio::time::sleep;
 use zonemq_world::{Disk, OpenMode, Urgency};
 
-pub(crate) use self::damage::PastDisk;
+pub(crate) use self::damage::DiskSnapshot;
 use self::file::FileState;
 pub(crate) use self::open_file::SimFile;
 use super::SimRandom;
@@ -29,7 +29,7 @@ pub(crate) const SECTOR_BYTES: u64 = 512;
 /// How long a healthy disk takes to make data durable.
 const SYNC_TIME: Duration = Duration::from_millis(1);
 /// How often an operation on a stalled disk looks whether it may go on.
-const STALL_LOOK: Duration = Duration::from_millis(1);
+const STALL_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// What becomes of data that was not synced when the power goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub(crate) struct DiskFaults {
     pub(crate) delay: Duration,
     /// The next write lands beside its place.
     pub(crate) misdirects_next_write: bool,
-    /// A planted bug: syncs report success and do nothing.
+    /// An injected bug: syncs report success and do nothing.
     pub(crate) syncs_lie: bool,
 }
 
@@ -268,7 +268,7 @@ impl SimDisk {
     ) -> io::Result<MutexGuard<'_, DiskState>> {
         while self.locked().faults.is_stalled {
             self.coverage.add("disk: milliseconds stalled", 1);
-            sleep(STALL_LOOK).await;
+            sleep(STALL_POLL_INTERVAL).await;
         }
         let delay = self.locked().faults.delay;
         if !delay.is_zero() {

@@ -43,8 +43,8 @@ pub struct SoakArgs {
 const CLIENTS: usize = 16;
 const VISIBILITY_SECONDS: &str = "20";
 /// One in this many receives does not delete its messages.
-const FORGETFUL: u64 = 50;
-const DEAD_FOR: Duration = Duration::from_secs(1);
+const SKIP_DELETE_ONE_IN: u64 = 50;
+const DOWNTIME: Duration = Duration::from_secs(1);
 
 /// Fills a queue, keeps the backlog constant while nodes are killed, and drains it.
 pub async fn run(args: &SoakArgs, report: &mut Report) {
@@ -95,7 +95,7 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
                     load.send_batch(turn, 1 + random.random_range(0..BATCH))
                         .await
                         .map(drop)
-                } else if random.random_range(0..FORGETFUL) == 0 {
+                } else if random.random_range(0..SKIP_DELETE_ONE_IN) == 0 {
                     load.receive(turn).await.map(drop)
                 } else {
                     load.receive_and_delete(turn).await.map(drop)
@@ -123,7 +123,7 @@ async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
         let node = format!("n{}", 1 + random.random_range(0..3));
         cluster.fault("kill", &node);
         kills += 1;
-        tokio::time::sleep(DEAD_FOR).await;
+        tokio::time::sleep(DOWNTIME).await;
         cluster.fault("restart", &node);
         cluster
             .wait_until("the killed node answers", all_answer)

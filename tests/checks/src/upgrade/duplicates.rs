@@ -9,8 +9,8 @@ use zonemq_tests::queue::Queue;
 use crate::report::Report;
 
 /// The deduplication interval is five minutes. An id that is nearly as old may expire while its send is in flight.
-const KNOWN_FOR: Duration = Duration::from_secs(290);
-const NEW_EACH_TIME: usize = 20;
+const DEDUPLICATED_FOR: Duration = Duration::from_secs(290);
+const SENDS_PER_ROUND: usize = 20;
 
 /// The messages sent to a queue with content-based deduplication.
 #[derive(Debug)]
@@ -48,18 +48,18 @@ impl Duplicates {
     pub async fn go_on(&mut self, client: &Client, when: &str) {
         self.queue = self.queue.through(client);
         for sent in &self.sent {
-            if sent.at.elapsed() > KNOWN_FOR {
+            if sent.at.elapsed() > DEDUPLICATED_FOR {
                 continue;
             }
             let id = send(&self.queue, &sent.body).await;
             self.sent_again += 1;
             // The interval may have ended before the response arrived.
-            if id != sent.id && sent.at.elapsed() <= KNOWN_FOR {
+            if id != sent.id && sent.at.elapsed() <= DEDUPLICATED_FOR {
                 let body = &sent.body;
                 self.taken_twice.push(format!("{body}, again at {when}"));
             }
         }
-        for number in 0..NEW_EACH_TIME {
+        for number in 0..SENDS_PER_ROUND {
             let (at, body) = (Instant::now(), format!("{number} of {when}"));
             let id = send(&self.queue, &body).await;
             self.sent.push(Sent { body, at, id });

@@ -55,7 +55,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         None
     };
     for node in NODES {
-        cluster.end(node).await;
+        cluster.terminate(node).await;
         senders.acknowledge(args.sends).await;
         let without = format!("the end of n{node}");
         duplicates.go_on(&client, &without).await;
@@ -137,7 +137,7 @@ async fn check_downgrade(
     args: &RollingArgs,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    cluster.end(3).await;
+    cluster.terminate(3).await;
     // The command may fail, because the node exits again.
     cluster.run(&args.from, &["fault", "restart", "n3", "--no-watch"]);
     let is_gone = |status: &Status| status.nodes.iter().any(|node| !node.alive);

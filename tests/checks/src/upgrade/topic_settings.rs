@@ -7,7 +7,7 @@ use zonemq_tests::raw_http::Api;
 use crate::report::Report;
 
 /// Earlier releases stored this delivery policy, although it has too many retries.
-const OF_TOPIC: [(&str, &str); 2] = [
+const TOPIC_ATTRIBUTES: [(&str, &str); 2] = [
     (
         "DeliveryPolicy",
         r#"{"http":{"defaultHealthyRetryPolicy":{"numRetries":500}}}"#,
@@ -35,7 +35,7 @@ impl TopicSettings {
     pub async fn store(cluster: &TestCluster) -> TopicSettings {
         let queue = Queue::create(&cluster.client(1), "filtered", &[]).await;
         let api = Api::of(cluster, 1);
-        let topic = api.create_topic("files", &OF_TOPIC).await;
+        let topic = api.create_topic("files", &TOPIC_ATTRIBUTES).await;
         let attributes = [
             ("RawMessageDelivery", "true"),
             ("FilterPolicyScope", "MessageBody"),
@@ -83,7 +83,7 @@ impl TopicSettings {
                 .find(|node| node.has_tag_name("key") && node.text() == Some(name));
             key.and_then(|key| key.next_sibling_element()?.text()) == Some(value)
         };
-        let are_kept = OF_TOPIC.iter().all(is_kept);
+        let are_kept = TOPIC_ATTRIBUTES.iter().all(is_kept);
         report.figure("stored policies are unchanged", true, are_kept, are_kept);
         self.check_filter(cluster, "the stored filter", PICTURE, report)
             .await;

@@ -126,9 +126,11 @@ fn segments(cluster: &TestCluster, node: u64) -> Vec<PathBuf> {
 /// Turns a bit of a file in the first body of a message. Where that was.
 fn damage_a_body(path: &Path) -> usize {
     // So an encrypted one begins: see `queue/src/messages/encrypted_body.rs`.
-    const BEGINS: [u8; 4] = [0xff, 2, 0, 0];
+    const ENCRYPTED_PREFIX: [u8; 4] = [0xff, 2, 0, 0];
     let mut bytes = std::fs::read(path).expect("a segment");
-    let body = bytes.windows(BEGINS.len()).position(|it| it == BEGINS);
+    let body = bytes
+        .windows(ENCRYPTED_PREFIX.len())
+        .position(|it| it == ENCRYPTED_PREFIX);
     let at = body.expect("a body in this segment") + 100;
     bytes[at] ^= 1;
     std::fs::write(path, bytes).expect("written");

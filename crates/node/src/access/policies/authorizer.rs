@@ -41,7 +41,7 @@ const OWNER_ONLY: [&str; 18] = [
     "sqs:UntagQueue",
 ];
 /// With these actions the root user can repair a policy that locks out everybody.
-const ROOT_REPAIRS: [&str; 4] = [
+const POLICY_REPAIR_ACTIONS: [&str; 4] = [
     "sqs:GetQueueAttributes",
     "sqs:SetQueueAttributes",
     "sns:GetTopicAttributes",
@@ -234,7 +234,7 @@ impl Authorizer {
         let is_owner = **who != VerifiedIdentity::Anonymous && by.account == requested.owner;
         let is_root_repair = is_owner
             && **who == VerifiedIdentity::Root
-            && ROOT_REPAIRS.contains(&&*requested.action);
+            && POLICY_REPAIR_ACTIONS.contains(&&*requested.action);
         let is_owner_only = OWNER_ONLY.contains(&&*requested.action);
         let identity_allows = matches!(results.identity, None | Some(PolicyDecision::Allow(_)));
         let decision = match (&results.resource, &results.identity) {

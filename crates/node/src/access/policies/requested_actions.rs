@@ -23,7 +23,7 @@ pub(super) struct RequestedAction<'r> {
     pub(super) topic: Option<&'r TopicKey>,
 }
 
-/// All actions that a command requires. None if the resource does not exist, which every caller is told, or if the
+/// All actions that a command requires. None if the resource does not exist, which any caller may learn, or if the
 /// command is internal.
 pub(super) fn requested_actions<'r>(
     state: &'r State,

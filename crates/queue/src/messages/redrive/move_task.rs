@@ -8,7 +8,7 @@ use crate::ids::{MoveTaskId, QueueKey};
 use crate::time::Millis;
 
 /// Tasks that are kept for each queue: as many as ListMessageMoveTasks can return.
-const TASKS_OF_A_QUEUE: usize = 10;
+const TASKS_PER_QUEUE: usize = 10;
 
 /// A task that moves the messages of a dead-letter queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -91,7 +91,7 @@ impl MoveTasks {
             to_move,
             started_at: now,
         });
-        tasks.truncate(TASKS_OF_A_QUEUE);
+        tasks.truncate(TASKS_PER_QUEUE);
         Some(id)
     }
 

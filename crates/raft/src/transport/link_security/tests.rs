@@ -81,13 +81,13 @@ async fn clients_without_a_valid_key_are_refused_with_advice() {
     for (from, to, reason) in [
         (node(1, &[0]), node(2, &[OLD]), SecurityError::NoKeyThere),
         (node(1, &[OLD]), node(2, &[0]), SecurityError::NoKeyHere),
-        (node(1, &[NEW]), node(2, &[OLD]), SecurityError::OtherKey),
+        (node(1, &[NEW]), node(2, &[OLD]), SecurityError::WrongKey),
         // Neither a member nor a node that may have joined recently.
-        (node(99, &[OLD]), node(2, &[OLD]), SecurityError::OtherKey),
+        (node(99, &[OLD]), node(2, &[OLD]), SecurityError::WrongKey),
     ] {
         let refused = dial(&from, &to).await.unwrap_err();
         assert_eq!(refused.there, reason.to_string());
-        if reason == SecurityError::OtherKey {
+        if reason == SecurityError::WrongKey {
             let heard = SecurityError::OtherKeyThere;
             assert_eq!(refused.here, heard.to_string(), "its own log says it, too");
         }

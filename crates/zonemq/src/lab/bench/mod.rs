@@ -7,7 +7,7 @@ mod table;
 use std::fs;
 
 use anyhow::{Context, anyhow};
-use zonemq_bench::{BenchError, Ended, Endpoint, Results, plot};
+use zonemq_bench::{BenchError, EndReason, Endpoint, Results, plot};
 use zonemq_workload::Credentials;
 use zonemq_world::{Random, World, real::RealWorld};
 
@@ -99,7 +99,7 @@ fn failure(error: BenchError) -> Failure {
 fn all_failed(results: &Results) -> Result<(), Failure> {
     let nothing = results.operations().next().is_none() && results.empty_receives == 0;
     match &results.first_error {
-        Some(error) if nothing && results.ended != Ended::Interrupted => {
+        Some(error) if nothing && results.ended != EndReason::Interrupted => {
             Err(anyhow!("all requests failed, the first one with: {error}").into())
         }
         _ => Ok(()),

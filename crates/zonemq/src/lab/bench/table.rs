@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use zonemq_bench::{Ended, Latency, Results};
+use zonemq_bench::{EndReason, Latency, Results};
 
 use crate::terminal::table;
 
@@ -45,9 +45,9 @@ fn write(out: &mut String, results: &Results) -> std::fmt::Result {
     writeln!(out, "{table}")?;
 
     let why = match results.ended {
-        Ended::Time => "",
-        Ended::Drained => ", until all messages were deleted",
-        Ended::Interrupted => ", until it was interrupted",
+        EndReason::Time => "",
+        EndReason::Drained => ", until all messages were deleted",
+        EndReason::Interrupted => ", until it was interrupted",
     };
     writeln!(
         out,

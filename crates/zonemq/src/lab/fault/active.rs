@@ -12,7 +12,7 @@ use crate::terminal::table;
 
 /// The output of `--json`, which is a stable format.
 #[derive(Debug, Serialize)]
-struct Listed {
+struct FaultsOutput {
     faults: Vec<Line>,
 }
 
@@ -47,7 +47,8 @@ pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failur
     let mut faults: Vec<Line> = injected.chain(stopped).collect();
     faults.sort_by_key(|line| line.number);
     if json {
-        let text = serde_json::to_string_pretty(&Listed { faults }).map_err(anyhow::Error::from)?;
+        let text =
+            serde_json::to_string_pretty(&FaultsOutput { faults }).map_err(anyhow::Error::from)?;
         print_line!("{text}");
     } else if faults.is_empty() {
         print_line!("No fault is active.");

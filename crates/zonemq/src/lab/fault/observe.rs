@@ -14,7 +14,7 @@ use crate::http;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Older responses do not count.
-const FRESH: Duration = Duration::from_millis(250);
+const MAX_RESPONSE_AGE: Duration = Duration::from_millis(250);
 /// A leader that has led for this time is stable.
 const SETTLED: Duration = Duration::from_millis(700);
 /// Several election timeouts.
@@ -98,7 +98,8 @@ impl Watch {
         let leads = answers
             .iter()
             .filter(|(id, (asked, _))| {
-                asked.elapsed() < FRESH && during.is_none_or(|topology| topology.can_lead(**id))
+                asked.elapsed() < MAX_RESPONSE_AGE
+                    && during.is_none_or(|topology| topology.can_lead(**id))
             })
             .filter_map(|(id, (_, term))| Some(((*term)?, *id)));
         let (term, leader) = leads.max().unzip();

@@ -32,8 +32,8 @@ pub(crate) use self::args::{DEFAULT_SEED, Engine, RunArgs};
 use self::clients::Clients;
 use self::fault_driver::{ExecutedStep, ScheduledStep};
 use self::observer::Observer;
-use self::report::Ended;
-pub(crate) use self::results::{UNJUDGED, exit_code};
+use self::report::FinishedRun;
+pub(crate) use self::results::{NO_VERDICT, exit_code};
 pub(crate) use self::supported::check_possible;
 use self::test_cluster::TestCluster;
 use crate::failure::Failure;
@@ -50,7 +50,7 @@ pub(crate) async fn run(args: RunArgs) -> ExitCode {
     }
     run_and_print(&args).await.unwrap_or_else(|failure| {
         print_error!("{failure}");
-        UNJUDGED.into()
+        NO_VERDICT.into()
     })
 }
 
@@ -227,7 +227,7 @@ async fn play(
         Some(reason) if verdict == Verdict::Pass => Verdict::Unknown { reason },
         _ => verdict,
     };
-    let ended = Ended {
+    let ended = FinishedRun {
         verdict,
         summary,
         events: recorder.events(),

@@ -16,7 +16,7 @@ use super::test_cluster::TestCluster;
 const MAX_CALLS: usize = 30_000;
 
 /// The results of a run.
-pub(super) struct Ended {
+pub(super) struct FinishedRun {
     pub(super) verdict: Verdict,
     pub(super) summary: String,
     /// Requests of clients and their results.
@@ -34,7 +34,7 @@ pub(super) fn timeline(
     title: String,
     scenario: &Scenario,
     test_cluster: &TestCluster,
-    ended: Ended,
+    ended: FinishedRun,
     all: &[ExecutedStep],
 ) -> Timeline {
     let mut left_out = vec![

@@ -10,7 +10,7 @@ use tokio::process::Command;
 use zonemq_report::Timeline;
 
 use super::args::RunArgs;
-use super::results::{UNJUDGED, exit_code};
+use super::results::{NO_VERDICT, exit_code};
 use crate::failure::Failure;
 use crate::files::report_file;
 use crate::terminal::output::print_line;
@@ -26,7 +26,7 @@ pub(super) async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
         let status = command(args, args.report.as_deref())?.status().await;
         let code = status.context(CANNOT_RUN)?.code();
         let code = code.and_then(|code| u8::try_from(code).ok());
-        return Ok(code.unwrap_or(UNJUDGED).into());
+        return Ok(code.unwrap_or(NO_VERDICT).into());
     }
     let (timeline, printed) = run_captured(args).await?;
     let output = json!({
@@ -53,7 +53,7 @@ pub(super) async fn run_captured(args: &RunArgs) -> Result<(Timeline, String), F
     if output
         .status
         .code()
-        .is_none_or(|code| code >= UNJUDGED.into())
+        .is_none_or(|code| code >= NO_VERDICT.into())
     {
         let reason = String::from_utf8_lossy(&output.stderr);
         return Err(anyhow!("{PROGRAM} failed ({}): {}", output.status, reason.trim()).into());

@@ -54,7 +54,7 @@ enum Grant {
     Manage,
 }
 
-const OF_QUEUES: [(Grant, &[&str]); 4] = [
+const QUEUE_GRANTS: [(Grant, &[&str]); 4] = [
     (
         Grant::Send,
         &[
@@ -83,7 +83,7 @@ const OF_QUEUES: [(Grant, &[&str]); 4] = [
     ),
     (Grant::Manage, &["sqs:*"]),
 ];
-const OF_TOPICS: [(Grant, &[&str]); 3] = [
+const TOPIC_GRANTS: [(Grant, &[&str]); 3] = [
     (Grant::Publish, &["sns:Publish"]),
     (
         Grant::Subscribe,
@@ -120,13 +120,13 @@ impl GrantArgs {
                 queues,
                 "sqs",
                 &self.queues,
-                self.actions(&OF_QUEUES, queues),
+                self.actions(&QUEUE_GRANTS, queues),
             ),
             (
                 topics,
                 "sns",
                 &self.topics,
-                self.actions(&OF_TOPICS, topics),
+                self.actions(&TOPIC_GRANTS, topics),
             ),
         ];
         let mut policy = Vec::new();
@@ -206,7 +206,7 @@ fn statement(statement: &Value) -> String {
         return statement.to_string();
     }
     let has = |wanted: &&str| actions.iter().any(|action| action == wanted);
-    let words = OF_QUEUES.iter().chain(&OF_TOPICS);
+    let words = QUEUE_GRANTS.iter().chain(&TOPIC_GRANTS);
     let (words, covered): (Vec<_>, Vec<_>) = words
         .filter(|(_, wanted)| wanted.iter().all(has))
         .filter_map(|(grant, wanted)| {

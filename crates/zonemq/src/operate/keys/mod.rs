@@ -3,7 +3,7 @@
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use zonemq_keys::{AccessKey, PassFor, Passes, Sealer, Secret};
+use zonemq_keys::{AccessKey, Passes, Sealer, Secret, TokenPurpose};
 use zonemq_node::responses::{KeyInfo, Status};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
@@ -176,7 +176,7 @@ async fn list(operator: &ClusterArgs) -> Result<(), Failure> {
 
 /// Prints a login link that expires after a minute.
 pub(crate) fn link_to_console(operator: &ClusterArgs) -> Result<(), Failure> {
-    let links = Passes::new(&operator.key()?, PassFor::ConsoleLink);
+    let links = Passes::new(&operator.key()?, TokenPurpose::ConsoleLink);
     let pass = links.issue(now().0 + LINK_SECONDS);
     let nodes = operator.nodes()?;
     let first = nodes.first().context("the cluster has no node")?;

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use self::queue::{Definition, take};
 use super::contents::{Contents, ElasticMq, Queue};
-use super::hocon::{Content, Document, Note, Object, Surroundings, Value};
+use super::hocon::{Content, Document, IncludeContext, Note, Object, Value};
 use crate::options;
 
 const QUEUES: &str = "queues";
@@ -28,14 +28,14 @@ const DEFAULTS: [(&str, &str); 3] = [
 pub(super) fn read(
     file: &Path,
     text: &str,
-    surroundings: Surroundings<'_>,
+    surroundings: IncludeContext<'_>,
 ) -> Result<Contents, Note> {
     let with_defaults = |name: &str| {
         let default = DEFAULTS.iter().find(|(key, _)| *key == name);
         let default = default.map(|(_, value)| (*value).to_owned());
         default.or_else(|| (surroundings.variable)(name))
     };
-    let surroundings = Surroundings {
+    let surroundings = IncludeContext {
         read: surroundings.read,
         variable: &with_defaults,
     };

@@ -10,12 +10,12 @@ use tempfile::TempDir;
 
 use super::contents::Contents;
 use super::elasticmq;
-use super::hocon::Surroundings;
+use super::hocon::IncludeContext;
 use crate::failure::Failure;
 use crate::files::text_file;
 
 /// Names that mean another file in each process.
-const OF_THIS_PROCESS: [&str; 3] = ["/dev/stdin", "/dev/fd", "/proc/self"];
+const PER_PROCESS_PATHS: [&str; 3] = ["/dev/stdin", "/dev/fd", "/proc/self"];
 
 /// Reads a file, and the files that it includes.
 pub(super) fn read(path: &Path) -> Result<Contents, Failure> {
@@ -35,7 +35,7 @@ impl CheckedFile {
     pub(crate) fn of(path: &Path) -> Result<CheckedFile, Failure> {
         let bytes = bytes(path)?;
         parse(path, &bytes).map_err(Failure::Usage)?;
-        if path.is_file() && !OF_THIS_PROCESS.iter().any(|own| path.starts_with(own)) {
+        if path.is_file() && !PER_PROCESS_PATHS.iter().any(|own| path.starts_with(own)) {
             return Ok(CheckedFile {
                 path: path.to_owned(),
                 _copy: None,
@@ -105,7 +105,7 @@ fn toml(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
 
 fn hocon(path: &Path, text: &str) -> Result<Contents, String> {
     let lossy = |value: OsString| value.to_string_lossy().into_owned();
-    let surroundings = Surroundings {
+    let surroundings = IncludeContext {
         read: &|file| text_file::read_lossy(file, text_file::MAX_BYTES),
         variable: &|name| std::env::var_os(name).map(lossy),
     };

@@ -13,6 +13,6 @@ mod tests;
 mod tree;
 mod value;
 
-pub(super) use document::{Document, Surroundings};
+pub(super) use document::{Document, IncludeContext};
 pub(super) use tree::{Location, Note};
 pub(super) use value::{Content, Object, Value};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use zonemq_bench::{Ended, ServerUse, Timeline};
+use zonemq_bench::{EndReason, ServerUse, Timeline};
 
 use super::*;
 
@@ -19,7 +19,7 @@ pub(crate) fn run(round: u32, case: &str, messages_per_second: f64) -> Run {
         receive_up_to: Some(1),
         started_unix_ms: 0,
         seconds: 1.0,
-        ended: Ended::Time,
+        ended: EndReason::Time,
         messages: 1,
         messages_per_second,
         send: None,

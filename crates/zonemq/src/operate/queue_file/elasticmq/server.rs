@@ -27,17 +27,18 @@ const ON: &[&str] = &["true", "yes", "on"];
 const OFF: &[&str] = &["false", "no", "off"];
 const EITHER: &[&str] = &["true", "yes", "on", "false", "no", "off"];
 const THIS_MACHINE: &[&str] = &["*", "localhost", "127.0.0.1", "0.0.0.0"];
-const OF_REQUEST: &str = "queue URLs begin with the address in each request, or with --public-url";
+const QUEUE_URL_NOTE: &str =
+    "queue URLs begin with the address in each request, or with --public-url";
 const NO_QUEUE_FILE: &str = "no queues are read from its file or written to it";
 const NO_DATABASE: &str =
     "no database is read or written. `zonemq up` keeps messages in its data folder";
 
 const SETTINGS: [Setting; 16] = [
-    setting("generate-node-address", EITHER, OF_REQUEST),
-    setting("node-address.protocol", &["http"], OF_REQUEST),
-    setting("node-address.host", THIS_MACHINE, OF_REQUEST),
-    setting("node-address.port", &["9324"], OF_REQUEST),
-    setting("node-address.context-path", &["", "/"], OF_REQUEST),
+    setting("generate-node-address", EITHER, QUEUE_URL_NOTE),
+    setting("node-address.protocol", &["http"], QUEUE_URL_NOTE),
+    setting("node-address.host", THIS_MACHINE, QUEUE_URL_NOTE),
+    setting("node-address.port", &["9324"], QUEUE_URL_NOTE),
+    setting("node-address.context-path", &["", "/"], QUEUE_URL_NOTE),
     setting("rest-sqs.enabled", ON, "SQS is always served"),
     setting("rest-sqs.bind-port", &["9324"], "--port sets the port"),
     setting(

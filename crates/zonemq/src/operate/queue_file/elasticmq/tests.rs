@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use super::*;
 
 fn parsed(text: &str) -> Result<Contents, String> {
-    let surroundings = Surroundings {
+    let surroundings = IncludeContext {
         read: &|_| Err(ErrorKind::NotFound.into()),
         variable: &|name| (name == "TRIES").then(|| "7".to_owned()),
     };

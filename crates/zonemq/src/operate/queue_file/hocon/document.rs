@@ -19,7 +19,7 @@ const MAX_WAITING: usize = 200;
 
 /// What a file can refer to.
 #[derive(Clone, Copy)]
-pub(crate) struct Surroundings<'s> {
+pub(crate) struct IncludeContext<'s> {
     /// Reads an included file.
     pub(crate) read: &'s dyn Fn(&Path) -> io::Result<String>,
     /// The value of an environment variable.
@@ -42,7 +42,7 @@ impl<'s> Document<'s> {
     pub(crate) fn parse(
         file: &Path,
         text: &str,
-        surroundings: Surroundings<'s>,
+        surroundings: IncludeContext<'s>,
     ) -> Result<(Document<'s>, Vec<Note>), Note> {
         let (root, warnings) = parser::parse(file, text, surroundings.read)?;
         let document = Document {

@@ -24,7 +24,7 @@ fn read(text: &str) -> Result<(Option<Value>, Vec<String>), String> {
         let text = file.map(|(_, text)| (*text).to_owned());
         text.ok_or(io::Error::from(ErrorKind::NotFound))
     };
-    let surroundings = Surroundings {
+    let surroundings = IncludeContext {
         read: &read,
         variable: &|name| (name == "TRIES").then(|| "7".to_owned()),
     };
