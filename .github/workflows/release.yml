@@ -42,12 +42,12 @@ jobs:
         run: scripts/package packages
       - if: runner.os == 'macOS'
         run: |
-          cargo build --profile dist --locked -p zonemq
-          ZONEMQ_BIN=target/dist/zonemq scripts/package packages
+          cargo build --release --locked -p zonemq
+          ZONEMQ_BIN=target/release/zonemq scripts/package packages
       - run: scripts/package-checks packages
       - name: Add the lecture, which is the same for all machines
         if: matrix.uploads_common_files
-        run: target/x86_64-unknown-linux-gnu/dist/zonemq learn --lecture packages/lecture.html
+        run: target/x86_64-unknown-linux-gnu/release/zonemq learn --lecture packages/lecture.html
       - name: Remove the npm package that is the same for all machines
         if: ${{ !matrix.uploads_common_files }}
         run: rm packages/zonemq-[0-9]*.tgz
