@@ -147,6 +147,22 @@ bugs! {
     ReturnsWithoutItsVote = "returns-without-its-vote",
     /// The cluster's own group serves nodes that do not know the directory yet, as if there were none.
     DirectoryDisagrees = "directory-disagrees",
+    /// The leader of a queue group checks access keys against its copy of them, however old that is.
+    OutdatedKeysServe = "outdated-keys-serve",
+    /// A recovery continues from any replica of a group, not from the one with the longest log.
+    RecoveredFromShorterLog = "recovered-from-shorter-log",
+    /// Each answer of a node counts as that of its replica, even a refusal because its disk is empty.
+    RefusalCountsAsAnswer = "refusal-counts-as-answer",
+    /// A new replica sets its queue time back for each old term that it replays, and never asks the leader.
+    ReplayLosesTime = "replay-loses-time",
+    /// After a restart of all nodes, the queue time is that of the wall clocks, although it had been behind them.
+    RestartIgnoresLag = "restart-ignores-lag",
+    /// The copy of a snapshot starts over with each new leader.
+    CopyStartsOver = "copy-starts-over",
+    /// The deduplication interval of a published message begins when it arrives from another group.
+    DeduplicatedByArrival = "deduplicated-by-arrival",
+    /// A late reply to an old append confirms the leadership of a deposed leader.
+    LateReplyConfirmsLeader = "late-reply-confirms-leader",
 }
 
 /// Whether the process has this bug.

@@ -48,6 +48,8 @@ const CHANNEL_BYTES: usize = 64 << 20;
 pub(crate) struct Channels {
     group: GroupId,
     directory: Directory,
+    /// The revision of the access keys that a leader of this group must know.
+    required_keys: u64,
     /// By receiving group.
     outgoing: BTreeMap<GroupId, Outgoing>,
     /// By sending group.

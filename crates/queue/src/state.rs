@@ -285,7 +285,12 @@ impl State {
             Command::RaiseRules { to } => Ok(self.raise_rules(*to)),
             Command::Topic(command) => self.apply_to_topics(command, context),
             Command::Publish { topic, messages } => self.publish(topic, messages, context),
-            Command::AccessKey(command) => Ok(self.access_keys.apply(command, now)?),
+            Command::AccessKey(command) => {
+                let outcome = self.access_keys.apply(command, now)?;
+                let counts = command.changes_state() && self.cluster.rules.count_key_changes();
+                self.access_keys.revision += u64::from(counts);
+                Ok(outcome)
+            }
             Command::Member(command) => Ok(self.members.apply(command)?),
             Command::ReturnDeadLetters { queue, messages } => {
                 self.return_dead_letters(queue, messages, context)

@@ -63,6 +63,16 @@ impl State {
         self.channels.items().map(InChannel)
     }
 
+    /// The stamp of the oldest message in the channels of this group.
+    pub fn oldest_in_channels(&self) -> Option<Millis> {
+        let first = self
+            .channels
+            .outgoing
+            .values()
+            .filter_map(|channel| channel.items.first());
+        first.map(|(_, item)| item.appended_at).min()
+    }
+
     /// The dead-letter queues in other groups, each with each of its sources in this one, in order.
     pub fn dead_letter_queues_elsewhere(&self) -> impl Iterator<Item = &(QueueKey, QueueKey)> {
         let links = self.catalog.dead_letter_links();

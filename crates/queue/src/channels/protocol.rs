@@ -30,6 +30,14 @@ pub enum GroupCommand {
     /// In the cluster's own group, once all [placed](crate::cluster::members::Members::placement) groups are
     /// bootstrapped: puts the directory into force. Ignored after the first time.
     BeginDirectory,
+    /// Records the [revision](crate::cluster::access_keys::AccessKeys::revision) of the access keys that the leaders of
+    /// this queue group must know. Since rules 11.
+    RequireKeys {
+        /// The command is ignored unless this revision is recorded.
+        from: u64,
+        /// It is lower than `from` only after a recovery has set back the cluster's own group.
+        to: u64,
+    },
 }
 
 impl GroupCommand {
@@ -40,6 +48,7 @@ impl GroupCommand {
             GroupCommand::QueueFound(_) => "QueueFound",
             GroupCommand::FollowClock(_) => "FollowClock",
             GroupCommand::BeginDirectory => "BeginDirectory",
+            GroupCommand::RequireKeys { .. } => "RequireKeys",
         }
     }
 }

@@ -27,6 +27,11 @@ impl State {
             }
             GroupCommand::Acknowledge(answer) => self.acknowledge(answer, context),
             GroupCommand::QueueFound(queue) => self.channels.note_found(queue),
+            GroupCommand::RequireKeys { from, to } => {
+                if self.channels.required_keys == *from {
+                    self.channels.required_keys = *to;
+                }
+            }
             GroupCommand::FollowClock(millis) => {
                 self.clock.follow(*millis);
                 context.events.push(Event::ClockAdvanced);
@@ -43,6 +48,11 @@ impl State {
         let queues = self.catalog.names_in_use().filter(|it| !it.is_outbox());
         let topics = self.topics.iter().map(|(topic, _)| topic);
         self.channels.directory = Directory::with_pinned_names(queue_groups, queues, topics);
+    }
+
+    /// In a queue group: the revision of the access keys that its leader must know before it serves requests.
+    pub fn required_keys(&self) -> u64 {
+        self.channels.required_keys
     }
 
     /// The directory, as far as this group knows it.

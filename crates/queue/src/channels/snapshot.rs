@@ -24,6 +24,8 @@ pub(crate) enum ChannelsPart {
     Incoming(GroupId, Incoming),
     Missing(QueueKey),
     PurgedBelow(QueueId, MessageKey),
+    /// Since rules 11.
+    RequiredKeys(u64),
 }
 
 impl ChannelsPart {
@@ -32,7 +34,8 @@ impl ChannelsPart {
         match self {
             ChannelsPart::Directory(..)
             | ChannelsPart::Outgoing(..)
-            | ChannelsPart::PurgedBelow(..) => 32,
+            | ChannelsPart::PurgedBelow(..)
+            | ChannelsPart::RequiredKeys(_) => 32,
             ChannelsPart::PinnedNames(hashes) => 16 + 9 * hashes.len(),
             ChannelsPart::Item(_, item) => item.encoded_bytes(),
             ChannelsPart::Incoming(_, channel) => channel.encoded_bytes(),
@@ -72,6 +75,9 @@ impl Channels {
             .chain(incoming.map(|(from, channel)| ChannelsPart::Incoming(from, channel)))
             .chain(self.missing.into_iter().map(ChannelsPart::Missing))
             .chain(purged.map(|(queue, first)| ChannelsPart::PurgedBelow(queue, first)))
+            .chain(
+                (self.required_keys > 0).then_some(ChannelsPart::RequiredKeys(self.required_keys)),
+            )
     }
 
     /// Restores the next part. `None` if it is inconsistent with those before.
@@ -91,6 +97,7 @@ impl Channels {
                 self.append(to, item);
             }
             ChannelsPart::Incoming(from, channel) => drop(self.incoming.insert(from, channel)),
+            ChannelsPart::RequiredKeys(revision) => self.required_keys = revision,
             ChannelsPart::Missing(queue) => drop(self.missing.insert(queue)),
             ChannelsPart::PurgedBelow(queue, first) => drop(self.purged_below.insert(queue, first)),
         }

@@ -147,6 +147,8 @@ pub struct AccessKeys {
     secrets: BTreeMap<String, Vec<u8>>,
     /// Access policies by access key id. Keys without a policy have full access to their account.
     policies: Arc<BTreeMap<String, Arc<str>>>,
+    /// The number of changes since rules 11.
+    pub(crate) revision: u64,
 }
 
 /// A part of a snapshot. New variants go at the end.
@@ -159,6 +161,8 @@ pub(crate) enum AccessKeysPart {
     Secret(String, Vec<u8>),
     /// The policy of the access key with this id. Since rules 6.
     Policy(String, Arc<str>),
+    /// Since rules 11.
+    Revision(u64),
 }
 
 impl AccessKeysPart {
@@ -166,7 +170,7 @@ impl AccessKeysPart {
     pub(crate) fn size_bytes(&self) -> usize {
         match self {
             AccessKeysPart::WrappedKeys(_) => 2_048,
-            AccessKeysPart::RequiresSignatures => 8,
+            AccessKeysPart::RequiresSignatures | AccessKeysPart::Revision(_) => 16,
             AccessKeysPart::Policy(id, policy) => 64 + id.len() + policy.len(),
             AccessKeysPart::Secret(name, sealed) => 64 + name.len() + sealed.len(),
             AccessKeysPart::Key(id, key) => {
@@ -187,6 +191,11 @@ impl AccessKeys {
         self.keys
             .iter()
             .map(|(id, key)| (id.as_str(), key.as_ref()))
+    }
+
+    /// Increases with each change, so that a queue group can tell an outdated copy from a current one.
+    pub fn revision(&self) -> u64 {
+        self.revision
     }
 
     /// Whether nodes require signatures by default.
@@ -304,6 +313,7 @@ impl AccessKeys {
             .chain(secrets.map(|(name, sealed)| AccessKeysPart::Secret(name, sealed)))
             .chain(keys.map(|(id, key)| AccessKeysPart::Key(id, key)))
             .chain(policies.map(|(id, policy)| AccessKeysPart::Policy(id, policy)))
+            .chain((self.revision > 0).then_some(AccessKeysPart::Revision(self.revision)))
     }
 
     /// Restores the next part. `None` if it is inconsistent.
@@ -315,6 +325,10 @@ impl AccessKeys {
             }
             AccessKeysPart::RequiresSignatures => {
                 self.requires_signatures = true;
+                Some(())
+            }
+            AccessKeysPart::Revision(revision) => {
+                self.revision = revision;
                 Some(())
             }
             AccessKeysPart::Secret(name, sealed) => {

@@ -17,7 +17,8 @@
 //! | 8 | content-based deduplication uses the SHA-256 of the plaintext body, whether or not the body is encrypted, and clusters of releases without encryption begin to encrypt bodies; a new delay of a FIFO queue applies to messages that are already delayed; filter policies treat missing and empty values as SNS does; links that are sent to HTTP endpoints use the URL at which the client reached the service, and an ended subscription gets a new token; ConfirmSubscription checks the topic and supports `AuthenticateOnUnsubscribe`; contracts may add optional properties to their definitions; CancelMessageMoveTask distinguishes a deleted queue from an unknown task; policies have more condition keys, and existing policies are marked, since they are evaluated with the old keys as well; single dead letters can be returned | the same |
 //! | 9 | a cluster can get queue groups | the same |
 //! | 10 | filter policies can have wildcards and nested match types; access policies can have all condition keys of AWS, default values of variables, and ARNs in the partition of their region, which AddPermission writes as well, and existing policies are marked, since they keep their decisions; ConfirmSubscription only checks the region of its topic | the release after that |
-//! | 11, only in the simulator's build | message keys have gaps | |
+//! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy | the same |
+//! | 12, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules of the released build.
-const RELEASED: u16 = 10;
+const RELEASED: u16 = 11;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -143,6 +144,16 @@ impl RulesVersion {
     /// Whether ConfirmSubscription accepts a token with the ARN of any topic in its region.
     pub fn confirm_by_region(self) -> bool {
         self.0 >= 10
+    }
+
+    /// Whether access keys have a [revision](crate::cluster::access_keys::AccessKeys::revision).
+    pub(crate) fn count_key_changes(self) -> bool {
+        self.0 >= 11
+    }
+
+    /// Whether a FIFO queue deduplicates the copy of a published message by the time of the publish.
+    pub(crate) fn deduplicate_by_publish_time(self) -> bool {
+        self.0 >= 11
     }
 
     /// Whether message keys have gaps, which is only visible when states are compared.

@@ -156,6 +156,13 @@ impl Deduplication {
         keys.find_map(|key| self.find_digest(now, &key.digest()))
     }
 
+    /// Whether a message with this key was accepted five minutes or more after `time`.
+    pub(crate) fn is_used_again(&self, time: Millis, key: &DeduplicationKey) -> bool {
+        let number = self.numbers.get(&key.own.digest());
+        let latest = number.and_then(|number| self.accepted.get(number));
+        latest.is_some_and(|latest| latest.at >= time + WINDOW)
+    }
+
     fn find_digest(&self, now: Millis, digest: &KeyDigest) -> Option<&SentMessage> {
         let accepted = self.accepted.get(self.numbers.get(digest)?)?;
         accepted.is_within_the_window(now).then_some(&accepted.sent)

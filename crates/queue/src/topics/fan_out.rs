@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use zonemq_bug_injection::{Bug, is_injected};
+
 use crate::channels::item::Kind;
 use crate::cluster::rules::RulesVersion;
 use crate::ids::GroupId;
@@ -143,10 +145,17 @@ impl Partition {
             return Some(());
         };
         let key = DeduplicationKey::of(fifo, group, published.deduplication.clone()?);
-        if self.deduplication.find(now, &key).is_none() {
+        // A copy from another group may have waited in its channel for any time.
+        let by_publish_time =
+            rules.deduplicate_by_publish_time() && !is_injected(Bug::DeduplicatedByArrival);
+        let at = if by_publish_time { published.at } else { now };
+        if self.deduplication.is_used_again(at, &key) {
+            // The interval of this copy is over, and that of the later message must stay.
+            messages.notify(now, delay, copy, group, notification, rules);
+        } else if self.deduplication.find(at, &key).is_none() {
             let number = messages.notify(now, delay, copy, group, notification, rules);
-            let id = copy.identity.id;
-            self.deduplication.remember(now, key, id, number);
+            self.deduplication
+                .remember(at, key, copy.identity.id, number);
         }
         Some(())
     }
