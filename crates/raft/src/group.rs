@@ -1,11 +1,11 @@
 //! One Raft group on this node: proposals, reads and status.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::linearizable_read::LinearizerOption;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -23,7 +23,9 @@ use crate::clock::queue_time::QueueTime;
 use crate::clock::stamper::Stamper;
 use crate::elections::Elections;
 use crate::elections::candidate::Candidacy;
+use crate::elections::heartbeat_replies::HeartbeatReplies;
 use crate::elections::leadership::{Leadership, publish_leadership};
+use crate::elections::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
 use crate::group_config::GroupConfig;
 use crate::host::Host;
 use crate::membership::members::{GroupMembers, Membership};
@@ -34,7 +36,6 @@ use crate::repair::acknowledged_index::Acknowledged;
 use crate::repair::consistency_check::ConsistencyCheck;
 use crate::repair::content_repair::ContentRepair;
 use crate::repair::scrub::{Scrub, ScrubStats};
-use crate::replication::append_stream::LEADERSHIP_PROOF_TTL;
 use crate::replication::applied::{self, Applied};
 use crate::replication::network::PeerNetwork;
 use crate::replication::rpc_handlers::GroupService;
@@ -101,6 +102,8 @@ pub struct Group {
     leadership: watch::Receiver<Leadership>,
     membership: Membership,
     consistency_check: ConsistencyCheck,
+    /// Locked while the group is [restarted from this replica](Group::continue_alone).
+    pub(crate) recovering: tokio::sync::Mutex<()>,
     stopped_by: Arc<OnceLock<UnsupportedRules>>,
     scrubbed: Arc<ScrubStats>,
     recent_entries: RecentEntries,
@@ -133,6 +136,7 @@ impl Group {
         let log = store.log;
         let acknowledged = Acknowledged::default();
         let candidacy = Candidacy::default();
+        let heartbeat_replies = HeartbeatReplies::new(membership.clone());
         let network = PeerNetwork {
             peers: peers.clone(),
             group: config.group,
@@ -142,6 +146,7 @@ impl Group {
             candidacy: candidacy.clone(),
             first_copy_pace: background.first_copy_pace.clone(),
             heartbeats: host.heartbeats.clone(),
+            heartbeat_replies: heartbeat_replies.clone(),
         };
         let raft = start_raft(&config, network, log.clone(), store.machine).await?;
 
@@ -162,6 +167,7 @@ impl Group {
             group: config.group,
             membership: membership.clone(),
             leadership: leadership.clone(),
+            lag_notes: host.lag_notes.clone(),
         };
         tasks.spawn(clock_sync.run());
         let (guard, repair) = (store.guard, &store.contents.repair);
@@ -216,6 +222,7 @@ impl Group {
                 snapshot_receiver: store.snapshot_receiver,
                 guard,
                 voter,
+                heartbeat_replies,
                 installing: Arc::default(),
                 bootstrap: config.bootstrap,
                 hashes: store.consistency_check.hashes.clone(),
@@ -223,6 +230,7 @@ impl Group {
                 time: store.time,
             },
             consistency_check: store.consistency_check,
+            recovering: tokio::sync::Mutex::default(),
             stopped_by: store.stopped_by,
             scrubbed,
             recent_entries: RecentEntries::default(),
@@ -291,6 +299,11 @@ impl Group {
         self.leadership.clone()
     }
 
+    /// The current term of this node.
+    pub fn term(&self) -> u64 {
+        self.leadership.borrow().term
+    }
+
     /// Executes a request if this node leads. Resolves when the request is durable on a majority and applied here.
     pub async fn propose(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
         let reply = self.proposer.propose(request).await?;
@@ -337,8 +350,10 @@ impl Group {
     /// Whether this node is certainly the leader and has applied everything that was committed before this call. Sends
     /// no message if a majority has answered a heartbeat recently.
     pub async fn confirm_leadership(&self) -> bool {
-        let option = LinearizerOption::new(Some(LEADERSHIP_PROOF_TTL), true);
-        self.raft.ensure_linearizable(option).await.is_ok()
+        let replies = &self.service.heartbeat_replies;
+        replies
+            .confirm_leadership(&self.raft, LEADERSHIP_PROOF_TTL, QUORUM_LEASE)
+            .await
     }
 
     /// On the leader: the last entry that each node has acknowledged as durable. Empty on other nodes.
@@ -405,6 +420,11 @@ impl Group {
     pub async fn take_snapshot(&self) {
         // An error means that Raft has ended, which is reported elsewhere.
         let _ = self.raft.trigger().snapshot().await;
+    }
+
+    /// Tells all groups of this node whether space is short. They then keep as little of the log as they can.
+    pub fn note_lack_of_space(&self, is_so: bool) {
+        self.host.lacks_space.store(is_so, Relaxed);
     }
 
     /// Statistics of the scrub.

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -10,6 +11,7 @@ use zonemq_wal::{GroupId, Wal};
 use zonemq_world::World;
 
 use crate::background::Background;
+use crate::clock::lag_notes::LagNotes;
 use crate::codec::DecodeError;
 use crate::elections::node_heartbeats::NodeHeartbeats;
 use crate::snapshots::schedule::{self, Scheduled};
@@ -34,7 +36,10 @@ pub struct Host {
     pub(crate) peers: Peers,
     pub(crate) background: Background,
     pub(crate) heartbeats: NodeHeartbeats,
+    pub(crate) lag_notes: LagNotes,
     pub(crate) served: ServedGroups,
+    /// Whether the disk of this node or of a peer is full.
+    pub(crate) lacks_space: Arc<AtomicBool>,
     scheduled: mpsc::UnboundedSender<Scheduled>,
     _tasks: JoinSet<()>,
 }
@@ -56,16 +61,24 @@ impl Host {
         disk_times.load(world, &wal, groups).await?;
         let (scheduled, new) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
-        tasks.spawn(schedule::run(wal.clone(), snapshot_log_bytes, new));
+        let lacks_space = Arc::<AtomicBool>::default();
+        tasks.spawn(schedule::run(
+            wal.clone(),
+            snapshot_log_bytes,
+            lacks_space.clone(),
+            new,
+        ));
         tasks.spawn(disk_times.run(peers.clone(), wal.clone()));
         let heartbeats = NodeHeartbeats::new();
         tasks.spawn(heartbeats.clone().run(peers.clone()));
         Ok(Arc::new(Host {
+            lag_notes: LagNotes::load(&wal)?,
             wal,
             peers,
             background: Background::start(world)?,
             heartbeats,
             served: ServedGroups::default(),
+            lacks_space,
             scheduled,
             _tasks: tasks,
         }))

@@ -29,6 +29,7 @@ mod transport;
 mod types;
 
 pub use batching::batch::ProposeError;
+pub use bootstrap::forced_recovery::{Continuation, ContinueError};
 pub use bootstrap::majority_loss::RecoveryError;
 pub use bootstrap::promote_copy::{PromoteError, promote_copy};
 pub use clock::queue_time::QueueTime;

@@ -10,7 +10,7 @@ use crate::elections::vote_guard::Completeness;
 use crate::group::Group;
 use crate::membership::members::GroupMembers;
 use crate::role::Role;
-use crate::types::{LogId, NodeId};
+use crate::types::{LogId, NO_NODE, NodeId};
 
 /// How complete a node's copy of the log is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,13 +72,17 @@ impl Group {
         let members = self.members();
         let hears = || {
             let voters = members.all_voters().len();
-            hears_majority(voters, last_answer) || self.is_answered_by_majority(&members)
+            let is_refused =
+                !members.is_majority(|node| !self.service().heartbeat_replies.is_refused_by(node));
+            (hears_majority(voters, last_answer) && !is_refused)
+                || self.is_answered_by_majority(&members)
         };
-        let follows = role != Role::Leader && metrics.current_leader.is_some();
+        let leader = metrics.current_leader.filter(|leader| *leader != NO_NODE);
+        let follows = role != Role::Leader && leader.is_some();
         let is_lost = |leader| self.peers().is_lost(leader);
         let hears_leader = || {
             let last_sign = self.service().voter.contact.borrow().last_heard;
-            last_sign.elapsed() < QUORUM_LEASE && !metrics.current_leader.is_some_and(is_lost)
+            last_sign.elapsed() < QUORUM_LEASE && !leader.is_some_and(is_lost)
         };
         // After a restart openraft does not know which entries were committed, but all applied ones were.
         let committed = metrics.cluster_committed.max(metrics.last_applied);
@@ -87,7 +91,7 @@ impl Group {
             hears_majority: (role == Role::Leader).then(hears),
             hears_leader: follows.then(hears_leader),
             term: metrics.current_term,
-            leader: metrics.current_leader,
+            leader,
             copy: match self.service().guard.completeness() {
                 Completeness::Unknown | Completeness::Complete => CopyState::Complete,
                 Completeness::Empty | Completeness::RolledBack => CopyState::Empty,
@@ -104,6 +108,20 @@ impl Group {
         }
     }
 
+    /// The term and index of the last entry of the log; zeros if it is empty.
+    pub fn last_log_position(&self) -> (u64, u64) {
+        let last = self.service().log.last();
+        last.map_or((0, 0), |last| (last.leader_id.term, last.index))
+    }
+
+    /// While entries are missing: the term and index that the log of a candidate must reach to get this node's vote.
+    pub fn missing_until(&self) -> Option<(u64, u64)> {
+        match self.service().guard.completeness() {
+            Completeness::MissingUntil(until) => Some((until.leader_id.term, until.index)),
+            _ => None,
+        }
+    }
+
     /// The term in which this node leads, if it does.
     pub fn led_term(&self) -> Option<u64> {
         let metrics = self.raft().metrics();
@@ -111,9 +129,10 @@ impl Group {
         (metrics.state == ServerState::Leader).then_some(metrics.current_term)
     }
 
-    /// On the leader: whether this node has responded recently.
+    /// On the leader: whether the replica on this node has responded recently.
     pub fn answers(&self, node: NodeId) -> bool {
         self.peers().answers_within(node, QUORUM_LEASE)
+            && !self.service().heartbeat_replies.is_refused_by(node)
     }
 
     /// On the leader: the nodes that do not respond. Empty on other nodes.

@@ -11,6 +11,8 @@ use zonemq_queue::message::ContentLocation;
 
 /// Identifies a node. An id is never used again.
 pub type NodeId = u64;
+/// The author of the snapshot from which a group continues after a recovery. No node has this id.
+pub(crate) const NO_NODE: NodeId = 0;
 
 /// The payload of a log entry: an encoded [`zonemq_queue::command::Batch`], see `storage/entry.rs`.
 ///

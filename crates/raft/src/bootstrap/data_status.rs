@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::ReadPolicy;
-use openraft::raft::linearizable_read::LinearizerOption;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_wal::GroupId;
@@ -74,9 +72,10 @@ impl GroupService {
         if !tracking::may_lead(&self.raft) {
             return DataStatus::LearnerLog(self.log.last());
         }
-        let option = LinearizerOption::from(ReadPolicy::ReadIndex);
-        let confirmed = option.with_wait_timeout(CONFIRMED_WITHIN);
-        if self.raft.ensure_linearizable(confirmed).await.is_ok() {
+        let confirmed =
+            self.heartbeat_replies
+                .confirm_leadership(&self.raft, Duration::ZERO, CONFIRMED_WITHIN);
+        if confirmed.await {
             DataStatus::LeaderLog(self.log.last())
         } else if self.voters() > 2 {
             DataStatus::PartialLog(self.log.last())

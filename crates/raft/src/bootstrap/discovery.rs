@@ -242,13 +242,9 @@ impl Discovery {
                 Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_))
             )
         });
-        let copies = |held: &Option<DataStatus>| matches!(held, Some(DataStatus::LearnerLog(_)));
         let advice = if self.group != GroupId::CLUSTER {
             "this node waits until the other replicas of this queue group have a leader; if they or their data are \
              lost for good, `zonemq recover` accepts the loss"
-        } else if answers.values().any(copies) {
-            "a node without a vote has a copy of the data: if no voter has more, `zonemq recover --copy` lets this \
-             node continue from it"
         } else if answers.is_empty() {
             "this node waits until another one calls: name one with --member or --join, or create a new cluster with \
              --bootstrap"
@@ -258,7 +254,7 @@ impl Discovery {
             "start the other nodes, or check the messages above for the reason why they refuse this one"
         } else {
             "this node waits until the others have a leader; if they or their data are lost for good, `zonemq \
-             recover` accepts the loss and continues from the node that you name"
+             recover` accepts the loss"
         };
         let group = self.group.0;
         if is_empty {

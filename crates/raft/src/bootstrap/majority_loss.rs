@@ -98,6 +98,8 @@ impl Group {
             from,
             "an operator accepts the loss of all data that this node does not have"
         );
+        // The indexes after the log of `from` will be used again.
+        self.service().snapshot_receiver.forget_bodies().await;
         Ok(guard.set_missing(missing_until).await?)
     }
 

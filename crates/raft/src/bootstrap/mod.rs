@@ -6,6 +6,7 @@
 pub(crate) mod cluster_id;
 pub(crate) mod data_status;
 pub(crate) mod discovery;
+pub(crate) mod forced_recovery;
 pub(crate) mod majority_loss;
 pub(crate) mod note;
 pub(crate) mod promote_copy;

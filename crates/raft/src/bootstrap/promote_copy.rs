@@ -4,14 +4,11 @@
 use zonemq_wal::{GroupId, OpenError, Options, Record, Wal, WalFailed};
 use zonemq_world::World;
 
+use crate::bootstrap::forced_recovery::SKIPPED_TERMS;
 use crate::codec;
 use crate::repair::rollback_detection;
 use crate::storage::offline_check::StoredGroup;
 use crate::types::{NodeId, Vote};
-
-/// The lost voter may have led in later terms than the learner knows. Skipping this many terms keeps its entries apart
-/// from new ones.
-const SKIPPED_TERMS: u64 = 1_000;
 
 /// Why a learner's data cannot be used for a voter.
 #[derive(Debug, thiserror::Error)]
@@ -24,7 +21,7 @@ pub enum PromoteError {
     Damaged,
     /// The folder's replicas of queue groups have voted under its own id.
     #[error(
-        "a cluster with queue groups cannot continue from a copy: restore backups of its voters instead"
+        "a cluster with queue groups needs no converted copy: start this node as it is, and run `zonemq recover`"
     )]
     QueueGroups,
     /// The log cannot be opened.

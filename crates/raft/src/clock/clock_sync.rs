@@ -2,7 +2,10 @@
 //!
 //! Peers that kept running know the time. A peer that has not heard the last leader may be ahead of that leader's
 //! stamps, so it subtracts the possible difference. If all nodes were restarted, none of them knows the time: the
-//! leader then takes the median of the wall clocks, once.
+//! leader then takes the median of the wall clocks, once, less the [lag](super::lag_notes) that they had before.
+//!
+//! Afterwards, a follower asks each new leader for its time. Entries alone would leave it behind, because it cannot tell
+//! how long ago they were stamped.
 
 use std::time::Duration;
 
@@ -12,16 +15,21 @@ use openraft::async_runtime::WatchReceiver;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::time::Millis;
 use zonemq_wal::GroupId;
 
+use crate::clock::lag_notes::{LagNotes, NotedLag};
 use crate::clock::queue_time::{QueueTime, TimeReply};
+use crate::clock::wall_clock::MAX_CLOCK_OFFSET;
 use crate::codec;
 use crate::elections::leadership::Leadership;
+use crate::elections::timing::QUORUM_LEASE;
 use crate::membership::members::Membership;
 use crate::raft::Raft;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
+use crate::types::NodeId;
 
 /// A peer that does not answer in this time counts as not asked.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(200);
@@ -31,6 +39,10 @@ const FOLLOWER_PAUSE: Duration = Duration::from_secs(1);
 /// On slow links a majority may follow this leader and still answer too late. After this time, the answers that did
 /// arrive are enough.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
+/// How often the lag is compared with its note, because the wall clock may be set at any time.
+const NOTE_PAUSE: Duration = Duration::from_secs(1);
+/// The pause before a new leader is asked again, which may not know the time yet.
+const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
 
 /// Finds out the queue time of one group.
 pub(crate) struct ClockSync {
@@ -40,11 +52,68 @@ pub(crate) struct ClockSync {
     pub(crate) group: GroupId,
     pub(crate) membership: Membership,
     pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) lag_notes: LagNotes,
 }
 
 impl ClockSync {
-    /// Asks until the time is known, or until Raft ends.
+    /// Runs until Raft ends.
     pub(crate) async fn run(mut self) {
+        self.find_time().await;
+        let mut followed = None;
+        loop {
+            let now = *self.leadership.borrow_and_update();
+            if let Some(leader) = now
+                .leader
+                .filter(|it| *it != self.membership.me && followed != Some(now))
+            {
+                followed = self.follow(leader).await.then_some(now);
+            }
+            if let Some(millis) = self.time.wall_clock_ahead_millis() {
+                let term = self.time.term();
+                self.lag_notes.note(self.group, NotedLag { term, millis });
+            }
+            let is_due = |leader| {
+                leader != self.membership.me && followed != Some(now) && !self.peers.is_lost(leader)
+            };
+            let pause = if now.leader.is_some_and(is_due) {
+                FOLLOW_PAUSE
+            } else {
+                NOTE_PAUSE
+            };
+            tokio::select! {
+            changed = self.leadership.changed() => if changed.is_err() { return },
+            () = sleep(pause) => {}
+            }
+        }
+    }
+
+    /// Takes over the time of the leader. Returns `false` if it must be asked again.
+    async fn follow(&self, leader: NodeId) -> bool {
+        if is_injected(Bug::ReplayLosesTime) {
+            return true;
+        }
+        let asked = self.ask_one(leader, last_term(&self.raft));
+        match timeout(QUORUM_LEASE, asked).await.ok().flatten() {
+            Some((
+                TimeReply {
+                    queues: Some(time), ..
+                },
+                Some(TimeDetails {
+                    leads_in: Some(term),
+                    ..
+                }),
+            )) => {
+                self.time.follow(term, time);
+                true
+            }
+            // The leader runs an older release.
+            Some((_, None)) => true,
+            Some((_, Some(_))) | None => false,
+        }
+    }
+
+    /// Asks until the time is known, or until Raft ends.
+    async fn find_time(&mut self) {
         let mut led_since = None;
         loop {
             self.leadership.borrow_and_update();
@@ -66,7 +135,9 @@ impl ClockSync {
                     ?samples,
                     "no node knows the queue time: it is set from the wall clocks"
                 );
-                return self.time.settle(term, agreed(&samples));
+                let by_walls = agreed(&samples);
+                let time = with_noted_lag(&samples).map_or(by_walls, |it| it.min(by_walls));
+                return self.time.settle(term, time);
             }
             let pause = if leads { LEADER_PAUSE } else { FOLLOWER_PAUSE };
             tokio::select! {
@@ -80,24 +151,43 @@ impl ClockSync {
     async fn ask(&self, term: u64) -> Vec<ClockSample> {
         let others = self.membership.others();
         let asked = others.iter().map(|node| async move {
-            let request = codec::encode(&TimeRequest { term }).into();
             let asked_at = Instant::now();
-            let call = self.peers.call(*node, Service::Time, self.group, request);
-            let reply = timeout(REPLY_TIMEOUT, call).await.ok()?.ok()?;
-            let reply: TimeReply = codec::decode(&reply).ok()?;
-            Some((reply, asked_at.elapsed(), Instant::now()))
+            let (reply, details) = timeout(REPLY_TIMEOUT, self.ask_one(*node, term))
+                .await
+                .ok()??;
+            let noted_lag = details.and_then(|it| it.noted_lag);
+            Some((reply, noted_lag, asked_at.elapsed(), Instant::now()))
         });
         let samples = join_all(asked).await.into_iter().flatten();
         // Other peers may have taken longer to answer.
-        let samples = samples.map(|(reply, round_trip, at)| ClockSample {
+        let samples = samples.map(|(reply, noted_lag, round_trip, at)| ClockSample {
             reply: reply.after(at.elapsed()),
+            noted_lag,
             round_trip,
         });
         let own = ClockSample {
             reply: self.time.reply_to_peer(),
+            noted_lag: self.time.noted_lag(),
             round_trip: Duration::ZERO,
         };
         samples.chain([own]).collect()
+    }
+
+    /// The answer of one peer. An older release gives no details, and ignores the term in a request for them, so it is
+    /// asked again without.
+    async fn ask_one(&self, node: NodeId, term: u64) -> Option<(TimeReply, Option<TimeDetails>)> {
+        let call = |request: Vec<u8>| {
+            self.peers
+                .call(node, Service::Time, self.group, request.into())
+        };
+        let reply = call(codec::encode(&(TimeRequest { term }, WITH_DETAILS)))
+            .await
+            .ok()?;
+        if let Ok((reply, details)) = codec::decode(&reply) {
+            return Some((reply, Some(details)));
+        }
+        let reply = call(codec::encode(&TimeRequest { term })).await.ok()?;
+        Some((codec::decode(&reply).ok()?, None))
     }
 
     /// Whether this node leads now. `Leadership` may still show the state from before its start.
@@ -123,23 +213,59 @@ struct TimeRequest {
     term: u64,
 }
 
-/// Returns the answer to a peer.
-pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> TimeReply {
-    let asked = codec::decode::<TimeRequest>(request);
+/// Follows a [`TimeRequest`] that asks for [`TimeDetails`] as well.
+const WITH_DETAILS: u8 = 1;
+
+/// Follows a [`TimeReply`] on request.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct TimeDetails {
+    /// The term in which the node leads, once it has applied the stamps of all earlier leaders.
+    leads_in: Option<u64>,
+    noted_lag: Option<NotedLag>,
+}
+
+/// Returns the encoded answer to a peer.
+pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> Vec<u8> {
+    let leads_in = {
+        let metrics = raft.metrics();
+        let now = metrics.borrow_watched();
+        let has_applied = now
+            .last_applied
+            .is_some_and(|last| last.leader_id.term == now.current_term);
+        (now.state == ServerState::Leader && has_applied).then_some(now.current_term)
+    };
+    let asked_term = codec::decode_start(request).map_or(0, |asked: TimeRequest| asked.term);
+    let own = time.reply_to_peer();
+    let has_heard = leads_in >= Some(asked_term) || heard_term(time, raft) >= asked_term;
+    let reply = if has_heard {
+        own
+    } else {
+        own.of_an_earlier_leader()
+    };
+    if codec::decode::<(TimeRequest, u8)>(request).is_ok() {
+        let noted_lag = time.noted_lag();
+        codec::encode(&(
+            reply,
+            TimeDetails {
+                leads_in,
+                noted_lag,
+            },
+        ))
+    } else {
+        codec::encode(&reply)
+    }
+}
+
+/// The latest term whose stamps this node has applied, if there are any.
+fn heard_term(time: &QueueTime, raft: &Raft) -> u64 {
     let applied = raft.metrics().borrow_watched().last_applied;
     let heard = applied.map_or(0, |last| last.leader_id.term);
     // The first entry of a term has no stamp. The time still goes back with the first one that has, if that is waiting.
     let is_waiting = raft.data_metrics().borrow_watched().last_log > applied;
-    let heard = if is_waiting {
+    if is_waiting {
         heard.min(time.term())
     } else {
         heard
-    };
-    let own = time.reply_to_peer();
-    if asked.is_ok_and(|asked| asked.term > heard) {
-        own.of_an_earlier_leader()
-    } else {
-        own
     }
 }
 
@@ -154,6 +280,7 @@ fn last_term(raft: &Raft) -> u64 {
 #[derive(Clone, Copy, Debug)]
 struct ClockSample {
     reply: TimeReply,
+    noted_lag: Option<NotedLag>,
     round_trip: Duration,
 }
 
@@ -176,6 +303,27 @@ fn agreed(samples: &[ClockSample]) -> Millis {
     own.clamp(earliest, latest)
 }
 
+/// The queue time according to the nodes that have noted their lag in the latest term. A large lag is dropped, so that a
+/// restart can correct a queue time that is wrong.
+fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
+    let noted = samples
+        .iter()
+        .filter_map(|it| Some((it.reply.wall, it.noted_lag?)));
+    let latest = noted.clone().map(|(_, lag)| lag.term).max()?;
+    let is_small =
+        |lag: &NotedLag| i128::from(lag.millis) <= MAX_CLOCK_OFFSET.as_millis().cast_signed();
+    let times: Vec<Millis> = noted
+        .filter(|(_, lag)| lag.term == latest && is_small(lag))
+        .map(|(wall, lag)| Millis(wall.0.saturating_add_signed(lag.millis.saturating_neg())))
+        .collect();
+    if times.is_empty() {
+        tracing::warn!(
+            "the queue time was more than a minute behind the wall clocks, and jumps ahead: timeouts end early"
+        );
+    }
+    (!times.is_empty() && !is_injected(Bug::RestartIgnoresLag)).then(|| median(times.into_iter()))
+}
+
 /// The median. Of an even number of values, the earlier one of the two in the middle.
 fn median(walls: impl Iterator<Item = Millis>) -> Millis {
     let mut walls: Vec<Millis> = walls.collect();
@@ -195,6 +343,7 @@ mod tests {
                 queues: None,
                 wall: Millis(*wall),
             },
+            noted_lag: None,
             round_trip: Duration::from_millis(if index + 1 < walls.len() { 10 } else { 0 }),
         });
         samples.collect()
@@ -213,6 +362,24 @@ mod tests {
         ] {
             assert_eq!(agreed(&walls(samples)), Millis(time), "{samples:?}");
         }
+    }
+
+    #[test]
+    fn restart_keeps_the_lag_of_the_latest_term_unless_it_is_over_a_minute() {
+        let time = |lags: [Option<(u64, i64)>; 3]| {
+            let mut samples = walls(&[100_000; 3]);
+            for (sample, lag) in samples.iter_mut().zip(lags) {
+                sample.noted_lag = lag.map(|(term, millis)| NotedLag { term, millis });
+            }
+            with_noted_lag(&samples).map(|time| time.0)
+        };
+        assert_eq!(
+            time([Some((2, 9_000)), Some((2, 20_000)), Some((2, 21_000))]),
+            Some(80_000)
+        );
+        assert_eq!(time([Some((1, 0)), Some((2, 20_000)), None]), Some(80_000));
+        assert_eq!(time([Some((1, 0)), Some((2, 61_000)), None]), None);
+        assert_eq!(time([None; 3]), None);
     }
 
     #[test]

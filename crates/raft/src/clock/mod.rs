@@ -1,9 +1,12 @@
 //! Clock: the queue time, with which leaders stamp every entry.
 //!
-//! A node finds out the time once after its start, and then keeps it by itself. The queue time never follows a wall
+//! A node finds out the time after its start, compares it with each new leader, and otherwise keeps it by itself.
+//! The queue time never follows a wall
 //! clock that jumps, and no entry is stamped before the time is known.
 
 pub(crate) mod clock_sync;
+mod estimate;
+pub(crate) mod lag_notes;
 pub(crate) mod queue_time;
 pub(crate) mod stamper;
 mod wall_clock;

@@ -7,7 +7,7 @@ use zonemq_wal::GroupId;
 
 use crate::raft::Raft;
 use crate::role::Role;
-use crate::types::NodeId;
+use crate::types::{NO_NODE, NodeId};
 
 /// The leader of a group and its term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(crate) async fn publish_leadership(
             let metrics = metrics.borrow_and_update();
             let now = Leadership {
                 term: openraft::vote::RaftVote::leader_id(&metrics.vote).term,
-                leader: metrics.current_leader,
+                leader: metrics.current_leader.filter(|leader| *leader != NO_NODE),
             };
             (now, Role::from(metrics.state))
         };

@@ -8,6 +8,7 @@
 
 pub(crate) mod candidate;
 mod election_timeout;
+pub(crate) mod heartbeat_replies;
 mod heartbeats;
 mod leader_contact;
 pub(crate) mod leadership;

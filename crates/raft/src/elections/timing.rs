@@ -18,6 +18,8 @@ pub(crate) const IDLE_PAUSE: Duration =
 /// How long a node votes for no other node after it has heard its leader.
 pub const LEADER_LEASE: Duration = Duration::from_millis(200);
 
+/// For this long after it sent a heartbeat that a majority has accepted, a leader answers reads without asking again.
+pub(crate) const LEADERSHIP_PROOF_TTL: Duration = Duration::from_millis(150);
 /// A follower that has heard nothing from its leader for this long starts an election.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(320);
 
@@ -96,6 +98,8 @@ pub const fn millis(duration: Duration) -> u64 {
 const _: () = {
     // One late or lost heartbeat has no effect.
     assert!(millis(LEADER_LEASE) > 2 * millis(HEARTBEAT_INTERVAL));
+    // No other node leads while a proof is valid, even if the clocks run at different speeds.
+    assert!(millis(LEADER_LEASE) >= millis(LEADERSHIP_PROOF_TTL) * 5 / 4);
     // When a node runs for leader, the leases of the others have expired.
     assert!(millis(ELECTION_TIMEOUT) >= millis(LEADER_LEASE) + millis(HEARTBEAT_INTERVAL));
     // Answers to heartbeats arrive one round trip apart, and each confirms the time at which its heartbeat was sent.

@@ -324,10 +324,12 @@ impl VoteGuard {
             if self.set_missing(None).await.is_err() {
                 return false;
             }
-            tracing::warn!(
-                group = self.group.0,
-                "the log is complete again: this node votes without restrictions"
-            );
+            let complete = "the log is complete again: this node votes without restrictions";
+            // Each move of a queue group ends here.
+            match self.group {
+                GroupId::CLUSTER => tracing::warn!(group = 0, "{complete}"),
+                GroupId(group) => tracing::info!(group, "{complete}"),
+            }
         }
         true
     }

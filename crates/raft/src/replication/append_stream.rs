@@ -10,7 +10,7 @@ use openraft::raft::StreamAppendError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::codec;
-use crate::elections::timing::{HEARTBEAT_INTERVAL, LEADER_LEASE};
+use crate::elections::timing::HEARTBEAT_INTERVAL;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::transport::rpc_client::{RpcError, StreamReceiver};
 use crate::types::{AppendRequest, NodeId, RaftRpcError, StreamAppendResult, TypeConfig, Vote};
@@ -65,10 +65,6 @@ pub(super) fn is_dead_end(request: &AppendRequest, purged_index: Option<u64>) ->
 /// own runtime when it sets a timer that is the next one to expire.
 pub(super) const COMMIT_PAUSE: Duration =
     HEARTBEAT_INTERVAL.saturating_add(Duration::from_millis(20));
-
-/// For this long after an answer of a majority, no other node can lead. Shorter than the lease, because openraft may
-/// count an append that still waits here as answered.
-pub(crate) const LEADERSHIP_PROOF_TTL: Duration = LEADER_LEASE.saturating_sub(COMMIT_PAUSE);
 
 /// Returns the next append that is worth sending. An append without entries only reports what is committed, and so does
 /// the next one with entries. So it waits a moment for that one and is dropped if it arrives. Replies are cumulative,

@@ -18,12 +18,13 @@ use openraft::raft::{
 use openraft::{EmptyNode, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use zonemq_wal::GroupId;
 
 use crate::background::Pace;
 use crate::codec;
 use crate::elections::candidate::Candidacy;
+use crate::elections::heartbeat_replies::{HeartbeatReplies, HeartbeatReply};
 use crate::elections::node_heartbeats::NodeHeartbeats;
 use crate::elections::timing::HEARTBEAT_INTERVAL;
 use crate::membership::members::Membership;
@@ -56,6 +57,7 @@ pub(crate) struct PeerNetwork {
     pub(crate) candidacy: Candidacy,
     pub(crate) first_copy_pace: Pace,
     pub(crate) heartbeats: NodeHeartbeats,
+    pub(crate) heartbeat_replies: HeartbeatReplies,
 }
 
 impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
@@ -71,6 +73,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
             candidacy: self.candidacy.clone(),
             first_copy_pace: self.first_copy_pace.clone(),
             heartbeats: self.heartbeats.clone(),
+            heartbeat_replies: self.heartbeat_replies.clone(),
             target,
             appends: Service::Append,
         }
@@ -95,6 +98,7 @@ pub(crate) struct PeerClient {
     candidacy: Candidacy,
     first_copy_pace: Pace,
     heartbeats: NodeHeartbeats,
+    heartbeat_replies: HeartbeatReplies,
     target: NodeId,
     /// The service for its appends. A heartbeat is an append without entries.
     appends: Service,
@@ -147,6 +151,10 @@ impl PeerClient {
             Service::Heartbeat
         };
         self.describe_append(service, &request);
+        let accepted = HeartbeatReply::Accepted {
+            term: request.vote.leader_id.term,
+            sent: Instant::now(),
+        };
         let message = Bytes::from(append_entries::encode(request).concat());
         let mut sent = FuturesUnordered::new();
         loop {
@@ -154,8 +162,16 @@ impl PeerClient {
             sent.push(self.peers.call(self.target, service, self.group, message));
             // There is at least one call, so this is never `None`.
             if let Ok(Some(answer)) = timeout(HEARTBEAT_INTERVAL, sent.next()).await {
+                if let Err(RpcError::Refused(..)) = answer {
+                    self.heartbeat_replies
+                        .note(self.target, HeartbeatReply::Refused);
+                }
                 let answer = answer.map_err(|error| failed(&error))?;
-                return decode_reply(&answer, self.membership.me, self.target);
+                let result = decode_reply(&answer, self.membership.me, self.target)?;
+                if result.is_ok() {
+                    self.heartbeat_replies.note(self.target, accepted);
+                }
+                return Ok(result);
             }
         }
     }

@@ -14,6 +14,7 @@ use zonemq_recording::{MessageStep, Recorder};
 use crate::clock::clock_sync;
 use crate::clock::queue_time::QueueTime;
 use crate::codec;
+use crate::elections::heartbeat_replies::HeartbeatReplies;
 use crate::elections::vote_guard::{Completeness, VoteGuard};
 use crate::elections::voter::Voter;
 use crate::raft::Raft;
@@ -45,6 +46,7 @@ pub(crate) struct GroupService {
     pub(crate) acknowledged: Acknowledged,
     pub(crate) time: QueueTime,
     pub(crate) voter: Voter,
+    pub(crate) heartbeat_replies: HeartbeatReplies,
     /// Locked while a snapshot is installed: see [`GroupService::install`].
     pub(crate) installing: Arc<Mutex<()>>,
 }
@@ -123,7 +125,7 @@ impl GroupService {
                 let cluster_id = codec::decode(&message).map_err(refusal)?;
                 codec::encode(&self.guard.take_part(cluster_id).await.map_err(refusal)?)
             }
-            Service::Time => codec::encode(&clock_sync::answer(&self.time, raft, &message)),
+            Service::Time => clock_sync::answer(&self.time, raft, &message),
             Service::Snapshot
             | Service::FetchSnapshot
             | Service::Forward
@@ -243,7 +245,7 @@ impl GroupService {
     /// Installs a snapshot after the previous one is done, even if its sender has disconnected. openraft drops the
     /// entries that a snapshot covers at once. If another installation still delayed this one, it would look for them
     /// and panic (openraft #2116).
-    async fn install(
+    pub(crate) async fn install(
         &self,
         vote: Vote,
         snapshot: Snapshot,

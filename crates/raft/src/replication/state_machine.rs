@@ -205,10 +205,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.watchers
             .time
             .applied(term, installed.state.latest_stamp());
+        let kept = installed.state.clone();
         let mut applied = self.applied.write().unwrap_or_else(PoisonError::into_inner);
         let replaced = std::mem::replace(&mut *applied, installed);
         drop(applied);
         self.background_drop.free(replaced);
+        // Transfers that were broken off may have left bodies that no message needs.
+        let through = meta.last_log_id.map_or(0, |last| last.index);
+        self.watchers.compactor.snapshot_taken(kept, through);
         Ok(())
     }
 

@@ -49,8 +49,13 @@ pub(crate) async fn fetch(
     contents_through: Option<u64>,
 ) -> Result<(SnapshotFile, AppliedState), UnsupportedRules> {
     loop {
-        for node in others {
-            match fetch_from(peers, *node, snapshot_receiver, at_least, contents_through).await {
+        // The group may have moved to nodes that have joined since.
+        let joined = peers
+            .nodes()
+            .into_iter()
+            .filter(|node| !others.contains(node));
+        for node in others.iter().copied().chain(joined) {
+            match fetch_from(peers, node, snapshot_receiver, at_least, contents_through).await {
                 Ok(installed) => {
                     tracing::warn!(node, "installed the snapshot of a peer");
                     return Ok(installed);

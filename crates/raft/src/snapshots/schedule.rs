@@ -1,9 +1,11 @@
 //! Decides when snapshots are taken: by the growth of the log, by the number and size of deleted messages, and when
-//! members have changed.
+//! members or access keys have changed.
 //!
 //! A segment of the log can be removed only when no group needs it. So the groups of a node are counted together, and
 //! take their snapshots together, in rounds. Otherwise an idle group would keep every segment that it has written to.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -40,10 +42,16 @@ pub(crate) struct Scheduled {
 }
 
 /// Starts a round when it is due: see [`is_due`]. Groups join through `new`, and leave when they end.
-pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiver<Scheduled>) {
+pub(crate) async fn run(
+    wal: Wal,
+    log_bytes: u64,
+    lacks_space: Arc<AtomicBool>,
+    mut new: mpsc::UnboundedReceiver<Scheduled>,
+) {
     let mut groups: Vec<Scheduled> = Vec::new();
     let mut checks = interval(SNAPSHOT_CHECK);
     let (mut last, mut rounds_owed) = (Instant::now(), 0);
+    let mut last_release = Instant::now();
     let mut deleted_bodies = DeletedBodies::default();
     loop {
         checks.tick().await;
@@ -55,6 +63,13 @@ pub(crate) async fn run(wal: Wal, log_bytes: u64, mut new: mpsc::UnboundedReceiv
         groups.retain(|group| group.raft.metrics().borrow_watched().running_state.is_ok());
         if groups.len() < before {
             rounds_owed = ROUNDS_TO_FREE_SPACE;
+        }
+        // The latest entries of many groups can be spread over all segments, and none fills up while sends are refused.
+        if groups.len() > 1 && lacks_space.load(Relaxed) && last_release.elapsed() >= PAUSE {
+            last_release = Instant::now();
+            for group in &groups {
+                group.release_log().await;
+            }
         }
         let mut since_last = SinceLast {
             time: last.elapsed(),
@@ -135,6 +150,19 @@ impl Scheduled {
         }
     }
 
+    /// Gives up all entries that are in the snapshot, and the segments that only they have kept.
+    async fn release_log(&self) {
+        let Some(index) = self.snapshot_index() else {
+            return;
+        };
+        if self.is_replicated(index) {
+            let _ = self.raft.trigger().purge_log(index).await;
+        }
+        if let Some(state) = applied::state_at(&self.applied, index) {
+            self.compactor.snapshot_taken(state, index);
+        }
+    }
+
     /// Whether all followers have this entry, or this node does not lead. Otherwise openraft would postpone a purge,
     /// and the purge after the next snapshot would fail its assertion that each goes further than the one before.
     fn is_replicated(&self, index: u64) -> bool {
@@ -153,8 +181,17 @@ impl Scheduled {
     }
 }
 
+/// Increases with each change that a node must know after a restart, before this group has a leader. Queue groups serve
+/// without one, but only with current access keys and rules.
 fn revision(state: &State) -> u64 {
+    let for_queue_groups = state.access_keys().revision() + u64::from(state.cluster().rules.0);
+    let has_queue_groups = !state.members().placement().is_empty();
     state.members().revision()
+        + if has_queue_groups {
+            for_queue_groups
+        } else {
+            0
+        }
 }
 
 /// Whether the latest members are in a snapshot. After a restart, entries behind the snapshot count again only once a

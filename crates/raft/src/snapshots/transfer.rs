@@ -1,5 +1,6 @@
 //! Transfers a snapshot to a peer: first its frames, then the message bodies that the peer lacks, in the order of the
-//! log. If the connection breaks, the transfer resumes where it stopped.
+//! log. If the connection breaks, the transfer resumes where it stopped. Bodies have the same location on all nodes,
+//! so those that have arrived also count for the snapshot of the next leader.
 
 use std::io;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use openraft::raft::SnapshotResponse;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, MutexGuard, watch};
 use tokio::time::timeout;
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentLocation;
 use zonemq_wal::{GroupId, Part, Wal};
 
@@ -25,7 +27,7 @@ use crate::storage::log_store::LogStore;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::transport::rpc_client::RpcError;
-use crate::types::{NodeId, TypeConfig, Vote};
+use crate::types::{LogId, NodeId, TypeConfig, Vote};
 
 /// Message bodies are sent together up to about this size.
 const MESSAGE_BYTES: usize = 1 << 20;
@@ -244,11 +246,28 @@ async fn read_contents(log: &LogStore, locations: &[ContentLocation]) -> Vec<Ent
     entries
 }
 
-/// How many message bodies of a snapshot have arrived.
+/// How many message bodies have arrived.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ReceivedBodies {
-    id: u64,
+    /// The id and the last entry of the snapshot with which they came.
+    snapshot: (u64, Option<LogId>),
     contents_through: Option<u64>,
+}
+
+impl ReceivedBodies {
+    /// Continues with this snapshot. A later one needs no further bodies of the earlier entries. An earlier one may, but
+    /// only of messages whose deletion is committed.
+    fn continue_with(&mut self, info: &SnapshotInfo) {
+        let ((id, before), next) = (self.snapshot, info.meta.last_log_id);
+        // A later term that has fewer entries follows a recovery, and has others at the same indexes.
+        let is_set_back = before
+            .zip(next)
+            .is_some_and(|(before, next)| next > before && next.index <= before.index);
+        if is_set_back || (is_injected(Bug::CopyStartsOver) && id != info.id) {
+            self.contents_through = None;
+        }
+        self.snapshot = (info.id, next);
+    }
 }
 
 /// Receives snapshots for one group.
@@ -284,6 +303,12 @@ pub(crate) enum ReceiveError {
 }
 
 impl SnapshotReceiver {
+    /// Ends the current transfer, and lets the next one start over.
+    pub(crate) async fn forget_bodies(&self) {
+        self.begun.send_modify(|begun| *begun += 1);
+        *self.latest.lock().await = ReceivedBodies::default();
+    }
+
     /// Starts to receive a snapshot. `contents_through` is the last entry whose message bodies this node has itself.
     pub(crate) async fn begin(
         &self,
@@ -297,12 +322,7 @@ impl SnapshotReceiver {
         });
         let begun = self.begun.subscribe();
         let mut latest = self.latest.lock().await;
-        if latest.id != info.id {
-            *latest = ReceivedBodies {
-                id: info.id,
-                contents_through: None,
-            };
-        }
+        latest.continue_with(&info);
         let resume = Resume {
             offset: self.snapshot_store.expect(info).await?,
             contents_through: latest.contents_through.max(contents_through),

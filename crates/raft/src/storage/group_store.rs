@@ -113,7 +113,7 @@ impl GroupStore {
         if group == GroupId::CLUSTER {
             announce_cluster_id(peers, &applied.state, &log, &guard).await;
         }
-        let time = QueueTime::new(world.clock().clone());
+        let time = QueueTime::new(world.clock().clone(), host.lag_notes.of(group));
         time.reached(applied.state.latest_stamp());
         let applied: Applied = Arc::new(RwLock::new(applied));
         let repair = ContentRepair {

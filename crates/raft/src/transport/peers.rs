@@ -333,7 +333,7 @@ impl Peers {
     }
 
     /// All known nodes, including those that have only called.
-    pub(crate) fn nodes(&self) -> Vec<NodeId> {
+    pub fn nodes(&self) -> Vec<NodeId> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         known.keys().copied().collect()
     }

@@ -31,7 +31,7 @@ fn place(revision: u64) -> Command {
 #[test]
 fn encoding_of_commands_for_queue_groups_is_stable() {
     let (group, directory) = (GroupId(2), Directory::new(6));
-    let commands: [(Command, &[u8]); 5] = [
+    let commands: [(Command, &[u8]); 6] = [
         (place(5), &[27, 4, 5, 1, 1, 1]),
         (
             of_group(GroupCommand::SetDirectory { group, directory }),
@@ -43,6 +43,10 @@ fn encoding_of_commands_for_queue_groups_is_stable() {
         ),
         (of_group(GroupCommand::FollowClock(7)), &[29, 3, 7]),
         (of_group(GroupCommand::BeginDirectory), &[29, 4]),
+        (
+            of_group(GroupCommand::RequireKeys { from: 1, to: 2 }),
+            &[29, 5, 1, 2],
+        ),
     ];
     for (command, bytes) in commands {
         assert_eq!(encode(&command), bytes);

@@ -1,0 +1,126 @@
+//! Continues a group from one replica after its majority is lost for good, whatever its membership was.
+//!
+//! The replica commits its whole log, and installs the resulting state as a snapshot in which it is the only voter. Term
+//! and index of that snapshot are far above all that the group has used. So no log id is ever used twice, and every
+//! other replica takes the snapshot instead of comparing its entries with those of the new leader.
+//!
+//! To openraft, all this looks like the messages of a leader. That leader has an id that no node has.
+
+use std::collections::BTreeSet;
+
+use zonemq_queue::state::State;
+
+use crate::group::Group;
+use crate::replication::applied;
+use crate::snapshots::file::{AppliedState, Snapshot};
+use crate::types::{AppendRequest, LogId, Membership, NO_NODE, NodeId, StoredMembership, Vote};
+
+/// Lost nodes may have used more terms and indexes than the remaining ones know.
+pub(super) const SKIPPED_TERMS: u64 = 1_000;
+const SKIPPED_INDEXES: u64 = 1_000_000;
+
+/// How a group continues from one replica.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Continuation {
+    /// The highest term of the group that any node knows.
+    pub term: u64,
+    /// The highest index of the group that any node knows.
+    pub index: u64,
+    /// The nodes that stay members, without a vote until they have caught up.
+    pub learners: BTreeSet<NodeId>,
+    /// Whether the group begins anew, without any queues.
+    pub is_empty: bool,
+}
+
+/// Why a group does not continue from this replica.
+#[derive(Debug, thiserror::Error)]
+pub enum ContinueError {
+    /// An earlier call has not ended yet.
+    #[error("it is being recovered")]
+    Busy,
+    /// The group needs no recovery any more.
+    #[error("it has a leader again")]
+    HasLeader,
+    /// Raft or the disk has failed.
+    #[error("{0}")]
+    Failed(String),
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for map_err")]
+fn failed(error: impl ToString) -> ContinueError {
+    ContinueError::Failed(error.to_string())
+}
+
+impl Group {
+    /// Makes this replica the only voter of its group. Entries that only other replicas have are lost, even if they
+    /// were acknowledged. If this is interrupted, it can be repeated.
+    pub async fn continue_alone(&self, how: Continuation) -> Result<(), ContinueError> {
+        let _only_call = self
+            .recovering
+            .try_lock()
+            .map_err(|_| ContinueError::Busy)?;
+        let (raft, service, status) = (self.raft(), self.service(), self.status());
+        service.guard.known_completeness().await;
+        if status.copy == crate::CopyState::Complete && self.confirm_leadership().await {
+            return Err(ContinueError::HasLeader);
+        }
+        let last = service.log.last();
+        let term = how.term.max(status.term) + SKIPPED_TERMS;
+        let index = how.index.max(last.map_or(0, |last| last.index)) + SKIPPED_INDEXES;
+        tracing::warn!(
+            group = self.id().0,
+            ?last,
+            is_empty = how.is_empty,
+            "an operator accepts the loss of all data that this node does not have: the group continues here"
+        );
+        let vote = Vote::new_committed(term, NO_NODE);
+        let kept = self.commit_own_log(vote, last).await?;
+        let state = if how.is_empty { State::default() } else { kept };
+
+        let last_applied = Some(LogId::new_term_index(term, index));
+        let members =
+            Membership::new_with_defaults(vec![BTreeSet::from([self.me()])], how.learners);
+        let applied = AppliedState {
+            last_applied,
+            membership: StoredMembership::new(last_applied, members),
+            state,
+        };
+        let meta = applied.meta();
+        let snapshot = service
+            .snapshot_receiver
+            .snapshot_store
+            .save(applied)
+            .await
+            .map_err(failed)?;
+        // No other leader has stamped anything in the new term.
+        self.time().lead(term);
+        service
+            .install(vote, Snapshot { meta, snapshot })
+            .await
+            .map_err(failed)?;
+        service.guard.set_missing(None).await.map_err(failed)?;
+        raft.trigger().elect(false).await.map_err(failed)
+    }
+
+    /// Follows the leader with this vote, which declares all entries as committed. Returns the state after them.
+    async fn commit_own_log(
+        &self,
+        vote: Vote,
+        last: Option<LogId>,
+    ) -> Result<State, ContinueError> {
+        let request = AppendRequest {
+            vote,
+            prev_log_id: last,
+            entries: Vec::new(),
+            leader_commit: last,
+        };
+        let response = self.raft().append_entries(request).await.map_err(failed)?;
+        if !response.is_success() || self.service().log.last() != last {
+            return Err(ContinueError::HasLeader);
+        }
+        if let Some(last) = last {
+            self.until_applied(last.index).await;
+        }
+        Ok(applied::read(&self.service().applied, State::clone))
+    }
+}

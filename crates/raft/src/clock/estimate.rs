@@ -1,0 +1,301 @@
+//! The rules of the queue time on one node, as a state machine without clocks and locks.
+
+use std::time::Duration;
+
+/// The wall clock slews the queue time by at most one part in this: 1 ms per second, 86 s per day.
+const SLEW: u32 = 1_000;
+/// At most this much of the time since the last stamp allows slewing. So a wall clock that is wrong for a moment has no
+/// more influence after a quiet night than at any other time.
+const MAX_PULL: Duration = Duration::from_secs(10);
+/// A leader may have applied entries late, and then starts behind the one before it. Nodes that learn of the new leader
+/// go back with it, by no more than this.
+const HANDOVER: Duration = Duration::from_secs(4);
+
+/// The estimate of the queue time. Never earlier than the latest stamp, which the applied state relies on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Estimate {
+    /// The queue time
+    time: Duration,
+    /// at this reading of the monotonic clock.
+    elapsed: Duration,
+    /// The latest stamp that was given or learned.
+    latest: Duration,
+    /// The term of the leader that gave it.
+    pub(super) term: u64,
+    /// The stamp of the entry after which the wall clock was last compared.
+    pub(super) compared: Duration,
+    pub(super) wall_is_far: bool,
+}
+
+impl Estimate {
+    pub(super) fn at(&self, elapsed: Duration) -> Duration {
+        let since = elapsed.saturating_sub(self.elapsed);
+        self.time.saturating_add(since)
+    }
+
+    fn set(&mut self, time: Duration, elapsed: Duration) {
+        self.time = time.max(self.latest);
+        self.elapsed = elapsed;
+    }
+
+    /// Slews towards the wall clock, and returns the stamp.
+    pub(super) fn stamp(&mut self, elapsed: Duration, wall: Duration) -> Duration {
+        let now = self.at(elapsed);
+        let pull = now.saturating_sub(self.latest).min(MAX_PULL) / SLEW;
+        self.latest = wall.clamp(now.saturating_sub(pull), now.saturating_add(pull));
+        self.set(self.latest, elapsed);
+        self.latest
+    }
+
+    /// Learns a stamp. If the estimate is later, the entry may just have been applied late. So the estimate goes back
+    /// by no more than a new leader may be behind.
+    pub(super) fn learn(&mut self, term: u64, stamp: Duration, elapsed: impl FnOnce() -> Duration) {
+        let is_next_leader = term > self.term;
+        // A leader learns nothing from its own stamps.
+        if stamp <= self.latest && !is_next_leader {
+            return;
+        }
+        let elapsed = elapsed();
+        let now = self.at(elapsed);
+        let back = if is_next_leader {
+            HANDOVER
+        } else {
+            stamp.saturating_sub(self.latest) / SLEW
+        };
+        // Stamps that this node gave and that reached no log do not count.
+        self.latest = stamp;
+        self.term = self.term.max(term);
+        self.set(now.saturating_sub(back), elapsed);
+    }
+
+    /// Takes over the time of the leader of this term. It replaces what was lost by entries that were applied late, and
+    /// covers all earlier terms, however many of them are still to be replayed.
+    pub(super) fn follow(&mut self, term: u64, time: Duration, elapsed: Duration) {
+        if term > self.term {
+            (self.term, self.latest) = (term, time);
+            self.set(time, elapsed);
+        } else if term == self.term {
+            self.settle(term, time, elapsed);
+        }
+    }
+
+    /// The peers that reported this time have learned from all entries up to this term.
+    pub(super) fn settle(&mut self, term: u64, time: Duration, elapsed: Duration) {
+        self.term = self.term.max(term);
+        self.latest = self.at(elapsed).max(time);
+        self.set(self.latest, elapsed);
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use zonemq_queue::time::Millis;
+
+    use super::*;
+    use crate::clock::queue_time::{TimeReply, millis};
+
+    pub(crate) const DAY: Duration = Duration::from_hours(24);
+    /// A day in 2026, on which the machines of these tests have been up for a second.
+    pub(crate) const EPOCH: Duration = Duration::from_hours(490_896);
+
+    pub(crate) fn seconds(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    pub(crate) fn span(from: Duration, to: Duration) -> Duration {
+        to.checked_sub(from).expect("time goes on")
+    }
+
+    /// An estimate that was settled when the monotonic clock showed this.
+    fn settled_at(elapsed: Duration) -> Estimate {
+        let mut estimate = Estimate::default();
+        estimate.settle(0, EPOCH + elapsed, elapsed);
+        estimate.stamp(elapsed, EPOCH + elapsed);
+        estimate
+    }
+
+    #[test]
+    fn wall_clock_that_is_wrong_for_a_minute_shifts_queue_time_by_less_than_100_ms() {
+        let mut leader = settled_at(seconds(1));
+        for second in 2..=61 {
+            leader.stamp(seconds(second), EPOCH + seconds(second) + 5 * DAY);
+        }
+        let gained = span(EPOCH + seconds(61), leader.at(seconds(61)));
+        assert_eq!(gained, Duration::from_millis(60));
+    }
+
+    #[test]
+    fn timeouts_do_not_depend_on_jumps_of_the_wall_clock() {
+        let walls = [EPOCH + 5 * DAY, EPOCH / 2, Duration::ZERO, EPOCH];
+        for (before, after) in walls
+            .iter()
+            .flat_map(|one| walls.map(|other| (*one, other)))
+        {
+            let mut leader = settled_at(seconds(1));
+            let hidden_at = leader.stamp(seconds(2), before);
+            let visible_at = leader.stamp(seconds(32), after);
+            let took = span(hidden_at, visible_at);
+            assert!(took.abs_diff(seconds(30)) <= seconds(30) / SLEW, "{took:?}");
+        }
+    }
+
+    #[test]
+    fn queue_time_converges_to_the_wall_clock_by_1_ms_per_second() {
+        let mut leader = settled_at(Duration::ZERO);
+        let wall = |elapsed| EPOCH + elapsed + seconds(1);
+        for tenth in 1..=9_999 {
+            let elapsed = Duration::from_millis(100) * tenth;
+            assert!(leader.stamp(elapsed, wall(elapsed)) < wall(elapsed));
+        }
+        let elapsed = seconds(1_000);
+        assert_eq!(leader.stamp(elapsed, wall(elapsed)), wall(elapsed));
+    }
+
+    #[test]
+    fn entry_timestamps_never_decrease() {
+        let mut leader = settled_at(Duration::ZERO);
+        let mut latest = leader.latest;
+        for nanos in (0..100_000).step_by(7) {
+            let stamp = leader.stamp(Duration::from_nanos(nanos), Duration::ZERO);
+            assert!(stamp >= latest);
+            latest = stamp;
+        }
+    }
+
+    #[test]
+    fn clock_correction_does_not_accumulate_during_long_pauses() {
+        let mut leader = settled_at(Duration::ZERO);
+        let stamp = leader.stamp(DAY, EPOCH + 6 * DAY);
+        assert_eq!(stamp, EPOCH + DAY + MAX_PULL / SLEW);
+    }
+
+    #[test]
+    fn followers_estimate_queue_time_from_the_least_delayed_entry() {
+        let mut follower = settled_at(Duration::ZERO);
+        for (stamped, applied) in [(1_000, 1_100), (2_000, 2_003), (3_000, 3_090)] {
+            let stamp = EPOCH + Duration::from_millis(stamped);
+            follower.learn(1, stamp, || Duration::from_millis(applied));
+        }
+        // Three milliseconds late, plus the thousandth of a second that a leader may slew back.
+        let late = span(follower.at(seconds(4)), EPOCH + seconds(4));
+        assert_eq!(late, Duration::from_millis(4));
+    }
+
+    #[test]
+    fn followers_keep_the_queue_time_after_an_hour_without_entries() {
+        let mut follower = settled_at(Duration::ZERO);
+        let back = seconds(3_600);
+        for second in 1..3_600 {
+            follower.learn(1, EPOCH + seconds(second), || back);
+        }
+        let late = span(follower.at(back), EPOCH + back);
+        assert!(late <= seconds(4) + HANDOVER, "{late:?}");
+    }
+
+    #[test]
+    fn log_entries_older_than_the_clock_sync_do_not_change_the_queue_time() {
+        let mut node = Estimate::default();
+        node.settle(9, EPOCH + DAY, seconds(1));
+        let settled = node;
+        for (term, hours) in [(1, 1), (2, 2), (9, 24)] {
+            node.learn(term, EPOCH + Duration::from_hours(hours), || seconds(2));
+        }
+        assert_eq!(node, settled);
+    }
+
+    #[test]
+    fn queue_time_of_a_new_leader_is_never_ahead_of_the_previous_leader() {
+        let [mut one, mut two, mut three] = [settled_at(Duration::ZERO); 3];
+        // The second node applies late, so it is behind when it becomes the leader.
+        two.learn(1, EPOCH + seconds(1), || Duration::from_millis(1_700));
+        three.learn(1, EPOCH + seconds(1), || seconds(1));
+        two.term = 2;
+        let hidden_at = two.stamp(seconds(2), EPOCH);
+        for node in [&mut one, &mut three] {
+            node.learn(2, hidden_at, || seconds(2));
+            let visible_at = node.stamp(seconds(5), EPOCH);
+            assert!(span(hidden_at, visible_at) <= seconds(3));
+        }
+    }
+
+    #[test]
+    fn queue_time_from_a_peer_that_missed_a_leader_is_not_ahead_of_that_leader() {
+        let [mut two, three] = [settled_at(Duration::ZERO); 2];
+        // The second node applies late, so it is behind when it becomes the leader. The third node never hears it.
+        two.learn(1, EPOCH + seconds(1), || Duration::from_millis(1_700));
+        let hidden_at = two.stamp(seconds(2), EPOCH);
+        let reported = TimeReply {
+            queues: Some(millis(three.at(seconds(4)))),
+            wall: Millis(0),
+        };
+        let reported = reported.of_an_earlier_leader().queues.expect("it knows");
+        let mut one = Estimate::default();
+        one.settle(2, Duration::from_millis(reported.0), seconds(4));
+        let visible_at = one.stamp(seconds(5), EPOCH);
+        assert!(span(hidden_at, visible_at) <= seconds(3));
+        // The third node goes back with it once it hears of it.
+        let mut three = three;
+        three.learn(3, visible_at, || seconds(5));
+        assert_eq!(three.at(seconds(5)), visible_at);
+    }
+
+    #[test]
+    fn queue_time_of_a_node_that_learns_of_a_leader_late_is_not_ahead_of_it() {
+        let mut leader = settled_at(Duration::ZERO);
+        leader.learn(1, EPOCH + seconds(1), || seconds(3));
+        leader.term = 2;
+        let stamps: Vec<Duration> = (3..=9)
+            .map(|second| leader.stamp(seconds(second), EPOCH))
+            .collect();
+        // One was away; the other one has just asked a node that was ahead.
+        let [away, mut asked] = [settled_at(Duration::ZERO); 2];
+        asked.settle(1, EPOCH + seconds(9), seconds(9));
+        for mut follower in [away, asked] {
+            for stamp in &stamps {
+                follower.learn(2, *stamp, || seconds(9));
+            }
+            assert!(
+                follower.at(seconds(9)) <= leader.at(seconds(9)),
+                "{follower:?}"
+            );
+        }
+    }
+
+    /// The stamps of twenty terms, one a minute, in any order with the answer of the last leader.
+    #[test]
+    fn replica_that_replays_old_terms_ends_with_the_time_of_its_leader() {
+        let now = seconds(3_600);
+        for answered_after in 0..=20 {
+            let mut replica = settled_at(now);
+            for term in 0..=20 {
+                if term > 0 {
+                    replica.learn(term, EPOCH + seconds(60 * term), || now);
+                }
+                if term == answered_after {
+                    replica.follow(20, EPOCH + now, now);
+                }
+            }
+            assert_eq!(replica.at(now), EPOCH + now, "after term {answered_after}");
+        }
+    }
+
+    #[test]
+    fn time_of_a_deposed_leader_is_ignored() {
+        let mut follower = settled_at(seconds(1));
+        follower.follow(3, EPOCH, seconds(1));
+        follower.follow(2, EPOCH + seconds(1), seconds(1));
+        assert_eq!(follower.at(seconds(1)), EPOCH);
+    }
+
+    #[test]
+    fn queue_time_continues_from_log_timestamps_that_are_ahead_of_the_wall_clock() {
+        let mut estimate = Estimate::default();
+        let ahead = EPOCH + 5 * DAY;
+        estimate.learn(7, ahead, || seconds(1));
+        estimate.settle(7, EPOCH + seconds(2), seconds(2));
+        let one = estimate.stamp(seconds(3), EPOCH + seconds(3));
+        let other = estimate.stamp(seconds(33), EPOCH + seconds(33));
+        assert!(one >= ahead + seconds(1));
+        assert!(span(one, other).abs_diff(seconds(30)) <= MAX_PULL / SLEW);
+    }
+}

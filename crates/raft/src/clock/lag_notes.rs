@@ -1,0 +1,70 @@
+//! Stores how far the queue time of each group is behind the wall clock of this machine. After a restart of all nodes,
+//! the queue time continues with the same lag, so it advances by the downtime only.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use zonemq_wal::{GroupId, Record, Wal};
+
+use crate::codec::{self, DecodeError};
+
+/// The notes are stored under a group id of their own, because older releases ignore unknown groups.
+const NOTES: GroupId = GroupId(u32::MAX - 1);
+/// A smaller change of the lag is not worth a write.
+const PRECISION_MILLIS: u64 = 20;
+
+/// The lag of one group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NotedLag {
+    /// The latest term with whose leader the queue time agreed.
+    pub(crate) term: u64,
+    /// The wall clock minus the queue time.
+    pub(crate) millis: i64,
+}
+
+/// The notes of all groups of a node. Clones share them.
+#[derive(Clone, Debug)]
+pub(crate) struct LagNotes {
+    wal: Wal,
+    by_group: Arc<Mutex<BTreeMap<u32, NotedLag>>>,
+}
+
+impl LagNotes {
+    pub(crate) fn load(wal: &Wal) -> Result<LagNotes, DecodeError> {
+        let stored = wal
+            .note_at_opening(NOTES)
+            .map(|note| codec::decode_start(&note));
+        Ok(LagNotes {
+            wal: wal.clone(),
+            by_group: Arc::new(Mutex::new(stored.transpose()?.unwrap_or_default())),
+        })
+    }
+
+    pub(crate) fn of(&self, group: GroupId) -> Option<NotedLag> {
+        self.locked().get(&group.0).copied()
+    }
+
+    /// Stores the lag if it has changed. No caller waits for that: an older note is only less exact.
+    pub(crate) fn note(&self, group: GroupId, lag: NotedLag) {
+        let mut by_group = self.locked();
+        let is_same = |noted: &NotedLag| {
+            noted.term == lag.term && noted.millis.abs_diff(lag.millis) < PRECISION_MILLIS
+        };
+        if !by_group.get(&group.0).is_some_and(is_same) {
+            by_group.insert(group.0, lag);
+            let payload = codec::encode(&*by_group).into();
+            self.wal.append(
+                vec![Record::Note {
+                    group: NOTES,
+                    payload,
+                }],
+                Box::new(|_| {}),
+            );
+        }
+    }
+
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<u32, NotedLag>> {
+        self.by_group.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
