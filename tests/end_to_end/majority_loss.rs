@@ -114,7 +114,7 @@ async fn backup_of_one_node_restores_a_cluster_that_lost_all_disks(cluster: &mut
         fs::remove_dir_all(cluster.node_folder(node)).expect("it goes");
     }
     copied(&backup.path().join("n2"), &cluster.node_folder(2));
-    cluster.up_and_recover_from(2);
+    cluster.up_and_recover(&["n2"]);
     let all = cluster.clients_except(0);
     assert_exactly_as_sent(&sent.acknowledged, &drain(&all, &url).await);
 }

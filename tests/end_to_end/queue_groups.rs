@@ -140,7 +140,7 @@ fn continue_from_the_first_node(cluster: &mut TestCluster) {
     for node in [2, 3] {
         fs::remove_dir_all(cluster.node_folder(node)).expect("it goes");
     }
-    cluster.up_and_recover_from(1);
+    cluster.up_and_recover(&["n1"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

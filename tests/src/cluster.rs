@@ -158,12 +158,12 @@ impl TestCluster {
         cluster
     }
 
-    /// Starts a cluster that has lost its majority. It is ready once `zonemq recover` has chosen this node.
-    pub fn up_and_recover_from(&mut self, node: u64) {
-        let (node, data) = (format!("n{node}"), self.data().display().to_string());
+    /// Starts a cluster that has lost its majority. It is ready once `zonemq recover` has run with these arguments.
+    pub fn up_and_recover(&mut self, arguments: &[&str]) {
+        let data = self.data().display().to_string();
         std::thread::scope(|scope| {
             let up = scope.spawn(|| self.up(&[]));
-            let recover = ["recover", &node, "--data", &data];
+            let recover = [&["recover", "--data", &data], arguments].concat();
             while !binary::run(&recover).status.success() {
                 assert!(!up.is_finished(), "nothing was to be decided");
                 std::thread::sleep(Duration::from_millis(50));

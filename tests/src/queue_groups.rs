@@ -36,11 +36,9 @@ impl TestCluster {
         self.wait_until("groups are founded", Status::are_groups_placed)
             .await;
         // The directory follows a moment later.
-        let is_in_force = async || {
-            let (_, log) = self.get(self.leader().await, "/admin/log?last=200").await;
-            log.contains("BeginDirectory")
-        };
-        while !is_in_force().await {
+        while self.get_json(self.leader().await, "/admin/status").await["bootstraps_queue_groups"]
+            == true
+        {
             self.caught_up().await;
         }
     }

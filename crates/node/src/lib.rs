@@ -42,6 +42,7 @@ mod setup;
 // For operators.
 mod admin;
 mod console;
+pub mod diagnosis;
 mod fault_injection;
 mod metrics;
 pub mod prediction;
@@ -56,7 +57,7 @@ pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
 pub use fault_injection::fault::{Effect, Fault, FaultError};
-pub use membership::unresponsive::advice_if_lost;
+
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::Node;
 pub use setup::definitions::{

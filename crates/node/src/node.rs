@@ -19,10 +19,12 @@ use zonemq_world::{Clock, Random, World};
 use crate::access::authentication::Authenticator;
 use crate::access::policies::authorizer::Authorizer;
 use crate::api::endpoints::Endpoints;
+use crate::cluster_query::survey;
 use crate::config::{ClientTls, NodeConfig, log_folder};
 use crate::console::queue_ranking::QueueReadings;
 use crate::console::viewers::{ClusterViews, Detail};
 use crate::console::{self, aggregation, peer_queries};
+use crate::diagnosis::latest::LatestDiagnosis;
 use crate::disk_space::coordination::exchange_reports;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::cipher::Randomness;
@@ -58,6 +60,7 @@ use crate::placement::replicas::Replicas;
 use crate::placement::reports::Reports;
 use crate::routing::forwarding;
 use crate::routing::groups::Groups;
+use crate::routing::route::Absence;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
 use crate::tls::acceptor::TlsDetector;
@@ -157,10 +160,15 @@ impl Node {
             bootstrap_barrier: bootstrap_barrier.clone(),
             authorizer: Authorizer::default(),
             encryption: encryption.clone(),
-            filters_known_in_term: Arc::default(),
+            current_in_term: Arc::default(),
         });
         let (groups, leaders) = Groups::new(service.clone());
         let groups = Arc::new(groups);
+        for (id, log) in &recovered.groups {
+            if let Some(route) = groups.get(*id) {
+                route.absence.send_replace(Absence::of(log));
+            }
+        }
         let (folder, weak) = (config.data.clone(), Arc::downgrade(&groups));
         let replicas = move || Some(replicas_of(&*weak.upgrade()?));
         let watching =
@@ -209,6 +217,7 @@ impl Node {
             reports,
             is_stopping: Arc::default(),
             recovery: watch::Sender::default(),
+            diagnosis: LatestDiagnosis::default(),
             router,
             disk_monitor,
             encryption,
@@ -333,6 +342,7 @@ fn watch<W: World>(
     background.spawn(rules_upgrade(&state.config, settled).run(state.clone()));
     background.spawn(reconciler::run(state.clone()));
     background.spawn(planner::run(state.clone()));
+    background.spawn(survey::run(state.clone()));
     for detail in Detail::ALL {
         background.spawn(aggregation::run(state.clone(), detail));
     }

@@ -17,6 +17,7 @@ use crate::access::request_time::Now;
 use crate::config::NodeConfig;
 use crate::console::queue_ranking::QueueReadings;
 use crate::console::viewers::ClusterViews;
+use crate::diagnosis::latest::LatestDiagnosis;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;
@@ -43,6 +44,7 @@ pub(crate) struct NodeState<W: World> {
     pub(crate) is_stopping: Arc<AtomicBool>,
     /// When an operator last accepted the loss of data, and the node whose data counts.
     pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
+    pub(crate) diagnosis: LatestDiagnosis,
     pub(crate) setup_progress: watch::Sender<SetupProgress>,
     pub(crate) router: Router,
     pub(crate) disk_monitor: DiskMonitor,

@@ -87,7 +87,7 @@ pub(crate) enum Command {
     Backup(BackupArgs),
     /// Copy a backup into the data folder of a node, and verify the copy
     Restore(RestoreArgs),
-    /// Recover from the loss of a majority, with the data of one node
+    /// Recover from the loss of a majority, with the data that is left
     Recover(RecoverArgs),
     /// Run one node of a cluster, or a single node
     Node(Box<NodeArgs>),

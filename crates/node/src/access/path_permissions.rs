@@ -38,7 +38,7 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 46] = [
+pub(crate) const PATHS: [(&str, Access); 48] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -66,6 +66,8 @@ pub(crate) const PATHS: [(&str, Access); 46] = [
     ("/admin/topics/recipients", Access::OperatorOrLocal),
     ("/admin/events", Access::OperatorOrLocal),
     ("/admin/correlations/{id}", Access::OperatorOrLocal),
+    ("/admin/diagnosis", Access::OperatorOrLocal),
+    ("/admin/recovery", Access::OperatorOrLocal),
     ("/admin/recover", Access::OperatorOrLocal),
     ("/admin/faults", Access::OperatorOrLocal),
     ("/admin/faults/{number}", Access::OperatorOrLocal),

@@ -5,6 +5,7 @@
 use std::future::ready;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -14,6 +15,7 @@ use axum::{Json, Router};
 use bytes::Bytes;
 use http::Method;
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
 use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
@@ -36,6 +38,9 @@ const POLICY: &str = "/admin/policy";
 const MAX_FIELD_BYTES: usize = 512;
 /// The same limit as in IAM.
 const MAX_POLICY_BYTES: usize = 6_144;
+
+/// How long a new key waits for the queue groups to know it. Long enough for an election.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The requested change. Field names are part of the API.
 #[derive(Debug, Deserialize)]
@@ -246,8 +251,26 @@ async fn change<W: World>(node: &NodeState<W>, body: &Bytes) -> Response {
         },
         KeyChange::Delete { id } => AccessKeyCommand::Delete { id },
     };
+    execute(node, command).await
+}
+
+/// Stores a change, and waits until the queue groups know it.
+async fn execute<W: World>(node: &NodeState<W>, command: AccessKeyCommand) -> Response {
+    let revokes = matches!(
+        command,
+        AccessKeyCommand::Delete { .. }
+            | AccessKeyCommand::SetStatus {
+                status: KeyStatus::Inactive,
+                ..
+            }
+    );
     let command = Command::AccessKey(Box::new(command));
     match node.router.execute(command, None).await {
+        // A new key exists even if a group is down, and the client must show its secret.
+        Ok(Ok(_)) if !revokes => {
+            let _ = timeout(SPREAD_TIMEOUT, node.router.spread_cluster_changes()).await;
+            StatusCode::NO_CONTENT.into_response()
+        }
         Ok(Ok(_)) => match node.router.spread_cluster_changes().await {
             Ok(()) => StatusCode::NO_CONTENT.into_response(),
             Err(why) => {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -9,21 +10,36 @@ use axum::response::{IntoResponse, Response};
 use zonemq_raft::{CopyState, GroupStatus, Role};
 use zonemq_world::World;
 
+use crate::diagnosis::GroupState;
 use crate::node_state::NodeState;
 use crate::placement::status as queue_groups;
 use crate::setup::readiness::{FILE_IS_PENDING, is_file_pending};
+
+/// Load balancers give up after a second. If a node is silent, the diagnosis is ready for the next check.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(200);
+const CATCHING_UP: &str = "this node is catching up";
 
 /// `GET /health/live`: 200 as long as the process runs. A restart would not fix any other problem.
 pub(crate) async fn live() -> &'static str {
     "ok\n"
 }
 
-/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks and queue groups
-/// without a leader are listed in both cases.
+/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks, and groups that
+/// do not serve, are listed in both cases.
 pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
     let disk_monitor = &node.disk_monitor;
     let group = node.cluster().status();
-    let reason = health_problem(&group, disk_monitor.leader_hears_majority());
+    let leader_hears_majority = disk_monitor.leader_hears_majority();
+    let has_leader = leader_problem(&group, leader_hears_majority).is_none();
+    let routes = node.groups.queue_groups();
+    // Other queue groups continue without the cluster's own group. A node that has just started may yet find its leader.
+    let serves_without_leader = !has_leader
+        && group.copy != CopyState::Empty
+        && node.reports.are_complete()
+        && routes.iter().any(|route| route.current_report().is_some());
+    let reason = health_problem(&group, leader_hears_majority).filter(|_| !serves_without_leader);
+    // A node with a full disk gets no entries, but passes requests on like any other.
+    let reason = reason.filter(|reason| *reason != CATCHING_UP || !disk_monitor.disk().is_full);
     let reason = reason.or_else(|| queue_groups::health_problem(&node));
     let reason = reason.or_else(|| is_file_pending(&node).then_some(FILE_IS_PENDING));
     let is_stopping = node.is_stopping.load(Ordering::Relaxed);
@@ -39,7 +55,19 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
     } else {
         lines.extend(disk_monitor.full_disks_in_words());
     }
-    lines.extend(queue_groups::warnings(&node));
+    let refuses_sends = routes
+        .iter()
+        .any(|route| route.current_report().is_some_and(|it| it.refuses_sends));
+    if node.reports.are_complete()
+        && (!has_leader || refuses_sends || !node.groups.have_leaders())
+        && let Some(diagnosis) = node.diagnosis.get(DIAGNOSIS_TIMEOUT).await
+    {
+        let groups = diagnosis
+            .groups
+            .iter()
+            .filter(|it| it.state != GroupState::Available);
+        lines.extend(groups.map(ToString::to_string));
+    }
     (status, lines.join("\n") + "\n").into_response()
 }
 
@@ -53,24 +81,37 @@ fn health_problem(
          leader"
     } else if status.copy == CopyState::Empty {
         "this node has no data: it waits until a majority of the other nodes has a leader"
-    } else if status.leader.is_none() {
-        "no leader is known"
-    } else if status.hears_majority == Some(false) {
-        "this node leads, and hears no majority"
-    } else if status.hears_leader == Some(false) {
-        "this node hears nothing of its leader"
-    } else if status.hears_leader == Some(true) && leader_hears_majority == Some(false) {
-        "the leader hears no majority"
+    } else if let Some(reason) = leader_problem(status, leader_hears_majority) {
+        reason
     } else if status.role == Role::Learner && status.applied_index == 0 {
         "this node has no data yet"
     } else if !status.knows_committed {
         "this node has just started, and does not know yet which entries are committed"
     } else if status.applied_index < status.committed_index {
-        "this node is catching up"
+        CATCHING_UP
     } else {
         return None;
     };
     Some(reason)
+}
+
+/// Why a node with this status reaches no leader with a majority.
+fn leader_problem(
+    status: &GroupStatus,
+    leader_hears_majority: Option<bool>,
+) -> Option<&'static str> {
+    match (
+        status.leader,
+        status.hears_majority,
+        status.hears_leader,
+        leader_hears_majority,
+    ) {
+        (None, ..) => Some("no leader is known"),
+        (_, Some(false), ..) => Some("this node leads, and hears no majority"),
+        (_, _, Some(false), _) => Some("this node hears nothing of its leader"),
+        (_, _, Some(true), Some(false)) => Some("the leader hears no majority"),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -1,11 +1,12 @@
-//! `/admin/recover`: recovery after the data of a majority is lost.
+//! Recovery after the data of a majority is lost: `/admin/diagnosis` shows whether it is needed, `/admin/recovery` plans
+//! it and carries it out for the whole cluster, and `/admin/recover` lets only this node continue with another's data.
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
+use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures_util::future::join_all;
 use serde::Deserialize;
@@ -13,6 +14,11 @@ use tokio::time::Instant;
 use zonemq_raft::RecoveryError;
 use zonemq_world::World;
 
+use crate::cluster_query::survey;
+use crate::diagnosis::{
+    Continued, Diagnosis, RecoveryPlan, RecoveryRequest, diagnose, group_name, plan_recovery,
+};
+use crate::membership::destroyed;
 use crate::node_state::NodeState;
 
 const RECOVER: &str = "/admin/recover";
@@ -21,8 +27,68 @@ const NOTHING_LOST: &str = "zonemq-nothing-lost";
 
 pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
     Router::new()
+        .route("/admin/diagnosis", get(diagnosis::<W>))
+        .route("/admin/recovery", post(recover_cluster::<W>))
         .route(RECOVER, post(recover::<W>))
         .with_state(node.clone())
+}
+
+/// `GET /admin/diagnosis`, with the names of the queues that are unavailable.
+async fn diagnosis<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Diagnosis> {
+    Json(diagnose(&survey::ask_all(&node).await))
+}
+
+/// `POST /admin/recovery`: returns what is to be done, and on request does as much of it as is possible now. The caller
+/// repeats the request until all groups serve.
+async fn recover_cluster<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+    Json(request): Json<RecoveryRequest>,
+) -> Response {
+    let mut plan = match plan_recovery(&survey::ask_all(&node).await, &request) {
+        Ok(plan) => plan,
+        Err(refused) => return (StatusCode::CONFLICT, format!("{refused}\n")).into_response(),
+    };
+    if request.execute {
+        plan.failures = execute(&node, &plan).await;
+    }
+    Json(plan).into_response()
+}
+
+/// The cluster's own group comes first: only its leader knows all nodes, and so all replicas of the other groups.
+async fn execute<W: World>(node: &NodeState<W>, plan: &RecoveryPlan) -> Vec<String> {
+    let has_leader = plan
+        .diagnosis
+        .groups
+        .first()
+        .is_some_and(|own| own.state.serves());
+    let due = plan
+        .continued
+        .iter()
+        .filter(|it| has_leader || it.group == 0);
+    let orders = due.cloned().map(
+        |Continued {
+             group,
+             node: from,
+             how,
+             ..
+         }| async move {
+            let done = node.router.continue_group(group, from, how).await;
+            done.map_err(|why| format!("{}: {why}", group_name(group)))
+        },
+    );
+    let removal = async {
+        if has_leader && !plan.removed.is_empty() {
+            destroyed::remove(node, &plan.removed).await
+        } else {
+            Ok(())
+        }
+    };
+    let (continued, removed) = tokio::join!(join_all(orders), removal);
+    continued
+        .into_iter()
+        .chain([removed])
+        .filter_map(Result::err)
+        .collect()
 }
 
 /// The node whose data is kept.

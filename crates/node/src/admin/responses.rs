@@ -9,11 +9,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+pub use zonemq_raft::GroupMembers;
+
 pub use crate::disk_space::monitor::DiskSpace;
 use crate::fault_injection::fault::Fault;
 
 /// The response of `/admin/status`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Status {
     pub cluster: String,
     pub id: u64,
@@ -27,7 +29,7 @@ pub struct Status {
     pub leader: Option<u64>,
     /// Set on the leader only. Without a majority it acknowledges nothing.
     pub hears_majority: Option<bool>,
-    /// State of this node's replica: `whole`, `empty` or `filling`.
+    /// `whole`, `empty`, or `filling` while data of any of its groups is missing.
     pub copy: Option<String>,
     /// While the leader fills an empty replica: the entry from which on this node votes again.
     pub filled_at_index: Option<u64>,
@@ -53,9 +55,21 @@ pub struct Status {
     pub full_disks: Vec<u64>,
     /// Whether the leader rejects sends because of full disks.
     pub refuses_sends: Option<bool>,
-    /// Empty unless the cluster has queue groups. All other fields are about its own group.
+    /// Empty unless the cluster has queue groups. The fields above are about its own group.
     #[serde(default)]
     pub queue_groups: Vec<QueueGroupStatus>,
+    /// Whether the queue groups are still being created.
+    #[serde(default)]
+    pub bootstraps_queue_groups: bool,
+    /// The number of changes of the members, as far as this node knows them.
+    #[serde(default)]
+    pub members_revision: u64,
+    /// Nodes that were removed, and still hold data or votes.
+    #[serde(default)]
+    pub leaving: Vec<StatusMember>,
+    /// The replicas of this node, that of the cluster's own group first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<Vec<Replica>>,
 }
 
 /// A member in `/admin/status`.
@@ -68,6 +82,55 @@ pub struct StatusMember {
     pub standing: Option<String>,
     /// Whether the node answers its leader. Known to the leader only.
     pub answers: Option<bool>,
+    /// The role that it should have: `voter`, `learner` or `drained`.
+    pub wanted: Option<String>,
+}
+
+/// A replica, as its own node sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replica {
+    pub group: u32,
+    pub copy: ReplicaCopy,
+    pub term: u64,
+    /// The term and index of the last entry in its log.
+    pub last_log: (u64, u64),
+    /// While it is `filling`: it votes only for logs that reach this term and index.
+    pub missing_until: Option<(u64, u64)>,
+    /// Whether it votes, or did so before a change that may not be committed.
+    pub may_lead: bool,
+    pub members: GroupMembers,
+    /// Its own node if it leads with a majority, or else the leader that it hears.
+    pub leader: Option<u64>,
+    /// Whether it could serve nothing as a leader, because its node lacks data of the cluster's own group.
+    pub waits_for_cluster: bool,
+    /// Only while it has no leader, and not if it has just started and does not know which entries are committed.
+    pub contents: Option<Contents>,
+}
+
+/// How much of its group's data a replica has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ReplicaCopy {
+    /// No data, or data that was given up when the group moved away.
+    #[default]
+    Empty,
+    /// Its stored data is still being read.
+    Opening,
+    /// It has less than it had acknowledged, and follows no leader yet.
+    RolledBack,
+    /// A leader is sending what it lacks.
+    Filling,
+    Whole,
+}
+
+/// What a replica holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contents {
+    pub messages: u64,
+    pub queues: u64,
+    /// The first names. Never on a public path.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub queue_names: Vec<String>,
 }
 
 /// A queue group, and this node's replica of it.

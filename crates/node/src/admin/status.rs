@@ -8,8 +8,10 @@ use zonemq_raft::{CopyState, Role};
 use zonemq_world::World;
 
 use super::responses::{Status, StatusMember};
+use crate::config::Member;
 use crate::node_state::NodeState;
-use crate::placement::status::queue_groups;
+use crate::placement::replica_status::{QueueNames, replicas};
+use crate::placement::status::{lacks_data, queue_groups};
 
 impl Status {
     pub(crate) fn of<W: World>(node: &NodeState<W>) -> Status {
@@ -20,7 +22,8 @@ impl Status {
         let silent = (group.role == Role::Leader).then_some(&silent[..]);
         let member_list = node.member_list.current();
         let raft_members = node.cluster().members();
-        let members = member_list.iter().map(|member| StatusMember {
+        let desired = node.cluster().read(|state| state.members().clone());
+        let describe = |member: &Member| StatusMember {
             id: member.id,
             zone: member.zone.clone(),
             api: member.api.to_string(),
@@ -28,11 +31,16 @@ impl Status {
                 .standing(member.id)
                 .map(|it| it.as_str().to_owned()),
             answers: silent.map(|silent| !silent.contains(&member.id)),
-        });
+            wanted: desired
+                .nodes()
+                .get(&member.id)
+                .map(|it| it.wanted.as_str().to_owned()),
+        };
         let replicas = node.member_list.replicas(&raft_members);
         let compared = node.cluster().last_compared();
         let disk_monitor = &node.disk_monitor;
         let (copy, filled_at_index) = match group.copy {
+            CopyState::Complete if lacks_data(node) => ("filling", None),
             CopyState::Complete => ("whole", None),
             CopyState::Empty => ("empty", None),
             CopyState::Filling { until } => ("filling", Some(until)),
@@ -45,7 +53,9 @@ impl Status {
             api: config
                 .own()
                 .map_or_else(String::new, |own| own.api.to_string()),
-            members: members.collect(),
+            members: member_list.iter().map(describe).collect(),
+            members_revision: desired.revision(),
+            leaving: node.member_list.leaving().iter().map(describe).collect(),
             role: group.role.as_str().to_owned(),
             term: group.term,
             leader: group.leader,
@@ -66,11 +76,21 @@ impl Status {
             full_disks: disk_monitor.full_disks(),
             refuses_sends: Some(disk_monitor.are_sends_refused(group.role == Role::Leader)),
             queue_groups: queue_groups(node),
+            bootstraps_queue_groups: desired.is_bootstrapping(),
+            replicas: None,
+        }
+    }
+
+    /// The same with all that a [diagnosis](crate::diagnosis) needs.
+    pub(crate) fn with_replicas<W: World>(node: &NodeState<W>, names: QueueNames) -> Status {
+        Status {
+            replicas: Some(replicas(node, names)),
+            ..Status::of(node)
         }
     }
 }
 
 /// `GET /admin/status`
 pub(crate) async fn status<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Status> {
-    Json(Status::of(&node))
+    Json(Status::with_replicas(&node, QueueNames::Hidden))
 }

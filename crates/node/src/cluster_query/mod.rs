@@ -6,3 +6,4 @@ pub(crate) mod peer;
 pub(crate) mod preview;
 pub(crate) mod queue_key;
 pub(crate) mod queue_query;
+pub(crate) mod survey;

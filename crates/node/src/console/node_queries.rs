@@ -17,6 +17,7 @@ use crate::config::Member;
 use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::http::url_query::{message_id, text_in};
 use crate::node_state::NodeState;
+use crate::placement::replica_status::QueueNames;
 
 /// The answer to a query that has come over the link.
 pub(super) async fn answer_to_peer<W: World>(
@@ -46,7 +47,9 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
         Inspection::Topics => {
             serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())])).ok()
         }
-        Inspection::Status => serde_json::to_string(&Status::of(node)).ok(),
+        Inspection::Status => {
+            serde_json::to_string(&Status::with_replicas(node, QueueNames::Shown)).ok()
+        }
         Inspection::Recording { millis } => {
             serde_json::to_string(&recorded_here(node, *millis).await).ok()
         }

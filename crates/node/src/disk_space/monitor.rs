@@ -21,6 +21,8 @@ pub(super) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration
 const MAX_BYTES_PER_MILLISECOND: u64 = 1 << 20;
 /// For deletes of a backlog, and for preallocated segments.
 const RESERVED_SEGMENTS: u64 = 4;
+/// For each queue group: its snapshot twice, in blocks of the file system, and its entries of a round of snapshots.
+const RESERVED_GROUP_BYTES: u64 = 64 << 10;
 /// For a new snapshot next to the last one: the size of a message in both.
 const SNAPSHOT_MESSAGE_BYTES: u64 = 130;
 /// A rejected client waits at most this long to learn which disks are full.
@@ -184,8 +186,11 @@ impl DiskMonitor {
                 let mut log_seen: Option<Instant> = None;
                 while let Some(groups) = replicas() {
                     let messages = groups.iter().map(|group| group.read(State::messages)).sum();
-                    let reserve =
-                        RESERVED_SEGMENTS * segment_bytes + messages * SNAPSHOT_MESSAGE_BYTES;
+                    let for_queue_groups =
+                        groups.len().saturating_sub(1) as u64 * RESERVED_GROUP_BYTES;
+                    let reserve = RESERVED_SEGMENTS * segment_bytes
+                        + messages * SNAPSHOT_MESSAGE_BYTES
+                        + for_queue_groups;
                     // If free space cannot be read, the disk does not count as full.
                     let free = disk.free_bytes(&folder).await.unwrap_or(u64::MAX);
                     space.record(free, reserve);
@@ -199,6 +204,9 @@ impl DiskMonitor {
                         for group in &groups {
                             group.take_snapshot().await;
                         }
+                    }
+                    if let Some(group) = groups.first() {
+                        group.note_lack_of_space(is_wanted);
                     }
                     drop(groups);
                     if log_seen.is_none_or(|at| at.elapsed() >= CHECK_PAUSES[0]) {

@@ -1,9 +1,11 @@
-//! Before the leader of a queue group serves a request, the group gets the directory, and follows the rules and the
-//! clock of the cluster's own group.
+//! Before the leader of a queue group serves a request, the group gets the directory, and follows the rules, the clock and
+//! the access keys of the cluster's own group.
 
 use std::sync::Arc;
 
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::channels::GroupCommand;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::GroupId;
 use zonemq_queue::state::State;
@@ -33,15 +35,17 @@ impl LeaderService {
             lacks_disk_space: Arc::default(),
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),
-            filters_known_in_term: Arc::default(),
+            current_in_term: Arc::default(),
             ..self.clone()
         }
     }
 
     /// Fails if this node does not lead, or if its copy of the cluster's group is behind. Without the secrets in there,
-    /// it would store bodies unencrypted, and could not decrypt the others.
+    /// it would store bodies unencrypted, and could not decrypt the others. With old access keys, it would accept deleted
+    /// ones.
     pub(super) async fn prepare_queue_group(&self, cluster: &Group) -> Result<(), ProposeError> {
-        let rules_of = |state: &State| state.cluster().rules;
+        self.ensure_current().await?;
+
         if !self.group.read(|state| state.directory().is_in_force()) {
             let directory = cluster.read(|state| state.directory().clone());
             if !directory.is_in_force() {
@@ -56,15 +60,56 @@ impl LeaderService {
             self.maintain(GroupCommand::FollowClock(advanced)).await?;
         }
         loop {
-            let (own, wanted) = (self.group.read(rules_of), cluster.read(rules_of));
-            if own > wanted || self.encryption.lacks_key(wanted) {
+            let (own, wanted) = self.revisions(cluster);
+            if self.is_outdated(own, wanted) {
                 return Err(ProposeError::NotLeader { leader: None });
-            }
-            if own == wanted {
+            } else if own.rules < wanted.rules {
+                self.propose_own(Command::RaiseRules {
+                    to: own.rules.next(),
+                })
+                .await?;
+            } else if own.keys < wanted.keys {
+                let (from, to) = (own.keys, wanted.keys);
+                self.maintain(GroupCommand::RequireKeys { from, to })
+                    .await?;
+            } else {
                 return Ok(());
             }
-            let raise = Command::RaiseRules { to: own.next() };
-            self.propose_own(raise).await?;
         }
     }
+
+    /// Whether this is a queue group that can serve nothing here until the node knows more of the cluster's own group.
+    pub(crate) fn waits_for_cluster(&self) -> bool {
+        self.cluster_group.as_ref().is_some_and(|cluster| {
+            let (own, wanted) = self.revisions(cluster);
+            let has_directory = |group: &Group| group.read(|state| state.directory().is_in_force());
+            self.is_outdated(own, wanted) || !(has_directory(&self.group) || has_directory(cluster))
+        })
+    }
+
+    /// What this queue group has recorded, and what this node knows of the cluster's own group.
+    pub(crate) fn revisions(&self, cluster: &Group) -> (Revisions, Revisions) {
+        let own = self.group.read(|state| Revisions {
+            rules: state.cluster().rules,
+            keys: state.required_keys(),
+        });
+        let known = cluster.read(|state| Revisions {
+            rules: state.cluster().rules,
+            keys: state.access_keys().revision(),
+        });
+        (own, known)
+    }
+
+    fn is_outdated(&self, own: Revisions, known: Revisions) -> bool {
+        own.rules > known.rules
+            || (own.keys > known.keys && !is_injected(Bug::OutdatedKeysServe))
+            || self.encryption.lacks_key(known.rules)
+    }
+}
+
+/// The parts of the cluster's own group that must never go back for a queue group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Revisions {
+    rules: RulesVersion,
+    pub(crate) keys: u64,
 }

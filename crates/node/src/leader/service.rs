@@ -62,8 +62,8 @@ pub(crate) struct LeaderService {
     pub(crate) bootstrap_barrier: BootstrapBarrier,
     pub(crate) authorizer: Authorizer,
     pub(crate) encryption: Encryption,
-    /// The last term in which this node led and knew the filters of all subscriptions.
-    pub(crate) filters_known_in_term: Arc<AtomicU64>,
+    /// The last term in which this node led, and had applied all entries of its predecessors.
+    pub(crate) current_in_term: Arc<AtomicU64>,
 }
 
 impl LeaderService {
@@ -92,6 +92,9 @@ impl LeaderService {
             return Ok(LeaderReply::Done(Err(CommandError::NeedsDirectory)));
         }
         let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
+        if policies_apply {
+            self.ensure_current().await?;
+        }
         if let Some(by) = by {
             if let Err(mut refusal) = self.allows(&by, &request.command) {
                 // Another group has the policy that may allow it.
@@ -195,7 +198,7 @@ impl LeaderService {
     }
 
     /// The same for a command about the group or its channels.
-    pub(super) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
+    pub(crate) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
         self.propose_own(Command::Group(Box::new(command))).await
     }
 
@@ -298,18 +301,19 @@ impl LeaderService {
                 return Ok(LeaderReply::Done(Err(refusal)));
             }
         }
-        self.ensure_filters_known().await?;
+        // Filters may refer to the body, which must not be encrypted then.
+        self.ensure_current().await?;
         let reply = self.propose_encrypted(request).await?;
         Ok(LeaderReply::Done(self.after_arrival(reply).await))
     }
 
-    /// Filters may refer to the body, which must not be encrypted then. Once its leadership is confirmed, a new
-    /// leader has applied all filters that its predecessor acknowledged.
-    async fn ensure_filters_known(&self) -> Result<(), ProposeError> {
-        let term = self.group.leadership().borrow().term;
-        if self.filters_known_in_term.load(Relaxed) < term {
+    /// Waits until a new leader has applied all that its predecessors acknowledged. After a restart, its state is that of
+    /// its last snapshot until then.
+    pub(super) async fn ensure_current(&self) -> Result<(), ProposeError> {
+        let term = self.group.term();
+        if self.current_in_term.load(Relaxed) < term {
             self.confirm_leadership().await?;
-            self.filters_known_in_term.store(term, Relaxed);
+            self.current_in_term.store(term, Relaxed);
         }
         Ok(())
     }

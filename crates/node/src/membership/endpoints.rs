@@ -20,7 +20,9 @@ use crate::access::operator_request::{OperatorRequest, error_response};
 use crate::admin::responses::{AcceptedChange, Joined, PeerInfo, Status};
 use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::peer::{query_peer, responds};
+use crate::cluster_query::survey;
 use crate::config::Member;
+use crate::diagnosis::diagnose;
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
 
@@ -108,11 +110,7 @@ async fn list<W: World>(
         zone: member.zone,
         api: member.api.to_string(),
         peer: member.peer.to_string(),
-        wanted: match wanted {
-            NodeRole::Voter => "voter",
-            NodeRole::Learner => "learner",
-            NodeRole::Drained => "drained",
-        },
+        wanted: wanted.as_str(),
         now: if members.is_voter(member.id) {
             Some("voter")
         } else {
@@ -232,6 +230,19 @@ async fn change<W: World>(
         ChangeRequest::Drain { node } => Change::Drain(node),
         ChangeRequest::Undrain { node } => Change::Undrain(node),
     };
+    if node.groups.is_sharded() && !matches!(change, Change::Undrain(_)) {
+        // The change would never end, and might remove the last node that has the data of a group.
+        let diagnosis = diagnose(&survey::ask_all(&node).await);
+        if let Some((group, step)) = diagnosis
+            .outages()
+            .next()
+            .zip(diagnosis.next_steps.first())
+            .filter(|_| diagnosis.needs_recovery())
+        {
+            let why = format!("members cannot be changed while {group}. {step}");
+            return error_response(StatusCode::CONFLICT, &why);
+        }
+    }
     match apply_change(&node, change).await {
         Ok(accepted) => Json(accepted).into_response(),
         Err(response) => response,

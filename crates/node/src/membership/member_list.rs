@@ -36,10 +36,15 @@ impl MemberList {
         self.members.borrow().clone()
     }
 
+    /// Nodes that are being removed.
+    pub(crate) fn leaving(&self) -> Vec<Member> {
+        self.leaving.borrow().clone()
+    }
+
     /// All nodes that a new node must be able to reach.
     pub(super) fn including_leaving(&self) -> Vec<Member> {
         let mut all = self.current().to_vec();
-        all.extend(self.leaving.borrow().iter().cloned());
+        all.extend(self.leaving());
         all
     }
 

@@ -4,6 +4,7 @@
 //! `reconciler` changes Raft's membership accordingly, and `endpoints` serves requests of the operator.
 
 pub(crate) mod catch_up;
+pub(crate) mod destroyed;
 pub(crate) mod endpoints;
 pub(crate) mod member_list;
 pub(crate) mod plan;

@@ -129,6 +129,33 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
     Ok(difference(nodes, &after, leaving, change))
 }
 
+/// Removes destroyed nodes, however few are left, and gives their votes to others.
+pub(super) fn without_destroyed(
+    nodes: &[MemberStatus],
+    destroyed: &BTreeSet<u64>,
+) -> Vec<(u64, Option<NodeRole>)> {
+    let left: Vec<&MemberStatus> = nodes
+        .iter()
+        .filter(|it| !destroyed.contains(&it.id))
+        .collect();
+    let mut eligible = left.clone();
+    eligible.retain(|it| it.wanted != NodeRole::Drained);
+    if eligible.is_empty() {
+        eligible = left;
+    }
+    let voters = || nodes.iter().filter(|it| it.wanted == NodeRole::Voter);
+    let mut count = voters().count().min(eligible.len());
+    if voters().any(|it| destroyed.contains(&it.id)) && count.is_multiple_of(2) {
+        count = count.saturating_sub(1);
+    }
+    let after = choose(&eligible, count);
+    let mut wanted = difference(nodes, &after, None, Change::Grow).wanted;
+    wanted.retain(|(id, _)| !destroyed.contains(id));
+    let gone = nodes.iter().filter(|it| destroyed.contains(&it.id));
+    wanted.extend(gone.map(|it| (it.id, None)));
+    wanted
+}
+
 /// No node loses its vote. The leader gives one to this node if this makes the cluster safer.
 fn undrain(nodes: &[MemberStatus], id: u64) -> Result<Plan, PlanError> {
     let node = nodes.iter().find(|node| node.id == id);

@@ -14,7 +14,7 @@ use zonemq_world::World;
 use super::catch_up::CatchUp;
 use super::member_list::addresses_of;
 use super::plan::{Change, MemberStatus, Plan, plan};
-use super::unresponsive::{Unresponsive, advice_if_lost};
+use super::unresponsive::Unresponsive;
 use crate::node_state::NodeState;
 use crate::prediction::node_names::names;
 
@@ -102,7 +102,7 @@ impl Reconciler {
             |id: &u64| matches!(members.nodes().get(id), Some(it) if it.wanted == NodeRole::Voter);
         let silent: Vec<u64> = node.cluster().silent().filter(votes).collect();
         for node in self.unresponsive.record(Instant::now(), &silent) {
-            tracing::warn!("n{node} does not answer. {}", advice_if_lost(node));
+            tracing::warn!("n{node} does not answer: `zonemq status` shows what to do");
         }
         match self.take_next_step(node, &members).await {
             Round::Idle => self.grow(node, &members).await,

@@ -1,4 +1,4 @@
-//! Members that do not answer their leader: its log explains once how to replace them.
+//! Members that do not answer their leader: its log reports each of them once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,13 +7,6 @@ use tokio::time::Instant;
 
 /// Longer than a restart.
 const LOG_AFTER: Duration = Duration::from_secs(10);
-
-/// What to do about a node that does not respond.
-pub fn advice_if_lost(node: u64) -> String {
-    format!(
-        "If n{node} never comes back, `zonemq member replace n{node}` gives its vote to another node."
-    )
-}
 
 /// Since when each node has not responded, and whether this was logged.
 #[derive(Debug, Default)]

@@ -13,6 +13,7 @@ use zonemq_world::World;
 
 use super::named_queues::NamedQueues;
 use super::scrapes::ScrapeError;
+use crate::cluster_query::survey;
 use crate::node_state::NodeState;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -59,13 +60,19 @@ pub(crate) async fn metrics<W: World>(
 
 /// All metrics in Prometheus' text format.
 async fn text<W: World>(node: Arc<NodeState<W>>, named: NamedQueues) -> Result<Bytes, ScrapeError> {
+    let diagnosis = node.diagnosis.get(2 * survey::RESPONSE_TIMEOUT).await;
     let its = node.clone();
     let make = move |named: &NamedQueues| {
         let faults = its.config.faults.as_ref();
         let faults = faults.map_or(0, |board| board.active().len());
         let usage = its.world.usage();
-        its.metrics
-            .render(&its.groups, named, faults, usage.as_ref())
+        its.metrics.render(
+            &its.groups,
+            diagnosis.as_deref(),
+            named,
+            faults,
+            usage.as_ref(),
+        )
     };
     node.metrics.scrapes.render(&node.world, named, make).await
 }

@@ -26,6 +26,7 @@ use super::process::ProcessMetrics;
 use super::queues::QueueMetrics;
 use super::scrapes::ScrapeLimiter;
 use crate::config::NodeConfig;
+use crate::diagnosis::{Diagnosis, GroupState};
 use crate::http::connection_limit::ConnectionUsage;
 use crate::routing::groups::Groups;
 use crate::tls::certificate::ShownCertificate;
@@ -49,6 +50,12 @@ struct GroupLabels {
     group: u32,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct StateLabels {
+    group: u32,
+    state: &'static str,
+}
+
 type RequestHistogram = Family<OperationLabels, Histogram, fn() -> Histogram>;
 
 #[derive(Debug)]
@@ -67,6 +74,9 @@ pub(crate) struct Metrics {
     remembered_replies: Family<GroupLabels, Gauge>,
     hears_majority: Family<GroupLabels, Gauge>,
     silent_members: Family<GroupLabels, Gauge>,
+    channel_messages: Family<GroupLabels, Gauge>,
+    channel_age: Family<GroupLabels, Gauge>,
+    group_state: Family<StateLabels, Gauge>,
     waiting_receivers: Gauge,
     disk_free: Gauge,
     disk_reserve: Gauge,
@@ -88,6 +98,13 @@ fn group_gauge(registry: &mut Registry, name: &str, help: &str) -> Family<GroupL
     family
 }
 
+fn state_gauge(registry: &mut Registry) -> Family<StateLabels, Gauge> {
+    let family = Family::default();
+    let help = "1 for the state of each group of the cluster, as `zonemq status` shows it";
+    registry.register("group_state", help, Family::clone(&family));
+    family
+}
+
 fn byte_gauge(registry: &mut Registry, name: &str, help: &str) -> Gauge {
     let gauge: Gauge = Gauge::default();
     registry.register_with_unit(name, help, Unit::Bytes, gauge.clone());
@@ -103,6 +120,7 @@ fn clock_gauge(registry: &mut Registry) -> Gauge<f64, AtomicU64> {
 
 impl Metrics {
     /// `started` is the time since the Unix epoch.
+    #[expect(clippy::too_many_lines, reason = "a flat list of the metrics")]
     pub(crate) fn new(
         config: &NodeConfig,
         shown: Option<&ShownCertificate>,
@@ -147,6 +165,17 @@ impl Metrics {
         Metrics {
             queues: QueueMetrics::new(registry),
             clock_offset: clock_gauge(registry),
+            group_state: state_gauge(registry),
+            channel_messages: group_gauge(
+                registry,
+                "channel_messages",
+                "Messages that wait for another group",
+            ),
+            channel_age: group_gauge(
+                registry,
+                "channel_oldest_message_seconds",
+                "Age of the oldest of them",
+            ),
             is_leader: group_gauge(registry, "raft_is_leader", "1 if this node leads"),
             term: group_gauge(registry, "raft_term", "Raft's term"),
             hears_majority: group_gauge(
@@ -230,12 +259,25 @@ impl Metrics {
     pub(super) fn render(
         &self,
         groups: &Groups,
+        diagnosis: Option<&Diagnosis>,
         named: &NamedQueues,
         active_faults: usize,
         usage: Option<&Usage>,
     ) -> String {
         self.clear_groups();
         groups.replicas().for_each(|it| self.read_group(&it.group));
+        self.group_state.clear();
+        for group in diagnosis.iter().flat_map(|it| &it.groups) {
+            for state in GroupState::ALL {
+                let labels = StateLabels {
+                    group: group.group,
+                    state: state.as_str(),
+                };
+                self.group_state
+                    .get_or_create(&labels)
+                    .set(i64::from(state == group.state));
+            }
+        }
         self.queues.read(groups, named);
         let waiting: usize = groups.replicas().map(|it| it.waiters.count()).sum();
         self.waiting_receivers.set(gauge_value(waiting as u64));
@@ -244,7 +286,11 @@ impl Metrics {
         let reserve = gauge_value(disk.reserve_bytes());
         self.disk_reserve.set(reserve);
         self.active_faults.set(gauge_value(active_faults as u64));
-        let ahead_millis = groups.cluster().time().wall_clock_ahead_millis();
+        // Each group has a time of its own.
+        let offsets = groups
+            .replicas()
+            .filter_map(|it| it.group.time().wall_clock_ahead_millis());
+        let ahead_millis = offsets.max_by_key(|millis| millis.unsigned_abs());
         #[expect(
             clippy::cast_precision_loss,
             reason = "no clock is wrong by 300,000 years"
@@ -267,6 +313,8 @@ impl Metrics {
             &self.hears_majority,
             &self.silent_members,
             &self.term,
+            &self.channel_messages,
+            &self.channel_age,
             &self.last_log_index,
             &self.committed_index,
             &self.applied_index,
@@ -298,6 +346,15 @@ impl Metrics {
         set(&self.snapshot_index, status.snapshot_index);
         set(&self.scrub_passes, group.scrubbed().passes());
         set(&self.scrub_damaged, group.scrubbed().damaged());
+        set(
+            &self.channel_messages,
+            group.read(QueueState::messages_in_channels),
+        );
+        let oldest = group.read(QueueState::oldest_in_channels);
+        set(
+            &self.channel_age,
+            oldest.map_or(0, |since| group.time().now().millis_since(since) / 1_000),
+        );
         let replies = group.read(QueueState::remembered_replies);
         set(&self.remembered_replies, replies as u64);
     }

@@ -51,7 +51,8 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
 fn publish<W: World>(node: &NodeState<W>, members: &Members) -> bool {
     let (groups, wanted) = (members.placement().len(), node.config.queue_groups as usize);
     let before = node.groups.placed.borrow().revision();
-    if groups == 0 || before == members.revision() {
+    // A recovery can bring back a revision.
+    if groups == 0 || **node.groups.placed.borrow() == *members {
         return false;
     }
     if before == 0 && wanted > 0 && wanted != groups {
@@ -80,6 +81,9 @@ async fn next<W: World>(
         let mut groups = node.groups.queue_groups().iter();
         let are_bootstrapped = groups.all(|route| route.last_report().is_some());
         return are_bootstrapped.then(|| Command::Group(Box::new(GroupCommand::BeginDirectory)));
+    } else if !node.groups.have_leaders() {
+        // A group without a majority cannot move. The placement must still tell where its data is.
+        return None;
     } else {
         let is_ready = |id| node.reports.is_ready_for_replicas(id);
         let placement = placed(members.placement(), members, is_ready);

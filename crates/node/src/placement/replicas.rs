@@ -16,11 +16,11 @@ use zonemq_wal::RecoveredGroup;
 use zonemq_world::World;
 
 use super::reports::wanted_voters;
-use super::{exchange, moves, recovery};
+use super::{exchange, key_revision, moves, recovery};
 use crate::disk_space::queue_groups as disk_space;
 use crate::leader::tasks::{self, WAITING_EVENTS};
 use crate::node_state::NodeState;
-use crate::routing::route::Route;
+use crate::routing::route::{Absence, Route};
 
 /// How often a replica that was given up lets go of segments that have filled since.
 const RELEASE_PAUSE: Duration = Duration::from_secs(5);
@@ -98,8 +98,7 @@ impl<W: World> ReplicaSupervisor<W> {
     async fn hold(&self, log: RecoveredGroup) -> Result<RecoveredGroup, StopReason> {
         let (node, route) = (&self.node, self.route());
         let (events, applied) = mpsc::channel(WAITING_EVENTS);
-        let group = tokio::select! {
-            group = self.start(log, events) => Arc::new(group?),
+        let group = tokio::select! { biased; group = self.start_or_begin_anew(log, events) => Arc::new(group?),
             never = self.publish_leader(None) => match never {},
         };
         let service = node
@@ -110,6 +109,7 @@ impl<W: World> ReplicaSupervisor<W> {
         let mut running = JoinSet::new();
         tasks::start(node, &service, applied, &mut running);
         running.spawn(moves::run(node.clone(), service.clone()));
+        running.spawn(key_revision::run(node.clone(), service.clone()));
         running.spawn(disk_space::run(node.clone(), service.clone()));
         running.spawn(recovery::follow_decisions(node.clone(), group.clone()));
         node.groups.set_replica(route, Some(service));
@@ -119,6 +119,9 @@ impl<W: World> ReplicaSupervisor<W> {
             committed = self.until_moved(&group) => committed,
             never = self.publish_leader(Some(&group)) => match never {},
         };
+        route
+            .absence
+            .send_replace(Absence::GivenUp { index: committed });
         node.groups.set_replica(route, None);
         running.shutdown().await;
         tracing::info!(
@@ -129,21 +132,39 @@ impl<W: World> ReplicaSupervisor<W> {
         removed.map_err(|error| StopReason::Failed(error.to_string()))
     }
 
+    /// A replica that returns begins with the snapshot of a peer, and there is none if the group is abandoned.
+    async fn start_or_begin_anew(
+        &self,
+        log: RecoveredGroup,
+        events: mpsc::Sender<Vec<Event>>,
+    ) -> Result<Group, StopReason> {
+        if is_replica(&log) {
+            return self.start(log, events).await;
+        }
+        let when_wanted = async {
+            self.until_wanted(log.purged.is_some()).await;
+            self.start(log, events.clone()).await
+        };
+        tokio::select! {
+            biased;
+            started = when_wanted => return started,
+            () = self.route().start_empty.notified() => {}
+        }
+        self.start(RecoveredGroup::default(), events).await
+    }
+
     async fn start(
         &self,
         log: RecoveredGroup,
         events: mpsc::Sender<Vec<Event>>,
     ) -> Result<Group, StopReason> {
         let node = &self.node;
-        if !is_replica(&log) {
-            self.until_wanted(log.purged.is_some()).await;
-        }
         let mut config = node.config.of_group(self.id);
         (config.bootstrap, config.voters) = match self.initial_voters().await {
             Some(voters) => (true, voters.into_iter().collect()),
             None => (false, node.member_list.replicas(&node.cluster().members())),
         };
-        let group = Group::start(&node.world, &self.host, config, log, events).await;
+        let group = Box::pin(Group::start(&node.world, &self.host, config, log, events)).await;
         group.map_err(|error| match error {
             GroupError::UnsupportedRules(newer) => StopReason::UnsupportedRules(newer),
             error => StopReason::Failed(format!("queue group {}: {error}", self.id.0)),

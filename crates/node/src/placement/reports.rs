@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -14,10 +15,13 @@ use crate::disk_space::decision::FreeSpace;
 use crate::disk_space::monitor::{DiskMonitor, DiskSpace};
 use crate::leader::service::LeaderService;
 use crate::routing::groups::Groups;
-use crate::routing::route::{GroupReport, REPORT_TTL, Route};
+use crate::routing::route::{GroupReport, REPORT_TTL};
 
 /// Reports are forwarded to this group id, which no group has. The answer is the report of the other node.
 pub(crate) const REPORTS: GroupId = GroupId(u32::MAX);
+
+/// A member is behind if it lacks an entry that was committed this long ago.
+const MAX_LAG: Duration = Duration::from_secs(1);
 
 /// The report of a node. It is part of the format on the link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +30,7 @@ pub(crate) struct NodeReport {
     disk: DiskSpace,
     /// Whether it knows the placement, and is not about to stop.
     is_ready: bool,
-    /// The groups whose replicas here are complete.
+    /// The groups whose replicas here are complete, and could serve as leaders.
     complete: BTreeSet<u32>,
     led: Vec<GroupReport>,
 }
@@ -40,6 +44,9 @@ pub(crate) struct Reports {
     /// Turns true before the node gives away its leaderships.
     leaving: watch::Receiver<bool>,
     heard: Mutex<BTreeMap<u64, (Instant, NodeReport)>>,
+    /// For each group that this node has led.
+    commits: Mutex<BTreeMap<GroupId, Commits>>,
+    started: Instant,
 }
 
 impl Reports {
@@ -50,6 +57,8 @@ impl Reports {
             groups,
             leaving,
             heard: Mutex::default(),
+            commits: Mutex::default(),
+            started: Instant::now(),
         }
     }
 
@@ -58,12 +67,18 @@ impl Reports {
         let (mut complete, mut led) = (BTreeSet::new(), Vec::new());
         for replica in self.groups.replicas().skip(1) {
             let (id, status) = (replica.group.id(), replica.group.status());
-            if status.copy == CopyState::Complete && status.knows_committed {
+            if status.copy == CopyState::Complete
+                && status.knows_committed
+                && !replica.waits_for_cluster()
+            {
                 complete.insert(id.0);
             }
             if status.hears_majority == Some(true) {
-                let before = self.groups.get(id).and_then(Route::last_report);
-                let due = before.map_or(0, |it| it.committed_index);
+                let mut commits = self.commits.lock().unwrap_or_else(PoisonError::into_inner);
+                let due = commits
+                    .entry(id)
+                    .or_default()
+                    .due(Instant::now(), status.committed_index);
                 led.push(self.of_group(&replica, &members, due));
             }
         }
@@ -119,6 +134,11 @@ impl Reports {
         self.disk_monitor.note_any_full(is_any_full);
     }
 
+    /// Whether this node has run for so long that it would have heard of each leader.
+    pub(crate) fn are_complete(&self) -> bool {
+        self.started.elapsed() >= REPORT_TTL
+    }
+
     /// Whether another node has just reported.
     pub(super) fn hears_peers(&self) -> bool {
         self.disks().keys().any(|node| *node != self.me)
@@ -151,9 +171,51 @@ impl Reports {
     }
 }
 
+/// Two earlier commit indexes of a group. Reports may follow each other within milliseconds, so the previous report
+/// does not tell what members should have by now.
+#[derive(Debug, Default)]
+struct Commits {
+    /// At least [`MAX_LAG`] old.
+    due: u64,
+    next: Option<(Instant, u64)>,
+}
+
+impl Commits {
+    fn due(&mut self, now: Instant, committed: u64) -> u64 {
+        if let Some((_, index)) = self
+            .next
+            .take_if(|(at, _)| now.duration_since(*at) >= MAX_LAG)
+        {
+            self.due = index;
+        }
+        self.next.get_or_insert((now, committed));
+        self.due
+    }
+}
+
 /// The nodes that should vote in a queue group, its leader first. Empty if this node does not know them yet.
 pub(super) fn wanted_voters(members: &Members, group: GroupId) -> &[u64] {
     let at = (group.0 as usize).checked_sub(1);
     let voters = at.and_then(|at| members.placement().get(at));
     voters.map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_is_behind_only_if_it_lacks_what_was_committed_a_second_ago() {
+        let (start, mut commits) = (Instant::now(), Commits::default());
+        let due = [
+            (0, 10),
+            (5, 11),
+            (999, 20),
+            (1_000, 21),
+            (1_005, 22),
+            (2_000, 30),
+        ]
+        .map(|(millis, committed)| commits.due(start + Duration::from_millis(millis), committed));
+        assert_eq!(due, [0, 0, 0, 10, 10, 21]);
+    }
 }

@@ -68,21 +68,23 @@ pub(crate) fn health_problem<W: World>(node: &NodeState<W>) -> Option<&'static s
         Some("the queue groups of this new cluster are being bootstrapped")
     } else if node.groups.is_sharded() && (groups.is_empty() || !knows_others()) {
         Some("this node does not know the state of the queue groups yet")
-    } else if groups.iter().any(is_behind) {
+    } else if groups.iter().any(is_behind) && !node.disk_monitor.disk().is_full {
         Some("this node is catching up in a queue group")
     } else {
         None
     }
 }
 
-/// A line for each queue group that does not serve all requests.
-pub(crate) fn warnings<W: World>(node: &NodeState<W>) -> impl Iterator<Item = String> {
-    node.groups.queue_groups().iter().filter_map(|route| {
-        let problem = match route.current_report() {
-            None => "has no leader",
-            Some(report) if report.refuses_sends => "refuses sends, because disks are full",
-            Some(_) => return None,
+/// Whether this node should vote in a queue group of which it has not all data.
+pub(crate) fn lacks_data<W: World>(node: &NodeState<W>) -> bool {
+    let members = node.groups.placed.borrow().clone();
+    let mut groups = node.groups.queue_groups().iter();
+    groups.any(|route| {
+        let is_whole = || {
+            route
+                .replica()
+                .is_some_and(|it| it.group.status().copy == CopyState::Complete)
         };
-        Some(format!("queue group {} {problem}", route.id.0))
+        wanted_voters(&members, route.id).contains(&node.config.id) && !is_whole()
     })
 }

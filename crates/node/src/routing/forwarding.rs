@@ -7,6 +7,7 @@ use tokio::sync::mpsc;
 use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
 
 use super::groups::Groups;
+use super::recovery_orders::{self, RECOVERY_ORDERS};
 use super::route::Route;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
 use crate::placement::reports::{REPORTS, Reports};
@@ -60,6 +61,13 @@ pub(crate) async fn serve(
             continue;
         }
         let groups = groups.clone();
+        if group == RECOVERY_ORDERS {
+            tokio::spawn(async move {
+                let result = recovery_orders::carry_out(groups, &request).await;
+                reply.send(codec::encode(&result).into()).await;
+            });
+            continue;
+        }
         tokio::spawn(async move {
             let answer = tokio::select! {
                 answer = answer(&groups, group, &request) => answer,

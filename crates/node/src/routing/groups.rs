@@ -108,6 +108,18 @@ impl Groups {
         self.routes.get(id.0 as usize)
     }
 
+    /// The ways to all groups that a cluster can have.
+    pub(crate) fn all_routes(&self) -> &[Route] {
+        &self.routes
+    }
+
+    /// Whether each queue group has just reported a leader with a majority.
+    pub(crate) fn have_leaders(&self) -> bool {
+        self.queue_groups()
+            .iter()
+            .all(|route| route.current_report().is_some())
+    }
+
     /// The ways to the groups that hold queues and topics.
     pub(crate) fn routes_to_queues(&self) -> impl Iterator<Item = &Route> {
         self.directory().groups().map(|group| self.route(group))

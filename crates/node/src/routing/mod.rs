@@ -3,6 +3,7 @@
 mod all_groups;
 pub(crate) mod forwarding;
 pub(crate) mod groups;
+mod recovery_orders;
 mod references;
 pub(crate) mod route;
 pub(crate) mod router;

@@ -5,9 +5,10 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
-use zonemq_raft::{GroupId, GroupMembers, Leadership};
+use zonemq_raft::{GroupId, GroupMembers, Leadership, is_replica};
+use zonemq_wal::RecoveredGroup;
 
 use crate::leader::request_ids::Session;
 use crate::leader::service::LeaderService;
@@ -25,10 +26,31 @@ pub(crate) struct GroupReport {
     pub(crate) members: GroupMembers,
     /// If the committed members are those of the placement: the revision of that placement.
     pub(crate) settled_at: Option<u64>,
-    /// Members that do not answer, or lack entries that were committed at the previous report.
+    /// Members that do not answer, or lack entries that were committed a second ago.
     pub(crate) behind: BTreeSet<u64>,
     pub(crate) messages: u64,
     pub(crate) refuses_sends: bool,
+}
+
+/// Why no replica of a group runs on this node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Absence {
+    #[default]
+    NeverHeld,
+    /// There is one on the disk.
+    Opening,
+    /// The group has moved away after the entry with this index.
+    GivenUp { index: u64 },
+}
+
+impl Absence {
+    pub(crate) fn of(log: &RecoveredGroup) -> Absence {
+        match &log.purged {
+            _ if is_replica(log) => Absence::Opening,
+            Some((index, _)) => Absence::GivenUp { index: *index },
+            None => Absence::NeverHeld,
+        }
+    }
 }
 
 /// The way to a group.
@@ -42,6 +64,10 @@ pub(crate) struct Route {
     /// The latest report, and when it arrived.
     pub(crate) report: watch::Sender<Option<(Instant, Arc<GroupReport>)>>,
     replica: RwLock<Option<Arc<LeaderService>>>,
+    /// Valid while there is no replica.
+    pub(crate) absence: watch::Sender<Absence>,
+    /// Starts an empty replica here, for a group that was abandoned.
+    pub(crate) start_empty: Notify,
 }
 
 impl Route {
@@ -56,6 +82,8 @@ impl Route {
             leadership,
             report: watch::Sender::default(),
             replica: RwLock::default(),
+            absence: watch::Sender::default(),
+            start_empty: Notify::new(),
         }
     }
 

@@ -13,11 +13,11 @@ use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::Seconds;
-use zonemq_raft::{LogThrottle, Peers};
+use zonemq_raft::{Continuation, LogThrottle, Peers};
 
-use super::forwarding;
 use super::groups::Groups;
 use super::route::Route;
+use super::{forwarding, recovery_orders};
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::request_ids::Ticket;
@@ -271,6 +271,17 @@ impl Router {
         }
     }
 
+    /// Lets a group continue from its replica on a node, or returns why it does not yet.
+    pub(crate) async fn continue_group(
+        &self,
+        group: u32,
+        node: u64,
+        how: Continuation,
+    ) -> Result<(), String> {
+        let peers = (node != self.me).then_some(&self.peers);
+        recovery_orders::give(&self.groups, peers, node, (group, how)).await
+    }
+
     /// Whether the current rules support topics. In a new cluster, waits until the rules are settled.
     pub(crate) async fn supports_topics(&self) -> bool {
         self.rules_support(RulesVersion::supports_topics).await
@@ -397,9 +408,17 @@ impl Router {
         };
         let majority = voters / 2 + 1;
         let seconds = self.request_timeout.as_secs_f64();
-        let reason = match leader {
+        // The last leader that this node has heard of may be long gone.
+        let is_current =
+            route.id.0 == 0 || route.current_report().is_some() || leader == Some(self.me);
+        let late = if leader.is_some() {
+            " It may still take effect."
+        } else {
+            ""
+        };
+        let reason = match leader.filter(|_| is_current) {
             None => format!(
-                "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of {voters}) of {nodes}. The request was not acknowledged; it may be sent again.",
+                "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of {voters}) of {nodes}. The request was not acknowledged; it may be sent again.{late}",
                 self.me
             ),
             Some(leader) => {

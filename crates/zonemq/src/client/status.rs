@@ -3,8 +3,11 @@
 mod disks;
 pub(crate) mod queue_groups;
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
-use zonemq_node::advice_if_lost;
+use tokio::task::JoinSet;
+use zonemq_node::diagnosis::{Diagnosis, GroupState, diagnose};
 use zonemq_node::responses::{DiskSpace, QueueGroup, Status, StatusMember};
 
 use crate::client::view::{Process, View, ViewedNode};
@@ -19,6 +22,7 @@ pub(crate) struct ClusterStatus {
     pub(crate) nodes: Vec<NodeStatus>,
     /// Empty unless the cluster has queue groups. The nodes then show its own group.
     pub(crate) queue_groups: Vec<QueueGroup>,
+    pub(crate) diagnosis: Diagnosis,
 }
 
 /// One node, with the status that it reports if it responds.
@@ -73,26 +77,61 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
             }
         }));
     }
-    let (mut nodes, mut member_lists, mut groups) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut nodes, mut statuses) = (Vec::new(), Vec::new());
     for (node, request) in view.nodes.iter().zip(requests) {
-        let mut status = request.await?;
-        if let Some(status) = &mut status {
-            member_lists.push((status.term, std::mem::take(&mut status.members)));
-            groups.extend(status.queue_groups.drain(..).map(|it| it.report));
-        }
+        let status = request.await?;
+        // Another node may use its address now.
+        statuses.extend(status.clone().filter(|status| status.id == node.id));
         nodes.push(NodeStatus::new(node, status));
     }
+    statuses.extend(ask_others(view, &statuses).await);
+    let diagnosis = diagnose(&statuses);
+    let groups = statuses
+        .iter()
+        .flat_map(|it| &it.queue_groups)
+        .map(|it| it.report.clone());
+    let mut queue_groups = queue_groups::merged(groups.collect());
+    for (group, found) in queue_groups.iter_mut().zip(diagnosis.groups.iter().skip(1)) {
+        // Nodes remember a leader for a few seconds.
+        if matches!(found.state, GroupState::WithoutMajority | GroupState::Lost) {
+            group.leader = found.leader;
+        }
+    }
     // The node in the latest term has the latest member list.
-    let latest = member_lists.into_iter().max_by_key(|(term, _)| *term);
+    let latest = statuses.into_iter().max_by_key(|status| status.term);
     set_standings(
         &mut nodes,
-        latest.map_or_else(Vec::new, |(_, members)| members),
+        latest.map_or_else(Vec::new, |status| status.members),
     );
     Ok(ClusterStatus {
         cluster: view.cluster.clone(),
         nodes,
-        queue_groups: queue_groups::merged(groups),
+        queue_groups,
+        diagnosis,
     })
+}
+
+/// Asks the nodes that are missing in the view: those that are being removed, and those that its source has not heard of.
+async fn ask_others(view: &View, statuses: &[Status]) -> Vec<Status> {
+    let named = statuses
+        .iter()
+        .flat_map(|it| it.members.iter().chain(&it.leaving));
+    let others = named.filter(|member| view.nodes.iter().all(|node| node.id != member.id));
+    let others: BTreeMap<u64, &str> = others
+        .map(|member| (member.id, member.api.as_str()))
+        .collect();
+    let mut asked = JoinSet::new();
+    for (id, api) in others {
+        let (client, api) = (view.client.clone(), api.to_owned());
+        asked.spawn(async move {
+            client
+                .status(api)
+                .await
+                .ok()
+                .filter(|status| status.id == id)
+        });
+    }
+    asked.join_all().await.into_iter().flatten().collect()
 }
 
 /// The node at `--endpoint`. Otherwise the leader, which has the latest state, or any node that responds.
@@ -147,32 +186,6 @@ impl ClusterStatus {
             })
         });
         unfinished.collect()
-    }
-
-    /// Advice on voters that do not respond.
-    pub(crate) fn advice(&self) -> Vec<String> {
-        let leader = self.leading();
-        if leader.is_none_or(|leader| leader.hears_majority == Some(false)) {
-            let voters = self.nodes.iter().filter(|node| node.votes());
-            let all = voters.clone().count();
-            let answer = voters.filter(|node| node.role.is_some()).count();
-            let needed = all / 2 + 1;
-            let is_lost = answer < needed;
-            let impossible = if self.queue_groups.is_empty() {
-                "no message can be sent or received"
-            } else {
-                "members, access keys and queues from before the queue groups are unavailable"
-            };
-            return Vec::from_iter(is_lost.then(|| {
-                format!(
-                    "Only {answer} of {all} voters respond: {impossible} until {needed} \
-                     do. If their data is permanently lost, use `zonemq recover`."
-                )
-            }));
-        }
-        let away = self.nodes.iter();
-        let away = away.filter(|node| node.role.is_none() && node.votes());
-        away.map(|node| advice_if_lost(node.id)).collect()
     }
 
     /// The active rules version, and what the next one waits for.
@@ -317,26 +330,6 @@ pub(crate) mod tests {
             standing: Some("voter".to_owned()),
             ..NodeStatus::default()
         }
-    }
-
-    #[test]
-    fn advice_for_an_unresponsive_voter_names_the_replace_command() {
-        let mut status = ClusterStatus {
-            nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
-            ..ClusterStatus::default()
-        };
-        status.nodes[0].role = Some("leader".to_owned());
-        assert!(status.advice().is_empty());
-        status.nodes[1].role = None;
-        let [advice] = &status.advice()[..] else {
-            panic!("one is away");
-        };
-        assert!(advice.contains("`zonemq member replace n2`"), "{advice}");
-        status.nodes[0].hears_majority = Some(false);
-        let [advice] = &status.advice()[..] else {
-            panic!("nothing can be written");
-        };
-        assert!(advice.contains("Only 1 of 2 voters respond"), "{advice}");
     }
 
     #[test]

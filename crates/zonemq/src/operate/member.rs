@@ -7,13 +7,14 @@ use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
-use zonemq_node::advice_if_lost;
 use zonemq_node::prediction::names;
 use zonemq_node::responses::{AcceptedChange, Joined};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
 use crate::client::operator_request::ask_at;
+use crate::client::status::ask_all;
+use crate::client::view::View;
 use crate::failure::Failure;
 use crate::local::cluster::{DataFolder, LocalNode, free_port};
 use crate::local::launch;
@@ -21,7 +22,7 @@ use crate::local::processes::start_nodes;
 use crate::local::stopped_nodes::no_longer_stopped;
 use crate::options::{ClusterArgs, DataArgs, node_name, zone};
 use crate::terminal::output::print_line;
-use crate::terminal::table;
+use crate::terminal::{diagnosis, table};
 
 const PATH: &str = "/admin/members";
 /// A small copy takes seconds, and a node must keep up for five more before it votes. A large copy takes longer.
@@ -112,6 +113,7 @@ pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
                 print_line!("{}", answer.trim_end());
             } else {
                 print_line!("{}", render_table(&parsed(&answer)?));
+                diagnosis::print(&ask_all(&View::of(&operator).await?).await?.diagnosis);
             }
             Ok(())
         }
@@ -240,7 +242,7 @@ fn is_over(listed: &[MemberRow], change: Change, node: u64) -> bool {
 }
 
 /// Deletes the data of a removed node, and stops its process.
-async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Failure> {
+pub(super) async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Failure> {
     let Some(mut cluster) = folder.load()? else {
         return Ok(());
     };
@@ -361,7 +363,14 @@ impl MemberRow {
             return if is_silent { "does not respond" } else { "" }.to_owned();
         };
         if applied + ENTRIES_IN_FLIGHT > self.last_log_index {
-            return "100 %".to_owned();
+            // The numbers are those of the cluster's own group.
+            let lacks_queue_groups = self.copy.as_deref() == Some("filling");
+            return if lacks_queue_groups {
+                "incomplete"
+            } else {
+                "100 %"
+            }
+            .to_owned();
         }
         let percent = applied * 100 / self.last_log_index;
         format!("{percent} %")
@@ -389,18 +398,7 @@ fn render_table(listed: &[MemberRow]) -> String {
                 .collect::<Vec<_>>(),
         );
     }
-    let silent = listed.iter().filter(|it| !it.answers);
-    let advice = silent.filter_map(|it| match (it.now.as_deref()?, it.wanted.as_str()) {
-        (_, "removed") => None,
-        // It is a voter, or will become one.
-        ("voter", _) | (_, "voter") => Some(format!("\n{}", advice_if_lost(it.id))),
-        (_, "learner") => Some(format!(
-            "\nIf n{0} is permanently lost, remove it with `zonemq member remove n{0}`.",
-            it.id
-        )),
-        _ => None,
-    });
-    table.to_string() + &advice.collect::<String>()
+    table.to_string()
 }
 
 #[cfg(test)]
@@ -471,12 +469,13 @@ mod tests {
     }
 
     #[test]
-    fn member_table_suggests_a_command_for_unresponsive_nodes() {
-        let well = render_table(&[member(Some("voter"), "voter", Some(100))]);
-        assert!(well.contains("50 %") && !well.contains("replace"), "{well}");
-        let dead = render_table(&[member(Some("voter"), "voter", None)]);
-        assert!(dead.contains("`zonemq member replace n2`"), "{dead}");
-        let dead = render_table(&[member(Some("learner"), "learner", None)]);
-        assert!(dead.contains("`zonemq member remove n2`"), "{dead}");
+    fn member_table_shows_how_complete_each_copy_is() {
+        let half = render_table(&[member(Some("voter"), "voter", Some(100))]);
+        assert!(half.contains("50 %"), "{half}");
+        let without_queue_groups = MemberRow {
+            copy: Some("filling".to_owned()),
+            ..member(Some("voter"), "voter", Some(200))
+        };
+        assert_eq!(without_queue_groups.share(), "incomplete");
     }
 }

@@ -1,17 +1,21 @@
 //! `zonemq status`: shows the state of each node, with advice.
 
+use std::time::Duration;
+
 use clap::Args;
 use comfy_table::Table;
-use zonemq_node::prediction::names;
-use zonemq_node::responses::QueueGroup;
+use zonemq_node::diagnosis::{Diagnosis, GroupDiagnosis, GroupState};
 
-use crate::client::status::queue_groups::{members, nodes_for_a_backup, state};
-use crate::client::status::{ClusterStatus, ask_all};
+use crate::client::status::queue_groups::{members, state};
+use crate::client::status::{ClusterStatus, ask_all, best_node};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::options::EndpointArgs;
 use crate::terminal::output::{print_line, styled_text};
-use crate::terminal::table;
+use crate::terminal::{diagnosis, table};
+
+/// The node waits a second for those that are silent.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
@@ -23,19 +27,22 @@ pub(crate) struct StatusArgs {
 }
 
 pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
-    let status = ask_all(&View::of(&args.cluster.into()).await?).await?;
+    let view = View::of(&args.cluster.into()).await?;
+    let mut status = ask_all(&view).await?;
+    add_queue_names(&view, &mut status.diagnosis).await;
     if args.json {
         let text = serde_json::to_string_pretty(&status).map_err(anyhow::Error::from)?;
         print_line!("{text}");
     } else {
         styled_text(&format!("{}\n", table(&status)));
         if !status.queue_groups.is_empty() {
-            print_line!("{}", table_of_groups(&status.queue_groups));
-            if let Some(nodes) = nodes_for_a_backup(&status.queue_groups) {
-                print_line!(
-                    "A backup of {} has all queue groups, up to date.",
-                    names(&nodes)
-                );
+            print_line!("{}", table_of_groups(&status));
+            match &status.diagnosis.backup {
+                Some(backup) => print_line!("{backup}"),
+                None if status.diagnosis.outages().next().is_some() => {}
+                None => print_line!(
+                    "A backup would now stop a group: no node with its data can be spared."
+                ),
             }
         }
         for node in &status.nodes {
@@ -52,14 +59,39 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         for sentence in status.disk_advice() {
             print_line!("{sentence}");
         }
-        for advice in status.advice() {
-            print_line!("{advice}");
-        }
+        diagnosis::print(&status.diagnosis);
         if let Some(rules) = status.rules_advice() {
             print_line!("{rules}");
         }
     }
     Ok(())
+}
+
+/// Only the operator's paths name queues. If this command may not read them, it shows their number.
+async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
+    let has_queues = |it: &GroupDiagnosis| it.affected.as_ref().is_some_and(|it| it.queues > 0);
+    if !diagnosis.outages().any(has_queues) {
+        return;
+    }
+    let asked = async {
+        let url = best_node(view).await.ok()?.url("/admin/diagnosis");
+        let response = view
+            .client
+            .with_timeout(DIAGNOSIS_TIMEOUT)
+            .get(&url)
+            .await
+            .ok()?;
+        response.json::<Diagnosis>().ok()
+    };
+    let named = asked.await.map(|it| it.groups).unwrap_or_default();
+    for (group, named) in diagnosis
+        .groups
+        .iter_mut()
+        .zip(named)
+        .filter(|(group, _)| has_queues(group))
+    {
+        group.affected = named.affected.or(group.affected.take());
+    }
 }
 
 fn table(status: &ClusterStatus) -> Table {
@@ -94,7 +126,7 @@ fn table(status: &ClusterStatus) -> Table {
     table
 }
 
-fn table_of_groups(groups: &[QueueGroup]) -> Table {
+fn table_of_groups(status: &ClusterStatus) -> Table {
     let mut table = table::with_header([
         "queue group",
         "leader",
@@ -104,7 +136,17 @@ fn table_of_groups(groups: &[QueueGroup]) -> Table {
         "messages",
         "state",
     ]);
-    for group in groups {
+    for (group, found) in status
+        .queue_groups
+        .iter()
+        .zip(status.diagnosis.groups.iter().skip(1))
+    {
+        let state = match (found.state, &found.reason) {
+            (GroupState::Degraded, Some(reason)) => format!("degraded: {reason}"),
+            (GroupState::Available, _) => format!("available: {}", state(group)),
+            // The reason follows below the table.
+            (other, _) => other.to_string(),
+        };
         let voters: Vec<String> = members(group).iter().map(|id| format!("n{id}")).collect();
         table.add_row([
             group.group.to_string(),
@@ -115,7 +157,7 @@ fn table_of_groups(groups: &[QueueGroup]) -> Table {
             group.term.to_string(),
             group.committed_index.to_string(),
             group.messages.to_string(),
-            state(group),
+            state,
         ]);
     }
     table

@@ -1,5 +1,6 @@
 //! Output of commands, and signals that stop them.
 
+pub(crate) mod diagnosis;
 pub(crate) mod output;
 pub(crate) mod paragraph;
 pub(crate) mod read_progress;

@@ -242,13 +242,13 @@ mod tests {
             let mut first = node(1, "whole", 1);
             first.role = Some("leader".to_owned());
             recovered_leader(&ClusterStatus {
-                cluster: String::new(),
                 nodes: vec![first, node(2, "whole", 1)],
                 queue_groups: vec![QueueGroup {
                     leader,
                     behind: behind.iter().copied().collect(),
                     ..QueueGroup::default()
                 }],
+                ..ClusterStatus::default()
             })
         };
         assert_eq!(with_group(Some(2), &[]), Some((1, 1)));

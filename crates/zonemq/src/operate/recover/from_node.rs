@@ -1,18 +1,16 @@
-//! `zonemq recover`: continues with the data of one node after a majority has permanently lost its data.
+//! `zonemq recover NODE`: nodes that have lost their data continue with that of one node.
 
 use std::fs;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use ::http::{Method, StatusCode};
 use anyhow::anyhow;
-use clap::Args;
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
 use crate::client::operator::local_client;
-use crate::client::view::View;
 use crate::failure::Failure;
 use crate::files::folder_owner;
 use crate::files::identity::Identity;
@@ -20,32 +18,11 @@ use crate::files::node_folder::{joined_file, lock_stopped, store_folder};
 use crate::http::{self, Client, no_response};
 use crate::local::cluster::DataFolder;
 use crate::operate::check_store;
-use crate::options::{CaArgs, ClusterArgs, DataArgs, EndpointArgs, KeyArgs, node_name};
+use crate::options::DataArgs;
 use crate::terminal::output::print_line;
 
 /// A node asks all others before it accepts.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-
-#[derive(Args, Debug)]
-pub(crate) struct RecoverArgs {
-    /// Node whose data to keep, for example `n1`. Data that only other nodes have is discarded
-    #[arg(value_name = "NODE", value_parser = node_name)]
-    from: u64,
-    #[command(flatten)]
-    data: DataArgs,
-    /// URL of a node that has lost data, in a cluster on several machines. Run the command for each of these nodes: on
-    /// its own machine, with `http://127.0.0.1:9324`, or with the cluster key
-    #[arg(long, value_name = "URL")]
-    endpoint: Option<String>,
-    #[command(flatten)]
-    key: KeyArgs,
-    #[command(flatten)]
-    tls: CaArgs,
-    /// Data folder of a stopped node, or a copy of it, on which to start NODE. Use this for a lost voter whose data
-    /// only a node without a vote has
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["endpoint", "data"])]
-    copy: Option<PathBuf>,
-}
 
 /// Why a node needs no recovery.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,40 +41,26 @@ enum RecoverAnswer {
     Refuses(String),
 }
 
-pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
-    if let Some(copy) = &args.copy {
-        return promote(copy, args.from).await;
+/// Asks the node at this URL to recover.
+pub(super) async fn recover_one(client: &Client, endpoint: &str, from: u64) -> Result<(), Failure> {
+    let url = format!("{}/admin/recover", endpoint.trim_end_matches('/'));
+    match request_recovery(client, &url, from).await? {
+        RecoverAnswer::Accepts => {
+            print_line!("{endpoint} continues with the data of n{from}.");
+            Ok(())
+        }
+        RecoverAnswer::NothingLost(_, reason) => {
+            print_line!("{endpoint} needs no recovery: {reason}.");
+            Ok(())
+        }
+        RecoverAnswer::Refuses(reason) => Err(Failure::Usage(format!(
+            "{endpoint} cannot recover: {reason}"
+        ))),
     }
-    if let Some(endpoint) = &args.endpoint {
-        let cluster = ClusterArgs {
-            at: EndpointArgs {
-                data: args.data,
-                endpoint: args.endpoint.clone(),
-                tls: args.tls,
-            },
-            key: args.key,
-        };
-        let client = View::of(&cluster).await?.client;
-        let url = format!("{}/admin/recover", endpoint.trim_end_matches('/'));
-        return match request_recovery(&client, &url, args.from).await? {
-            RecoverAnswer::Accepts => {
-                print_line!("{endpoint} continues with the data of n{}.", args.from);
-                Ok(())
-            }
-            RecoverAnswer::NothingLost(_, reason) => {
-                print_line!("{endpoint} needs no recovery: {reason}.");
-                Ok(())
-            }
-            RecoverAnswer::Refuses(reason) => Err(Failure::Usage(format!(
-                "{endpoint} cannot recover: {reason}"
-            ))),
-        };
-    }
-    recover_local(&args.data, args.from).await
 }
 
 /// Asks all nodes of a local cluster to recover. Each knows whether it has lost data.
-async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Failure> {
+pub(super) async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Failure> {
     let (folder, cluster) = DataFolder::existing(&data.data)?;
     let mut living = folder.living(&cluster.nodes)?;
     if !living.iter().any(|(node, _)| node.id == from) {
@@ -146,7 +109,7 @@ async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Failure> {
 }
 
 /// Converts the data folder of a stopped node to that of a lost voter.
-async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
+pub(super) async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     let shown = folder.display();
     let owner = Identity::read(folder)?
         .ok_or_else(|| Failure::Usage(format!("{shown} is not the data folder of a node")))?;

@@ -1,0 +1,46 @@
+//! Asks all nodes for their status, from which a [diagnosis](crate::diagnosis) is made.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+use zonemq_raft::GroupId;
+use zonemq_world::World;
+
+use super::inspection::Inspection;
+use crate::admin::responses::Status;
+use crate::diagnosis::diagnose;
+use crate::node_state::NodeState;
+use crate::placement::replica_status::QueueNames;
+
+/// A node without a response by then is silent.
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The statuses of this node and of all that respond. It uses the links between nodes only: a node that is cut off
+/// cannot take part in anything, even if its API can be reached.
+pub(crate) async fn ask_all<W: World>(node: &NodeState<W>) -> Vec<Status> {
+    let peers = &node.router.peers;
+    let question = Bytes::from(serde_json::json!(Inspection::Status).to_string());
+    let asked = peers.nodes().into_iter().map(|id| {
+        let answer = timeout(
+            RESPONSE_TIMEOUT,
+            peers.inspect(id, GroupId::CLUSTER, question.clone()),
+        );
+        async move { serde_json::from_slice(&answer.await.ok()?.ok()?).ok() }
+    });
+    let mut statuses: Vec<Status> = join_all(asked).await.into_iter().flatten().collect();
+    statuses.push(Status::with_replicas(node, QueueNames::Shown));
+    statuses
+}
+
+/// Keeps the latest diagnosis current, until the node stops.
+pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+    loop {
+        node.diagnosis.until_wanted().await;
+        node.diagnosis.set(diagnose(&ask_all(&node).await));
+        sleep(PAUSE).await;
+    }
+}

@@ -1,0 +1,100 @@
+//! Chooses the nodes for a backup. They are stopped while it is made, so every group needs a majority without them.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::group::GroupDiagnosis;
+use crate::prediction::node_names::names;
+
+/// The search gives up after this many sets. With equal zones, its first choice succeeds.
+const MAX_ATTEMPTS: u32 = 2_000;
+
+/// Nodes that together have a current replica of each group. Field names are part of the API.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Backup {
+    /// The nodes.
+    pub nodes: BTreeSet<u64>,
+    /// Whether they can be stopped at the same time. Otherwise, only one at a time can.
+    pub at_once: bool,
+}
+
+impl Backup {
+    pub(super) fn of(groups: &[GroupDiagnosis]) -> Option<Backup> {
+        let can_stop = |nodes: &BTreeSet<u64>| {
+            let is_left = |group: &GroupDiagnosis, node| {
+                group.current.contains(&node) && !nodes.contains(&node)
+            };
+            groups
+                .iter()
+                .all(|group| group.members.is_majority(|node| is_left(group, node)))
+        };
+        // Every node has the cluster's own group, with or without a vote.
+        let wanted = if groups.len() > 1 {
+            &groups[1..]
+        } else {
+            groups
+        };
+        let together = cover(wanted, &BTreeSet::new(), &can_stop, &mut { MAX_ATTEMPTS });
+        if let Some(nodes) = together {
+            return Some(Backup {
+                nodes,
+                at_once: true,
+            });
+        }
+        let can_stop_each =
+            |nodes: &BTreeSet<u64>| nodes.iter().all(|node| can_stop(&BTreeSet::from([*node])));
+        let nodes = cover(wanted, &BTreeSet::new(), &can_stop_each, &mut {
+            MAX_ATTEMPTS
+        })?;
+        Some(Backup {
+            nodes,
+            at_once: false,
+        })
+    }
+}
+
+/// Adds nodes to `chosen` until each group has a current replica on one of them, those with most missing groups first.
+fn cover(
+    groups: &[GroupDiagnosis],
+    chosen: &BTreeSet<u64>,
+    is_allowed: &impl Fn(&BTreeSet<u64>) -> bool,
+    attempts: &mut u32,
+) -> Option<BTreeSet<u64>> {
+    let missing: Vec<&GroupDiagnosis> = groups
+        .iter()
+        .filter(|it| it.current.is_disjoint(chosen))
+        .collect();
+    let Some(first) = missing.first() else {
+        return Some(chosen.clone());
+    };
+    let mut candidates: Vec<u64> = first.current.iter().copied().collect();
+    candidates.sort_by_key(|node| {
+        missing
+            .iter()
+            .filter(|it| !it.current.contains(node))
+            .count()
+    });
+    candidates.into_iter().find_map(|node| {
+        *attempts = attempts.checked_sub(1)?;
+        let mut more = chosen.clone();
+        more.insert(node);
+        is_allowed(&more).then(|| cover(groups, &more, is_allowed, attempts))?
+    })
+}
+
+impl fmt::Display for Backup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "A backup of {} has all queue groups, up to date.",
+            names(&self.nodes)
+        )?;
+        match (self.nodes.len(), self.at_once) {
+            (1, _) => Ok(()),
+            (_, true) => f.write_str(" Stop them at the same time: each group keeps its majority."),
+            (_, false) => f.write_str(" Stop only one at a time, or groups lose their majority."),
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The diagnosis of all groups, and the steps that follow from it.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::backup::Backup;
+use super::group::{GroupDiagnosis, GroupState, Need, diagnose_group};
+use super::next_step::NextStep;
+use super::reports::{Reports, should_vote};
+use crate::admin::responses::{Status, StatusMember};
+
+/// The state of a cluster. Field names are part of the API.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Diagnosis {
+    /// By number, beginning with the cluster's own group.
+    pub groups: Vec<GroupDiagnosis>,
+    /// The nodes that do not respond.
+    pub silent: BTreeSet<u64>,
+    /// What to do, in this order. Empty if the cluster is whole.
+    pub next_steps: Vec<NextStep>,
+    /// The nodes to stop for a backup, if all groups keep their majority without them.
+    pub backup: Option<Backup>,
+}
+
+/// Diagnoses a cluster from the statuses of the nodes that respond.
+pub fn diagnose(statuses: &[Status]) -> Diagnosis {
+    Diagnosis::of(&Reports::of(statuses))
+}
+
+impl Diagnosis {
+    pub(super) fn of(reports: &Reports<'_>) -> Diagnosis {
+        let mut groups: Vec<GroupDiagnosis> = reports
+            .groups()
+            .map(|group| diagnose_group(reports, group))
+            .collect();
+        let silent = reports.silent();
+        let next_steps = next_steps(reports, &groups, &silent);
+        for group in groups
+            .iter_mut()
+            .filter(|it| it.state != GroupState::Available)
+        {
+            let concerns = |step: &&NextStep| matches!(step, NextStep::Replace { node, .. } if group.members.is_voter(*node));
+            group.next_step = next_steps
+                .iter()
+                .find(concerns)
+                .or(next_steps.first())
+                .cloned();
+        }
+        Diagnosis {
+            backup: Backup::of(&groups),
+            groups,
+            silent,
+            next_steps,
+        }
+    }
+
+    /// The groups that are not known to serve requests.
+    pub fn outages(&self) -> impl Iterator<Item = &GroupDiagnosis> {
+        self.groups.iter().filter(|group| !group.state.serves())
+    }
+
+    /// Whether a group stays down unless silent nodes return, or an operator recovers it.
+    pub fn needs_recovery(&self) -> bool {
+        self.next_steps
+            .iter()
+            .any(|step| matches!(step, NextStep::Recover { .. } | NextStep::Restore))
+    }
+}
+
+fn next_steps(
+    reports: &Reports<'_>,
+    groups: &[GroupDiagnosis],
+    silent: &BTreeSet<u64>,
+) -> Vec<NextStep> {
+    let needing = |need| {
+        groups
+            .iter()
+            .filter(move |it| it.need == need)
+            .map(|it| it.group)
+    };
+    let without_data: BTreeSet<u32> = needing(Need::Data).collect();
+    if without_data.contains(&0) {
+        return vec![NextStep::Restore];
+    }
+    if needing(Need::Recovery).count() + without_data.len() > 0 {
+        return vec![NextStep::Recover {
+            silent: silent.clone(),
+            without_data,
+        }];
+    }
+    if needing(Need::Time).count() > 0 {
+        return vec![NextStep::Wait];
+    }
+    // A recovery was interrupted, or a change of voters was. No other change is accepted in this state.
+    let wanted = reports.wanted(0);
+    if wanted.intersection(silent).count() * 2 >= wanted.len() && !silent.is_empty() {
+        return vec![NextStep::Recover {
+            silent: silent.clone(),
+            without_data,
+        }];
+    }
+    let away = reports
+        .members()
+        .iter()
+        .filter(|it| silent.contains(&it.id) && !is_drained(it));
+    let mut steps: Vec<NextStep> = away
+        .map(|member| replace(reports, groups, member))
+        .collect();
+    if reports
+        .statuses
+        .values()
+        .any(|status| status.disk.is_some_and(|disk| disk.is_full))
+    {
+        steps.push(NextStep::FreeSpace);
+    }
+    if steps.is_empty() && groups.iter().any(|it| it.state != GroupState::Available) {
+        steps.push(NextStep::Wait);
+    }
+    steps
+}
+
+/// A drained node may be stopped.
+fn is_drained(member: &StatusMember) -> bool {
+    member.wanted.as_deref() == Some("drained")
+}
+
+fn replace(reports: &Reports<'_>, groups: &[GroupDiagnosis], away: &StatusMember) -> NextStep {
+    let is_needed = should_vote(away) || groups.iter().any(|it| it.members.is_voter(away.id));
+    let can_take_over = |other: &StatusMember| {
+        other.zone == away.zone
+            && reports.responds(other.id)
+            && !is_drained(other)
+            && !(should_vote(away) && should_vote(other))
+    };
+    let needs_new_node = is_needed && !reports.members().iter().any(can_take_over);
+    NextStep::Replace {
+        node: away.id,
+        add_in_zone: needs_new_node.then(|| away.zone.clone()),
+    }
+}

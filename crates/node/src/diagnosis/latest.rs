@@ -1,0 +1,43 @@
+//! The latest diagnosis on a node, for `/health` and the metrics. It is renewed only while somebody asks for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::cluster::Diagnosis;
+
+/// Renewals go on for this long after a request, so that the next scrape or health check need not wait.
+const WANTED_FOR: Duration = Duration::from_mins(1);
+/// A pause between two renewals, plus the time that a silent node takes.
+const MAX_AGE: Duration = Duration::from_millis(2_500);
+
+#[derive(Debug, Default)]
+pub(crate) struct LatestDiagnosis {
+    requested: watch::Sender<Option<Instant>>,
+    latest: watch::Sender<Option<(Instant, Arc<Diagnosis>)>>,
+}
+
+impl LatestDiagnosis {
+    /// A recent diagnosis, if there is one within this time.
+    pub(crate) async fn get(&self, wait: Duration) -> Option<Arc<Diagnosis>> {
+        self.requested.send_replace(Some(Instant::now()));
+        let mut latest = self.latest.subscribe();
+        let recent =
+            latest.wait_for(|it| it.as_ref().is_some_and(|(at, _)| at.elapsed() < MAX_AGE));
+        let recent = timeout(wait, recent).await.ok()?.ok()?;
+        recent.as_ref().map(|(_, diagnosis)| diagnosis.clone())
+    }
+
+    pub(crate) async fn until_wanted(&self) {
+        let is_wanted = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < WANTED_FOR);
+        // The sender lives as long as `self`.
+        let _ = self.requested.subscribe().wait_for(is_wanted).await;
+    }
+
+    pub(crate) fn set(&self, diagnosis: Diagnosis) {
+        self.latest
+            .send_replace(Some((Instant::now(), Arc::new(diagnosis))));
+    }
+}

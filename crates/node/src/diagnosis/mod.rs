@@ -1,0 +1,21 @@
+//! The diagnosis of a cluster: the state of each Raft group, and what the operator should do next.
+//!
+//! [`diagnose`] is a pure function of what the nodes report. `zonemq status`, `member status`, `recover`, `/health` and
+//! the metrics all show its result. It never concludes that a node is destroyed: one that does not respond may only be
+//! cut off.
+
+mod backup;
+mod cluster;
+mod group;
+pub(crate) mod latest;
+mod next_step;
+mod recovery_plan;
+mod reports;
+#[cfg(test)]
+mod tests;
+
+pub use backup::Backup;
+pub use cluster::{Diagnosis, diagnose};
+pub use group::{GroupDiagnosis, GroupState, group_name};
+pub use next_step::NextStep;
+pub use recovery_plan::{Continued, RecoveryPlan, RecoveryRefused, RecoveryRequest, plan_recovery};

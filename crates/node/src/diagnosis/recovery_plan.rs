@@ -1,0 +1,202 @@
+//! The plan of `zonemq recover`: from which replica each group without a majority continues, and what that may lose.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_raft::Continuation;
+
+use super::cluster::Diagnosis;
+use super::group::{GroupDiagnosis, GroupState, Need};
+use super::next_step::NextStep;
+use super::reports::Reports;
+use crate::admin::responses::Status;
+
+/// What the operator has decided. Field names are part of the API.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RecoveryRequest {
+    /// Nodes that never return with their data.
+    pub destroyed: BTreeSet<u64>,
+    /// Queue groups that begin anew, without queues, if no node has their data.
+    pub abandon_groups: BTreeSet<u32>,
+    /// Whether the plan is carried out. Otherwise it is only returned.
+    pub execute: bool,
+}
+
+/// What is still to be done. Field names are part of the API.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoveryPlan {
+    /// The groups that continue from one replica.
+    pub continued: Vec<Continued>,
+    /// The destroyed nodes that are removed from the cluster.
+    pub removed: BTreeSet<u64>,
+    /// Queue groups without data that are not abandoned. They stay down, and no node is removed, because only a member
+    /// can be restored from its backup.
+    pub without_data: BTreeSet<u32>,
+    /// The state before these steps.
+    pub diagnosis: Diagnosis,
+    /// Why steps have failed in this attempt.
+    pub failures: Vec<String>,
+}
+
+impl RecoveryPlan {
+    /// Whether it covers all groups. Just after a failure, nodes may still name a leader that is gone.
+    pub fn is_complete(&self) -> bool {
+        let is_planned = |group| {
+            self.without_data.contains(&group) || self.continued.iter().any(|it| it.group == group)
+        };
+        self.diagnosis
+            .outages()
+            .all(|it| it.state != GroupState::Unknown || is_planned(it.group))
+    }
+
+    /// Whether nothing is left to do, and all groups serve that have any data.
+    pub fn is_done(&self) -> bool {
+        self.continued.is_empty()
+            && self.removed.is_empty()
+            && self
+                .diagnosis
+                .outages()
+                .all(|it| self.without_data.contains(&it.group))
+    }
+}
+
+/// How one group continues.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Continued {
+    /// The group.
+    pub group: u32,
+    /// The node with the longest log.
+    pub node: u64,
+    /// How many entries that log lacks of those that were reported as committed. Later ones may be lost as well.
+    pub missing_entries: u64,
+    /// The order for that node.
+    pub how: Continuation,
+}
+
+/// Why nothing is recovered.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RecoveryRefused {
+    /// A node was declared destroyed, but responds.
+    #[error(
+        "n{0} responds, so it is not destroyed: leave it out. If it has lost its data, it gets a new copy"
+    )]
+    Responds(u64),
+    /// Nodes do not respond, and were not declared destroyed. They may have more data, or even serve it.
+    #[error("every node must respond, or be declared destroyed. {0}")]
+    NotDeclared(NextStep),
+    /// There is nothing to continue from.
+    #[error("no node that responds has any data. {}", NextStep::Restore)]
+    NoData,
+    /// A node cannot take part.
+    #[error(
+        "n{0} runs an earlier release: upgrade it, or name the node whose data to keep, as in `zonemq recover n1`"
+    )]
+    EarlierRelease(u64),
+}
+
+/// Plans a recovery from the statuses of the nodes that respond. The same request is planned again after each step,
+/// until nothing is left.
+pub fn plan_recovery(
+    statuses: &[Status],
+    request: &RecoveryRequest,
+) -> Result<RecoveryPlan, RecoveryRefused> {
+    let reports = Reports::of(statuses);
+    let diagnosis = Diagnosis::of(&reports);
+    if let Some(node) = request
+        .destroyed
+        .iter()
+        .find(|node| reports.responds(**node))
+    {
+        return Err(RecoveryRefused::Responds(*node));
+    }
+    let needing = |need| {
+        diagnosis
+            .groups
+            .iter()
+            .filter(move |it| it.need == need)
+            .map(|it| it.group)
+    };
+    let lost: BTreeSet<u32> = needing(Need::Data).collect();
+    let members = reports.members().iter().map(|member| member.id);
+    let removed: BTreeSet<u64> = members
+        .filter(|id| request.destroyed.contains(id))
+        .collect();
+    if lost.contains(&0) {
+        return Err(RecoveryRefused::NoData);
+    }
+    if diagnosis.needs_recovery() || !removed.is_empty() {
+        if !diagnosis.silent.is_subset(&request.destroyed) {
+            let silent = diagnosis.silent.clone();
+            return Err(RecoveryRefused::NotDeclared(NextStep::Recover {
+                silent,
+                without_data: lost,
+            }));
+        }
+        if let Some(old) = statuses.iter().find(|status| status.replicas.is_none()) {
+            return Err(RecoveryRefused::EarlierRelease(old.id));
+        }
+    }
+    let without_data = &lost - &request.abandon_groups;
+    let groups = diagnosis.groups.iter().filter(|it| match it.need {
+        Need::Recovery => true,
+        Need::Data => request.abandon_groups.contains(&it.group),
+        Need::Nothing | Need::Time => false,
+    });
+    let continued = groups
+        .filter_map(|group| continued(&reports, group))
+        .collect();
+    let mut plan = RecoveryPlan {
+        continued,
+        removed,
+        without_data,
+        diagnosis,
+        failures: Vec::new(),
+    };
+    // A group in an unknown state may turn out to need the backup of a destroyed node.
+    if !plan.without_data.is_empty() || !plan.is_complete() {
+        plan.removed.clear();
+    }
+    Ok(plan)
+}
+
+fn continued(reports: &Reports<'_>, diagnosis: &GroupDiagnosis) -> Option<Continued> {
+    let group = diagnosis.group;
+    let source = if is_injected(Bug::RecoveredFromShorterLog) {
+        reports.with_data(group).min_by_key(|(_, it)| it.last_log)
+    } else {
+        reports.longest_log(group)
+    };
+    let responding = || reports.statuses.keys().copied();
+    let wanted = reports.wanted(group);
+    let founder = || responding().min_by_key(|node| !wanted.contains(node));
+    let node = source.map(|(node, _)| node).or_else(founder)?;
+    let replicas = || reports.replicas(group).map(|(_, replica)| replica);
+    let missed = replicas()
+        .filter_map(|it| it.missing_until)
+        .map(|(_, index)| index);
+    let committed = reports
+        .heard(group)
+        .map(|it| it.committed_index)
+        .max()
+        .unwrap_or(0);
+    let terms = replicas()
+        .map(|it| it.term)
+        .chain(reports.heard(group).map(|it| it.term));
+    let indexes = replicas().map(|it| it.last_log.1).chain(missed);
+    Some(Continued {
+        group,
+        node,
+        missing_entries: committed.saturating_sub(source.map_or(0, |(_, it)| it.last_log.1)),
+        how: Continuation {
+            term: terms.max().unwrap_or(0),
+            index: indexes.fold(committed, u64::max),
+            // A node that is no member of the cluster's own group is refused, with all its replicas.
+            learners: responding()
+                .filter(|other| group == 0 && *other != node)
+                .collect(),
+            is_empty: source.is_none(),
+        },
+    })
+}

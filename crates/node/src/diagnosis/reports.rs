@@ -1,0 +1,185 @@
+//! What the nodes report, sorted by group. Reports of earlier releases are completed as far as possible.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::admin::responses::{
+    GroupMembers, QueueGroup, Replica, ReplicaCopy, Status, StatusMember,
+};
+
+/// The reports of all nodes that respond.
+pub(super) struct Reports<'s> {
+    pub(super) statuses: BTreeMap<u64, &'s Status>,
+    /// By group, then by node.
+    replicas: BTreeMap<u32, BTreeMap<u64, Replica>>,
+    /// The report with the latest members.
+    latest: Option<&'s Status>,
+}
+
+impl<'s> Reports<'s> {
+    pub(super) fn of(statuses: &'s [Status]) -> Reports<'s> {
+        let mut replicas: BTreeMap<u32, BTreeMap<u64, Replica>> = BTreeMap::new();
+        for status in statuses {
+            for replica in status
+                .replicas
+                .clone()
+                .unwrap_or_else(|| of_earlier_release(status))
+            {
+                replicas
+                    .entry(replica.group)
+                    .or_default()
+                    .insert(status.id, replica);
+            }
+        }
+        let age = |it: &&Status| {
+            (
+                it.hears_majority == Some(true),
+                it.members_revision,
+                it.term,
+            )
+        };
+        Reports {
+            statuses: statuses.iter().map(|status| (status.id, status)).collect(),
+            replicas,
+            latest: statuses.iter().max_by_key(age),
+        }
+    }
+
+    /// The numbers of all groups, beginning with the cluster's own.
+    pub(super) fn groups(&self) -> std::ops::RangeInclusive<u32> {
+        let placed = self
+            .statuses
+            .values()
+            .filter_map(|it| it.queue_groups.last());
+        let all = placed
+            .map(|it| it.report.group)
+            .chain(self.replicas.keys().copied());
+        0..=all.max().unwrap_or(0)
+    }
+
+    pub(super) fn members(&self) -> &'s [StatusMember] {
+        self.latest.map_or(&[], |it| &it.members)
+    }
+
+    pub(super) fn is_bootstrapping(&self) -> bool {
+        self.latest.is_some_and(|it| it.bootstraps_queue_groups)
+    }
+
+    pub(super) fn responds(&self, node: u64) -> bool {
+        self.statuses.contains_key(&node)
+    }
+
+    /// All nodes that may have data and do not respond, including those that are being removed.
+    pub(super) fn silent(&self) -> BTreeSet<u64> {
+        let mut all = self
+            .longest_log(0)
+            .map(|(_, it)| it.members.all())
+            .unwrap_or_default();
+        all.extend(self.members().iter().map(|member| member.id));
+        all.retain(|node| !self.responds(*node));
+        all
+    }
+
+    pub(super) fn replicas(&self, group: u32) -> impl Iterator<Item = (u64, &Replica)> {
+        let replicas = self.replicas.get(&group).into_iter().flatten();
+        replicas.map(|(node, replica)| (*node, replica))
+    }
+
+    pub(super) fn replica(&self, group: u32, node: u64) -> Option<&Replica> {
+        self.replicas.get(&group)?.get(&node)
+    }
+
+    pub(super) fn with_data(&self, group: u32) -> impl Iterator<Item = (u64, &Replica)> {
+        let has_data =
+            |replica: &Replica| replica.copy != ReplicaCopy::Empty && replica.last_log.1 > 0;
+        self.replicas(group)
+            .filter(move |(_, replica)| has_data(replica))
+    }
+
+    /// By Raft's order of logs, it has every committed entry that any of the others has.
+    pub(super) fn longest_log(&self, group: u32) -> Option<(u64, &Replica)> {
+        self.with_data(group)
+            .max_by_key(|(_, it)| (it.last_log, it.copy == ReplicaCopy::Whole, it.may_lead))
+    }
+
+    /// What each node has last heard from the leaders of a queue group.
+    pub(super) fn heard(&self, group: u32) -> impl Iterator<Item = &'s QueueGroup> {
+        self.statuses
+            .values()
+            .filter_map(move |status| queue_group(status, group))
+    }
+
+    /// The nodes that should vote in a group.
+    pub(super) fn wanted(&self, group: u32) -> BTreeSet<u64> {
+        if group == 0 {
+            let voters = self.members().iter().filter(|it| should_vote(it));
+            return voters.map(|member| member.id).collect();
+        }
+        let placed = self.latest.and_then(|status| queue_group(status, group));
+        placed
+            .map(|it| it.wanted.iter().copied().collect())
+            .unwrap_or_default()
+    }
+}
+
+/// Whether a member should vote in the cluster's own group.
+pub(super) fn should_vote(member: &StatusMember) -> bool {
+    match member.wanted.as_deref() {
+        Some(role) => role == "voter",
+        None => member.standing.as_deref() != Some("learner"),
+    }
+}
+
+pub(super) fn queue_group(status: &Status, group: u32) -> Option<&QueueGroup> {
+    Some(
+        &status
+            .queue_groups
+            .get(group.checked_sub(1)? as usize)?
+            .report,
+    )
+}
+
+fn of_earlier_release(status: &Status) -> Vec<Replica> {
+    let replica = |group, voters: BTreeSet<u64>, term, index, leads: bool| Replica {
+        group,
+        copy: match status.copy.as_deref() {
+            Some("empty") if index == 0 => ReplicaCopy::Empty,
+            Some("empty") => ReplicaCopy::RolledBack,
+            Some("filling") => ReplicaCopy::Filling,
+            _ => ReplicaCopy::Whole,
+        },
+        term,
+        last_log: (0, index),
+        may_lead: voters.contains(&status.id),
+        members: GroupMembers {
+            voters: vec![voters],
+            learners: BTreeSet::new(),
+        },
+        leader: leads.then_some(status.id),
+        ..Replica::default()
+    };
+    let voters = status
+        .members
+        .iter()
+        .filter(|it| should_vote(it))
+        .map(|it| it.id)
+        .collect();
+    let leads = status.role == "leader" && status.hears_majority != Some(false);
+    let own = replica(0, voters, status.term, status.last_log_index, leads);
+    let queue_groups = status.queue_groups.iter().filter_map(|it| {
+        let QueueGroup {
+            group,
+            term,
+            leader,
+            ..
+        } = it.report;
+        let voters = it.report.voters.clone();
+        Some(replica(
+            group,
+            voters,
+            term,
+            it.applied_index?,
+            leader == Some(status.id),
+        ))
+    });
+    std::iter::once(own).chain(queue_groups).collect()
+}

@@ -1,0 +1,257 @@
+//! Diagnoses of six nodes in three zones. Nodes 1 to 3 vote in the cluster's own group and in queue group 1, nodes 4 to
+//! 6 in queue group 2.
+
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::admin::responses::{
+    GroupMembers, QueueGroup, QueueGroupStatus, Replica, ReplicaCopy, Status, StatusMember,
+};
+
+const SIX_NODES: [&[u64]; 3] = [&[1, 2, 3], &[1, 2, 3], &[4, 5, 6]];
+
+/// A whole cluster with these voters in each group, of which the first leads.
+fn cluster(groups: &[&[u64]], zones: u64) -> Vec<Status> {
+    let all: BTreeSet<u64> = groups.concat().into_iter().collect();
+    let members = all.iter().map(|id| StatusMember {
+        id: *id,
+        zone: format!("z{}", (id - 1) % zones + 1),
+        wanted: Some(
+            if groups[0].contains(id) {
+                "voter"
+            } else {
+                "learner"
+            }
+            .to_owned(),
+        ),
+        ..StatusMember::default()
+    });
+    let numbered = || (0..).zip(groups);
+    let status = |id: &u64| {
+        let held = numbered().filter(|(group, voters)| *group == 0 || voters.contains(id));
+        let replicas = held.map(|(group, voters)| Replica {
+            group,
+            copy: ReplicaCopy::Whole,
+            term: 1,
+            last_log: (1, 100),
+            may_lead: voters.contains(id),
+            members: GroupMembers {
+                voters: vec![voters.iter().copied().collect()],
+                learners: BTreeSet::new(),
+            },
+            leader: Some(voters[0]),
+            ..Replica::default()
+        });
+        let queue_groups = numbered().skip(1).map(|(group, voters)| QueueGroupStatus {
+            report: QueueGroup {
+                group,
+                wanted: voters.to_vec(),
+                committed_index: 100,
+                ..QueueGroup::default()
+            },
+            applied_index: None,
+        });
+        Status {
+            id: *id,
+            members: members.clone().collect(),
+            members_revision: 1,
+            queue_groups: queue_groups.collect(),
+            replicas: Some(replicas.collect()),
+            ..Status::default()
+        }
+    };
+    all.iter().map(status).collect()
+}
+
+fn replicas(statuses: &mut [Status], group: u32) -> impl Iterator<Item = (u64, &mut Replica)> {
+    statuses.iter_mut().flat_map(move |status| {
+        let (id, all) = (status.id, status.replicas.iter_mut().flatten());
+        all.filter(move |it| it.group == group)
+            .map(move |it| (id, it))
+    })
+}
+
+/// The six nodes after these were stopped or emptied, and those groups have noticed that they have no leader.
+fn after(silent: &[u64], emptied: &[u64], leaderless: &[u32]) -> Vec<Status> {
+    let mut statuses = cluster(&SIX_NODES, 3);
+    statuses.retain(|status| !silent.contains(&status.id));
+    for group in 0..3 {
+        for (node, replica) in replicas(&mut statuses, group) {
+            if emptied.contains(&node) {
+                *replica = Replica {
+                    group,
+                    ..Replica::default()
+                };
+            } else if leaderless.contains(&group) {
+                replica.leader = None;
+            }
+        }
+    }
+    statuses
+}
+
+fn states(statuses: &[Status]) -> Vec<&'static str> {
+    diagnose(statuses)
+        .groups
+        .iter()
+        .map(|it| it.state.as_str())
+        .collect()
+}
+
+fn steps(statuses: &[Status]) -> Vec<String> {
+    diagnose(statuses)
+        .next_steps
+        .iter()
+        .map(ToString::to_string)
+        .collect()
+}
+
+fn request(destroyed: &[u64], abandon_groups: &[u32]) -> RecoveryRequest {
+    RecoveryRequest {
+        destroyed: destroyed.iter().copied().collect(),
+        abandon_groups: abandon_groups.iter().copied().collect(),
+        execute: false,
+    }
+}
+
+#[test]
+fn whole_cluster_needs_no_step() {
+    let whole = after(&[], &[], &[]);
+    assert_eq!(states(&whole), ["available"; 3]);
+    assert_eq!(steps(&whole), [""; 0]);
+}
+
+#[test]
+fn silent_minority_is_replaced_and_gets_a_new_node_first_if_its_zone_has_no_other() {
+    let one = after(&[2], &[], &[]);
+    assert_eq!(states(&one), ["degraded", "degraded", "available"]);
+    assert_eq!(
+        steps(&one),
+        ["Start n2. If it is destroyed, run `zonemq member replace n2`."]
+    );
+    let zone = steps(&after(&[2, 5], &[], &[]));
+    assert!(
+        zone[0].contains("`zonemq member add --zone z2`"),
+        "{zone:?}"
+    );
+}
+
+#[test]
+fn silent_majority_is_recovered_only_if_the_operator_declares_it_destroyed() {
+    let statuses = after(&[5, 6], &[], &[2]);
+    assert_eq!(
+        states(&statuses),
+        ["available", "available", "without_majority"]
+    );
+    let [step] = &steps(&statuses)[..] else {
+        panic!("one step")
+    };
+    assert!(
+        step.ends_with("Only if they are destroyed, run `zonemq recover --destroyed n5,n6`."),
+        "{step}"
+    );
+    let plan = |destroyed: &[u64]| plan_recovery(&statuses, &request(destroyed, &[]));
+    assert!(matches!(plan(&[5]), Err(RecoveryRefused::NotDeclared(_))));
+    assert_eq!(plan(&[4, 5, 6]), Err(RecoveryRefused::Responds(4)));
+    let plan = plan(&[5, 6]).unwrap();
+    assert_eq!((plan.continued[0].group, plan.continued[0].node), (2, 4));
+    assert_eq!(plan.removed, BTreeSet::from([5, 6]));
+}
+
+#[test]
+fn voters_with_empty_disks_are_no_majority() {
+    let statuses = after(&[], &[5, 6], &[2]);
+    let diagnosis = diagnose(&statuses);
+    assert_eq!(
+        diagnosis.groups[2].to_string(),
+        "queue group 2 is without a majority: its voters are n4, n5, n6, and n5, n6 lack data"
+    );
+    assert_eq!(
+        steps(&statuses),
+        ["To continue with the data that is left, run `zonemq recover`."]
+    );
+}
+
+#[test]
+fn group_that_can_elect_a_leader_is_never_recovered() {
+    let statuses = after(&[4], &[], &[2]);
+    assert_eq!(diagnose(&statuses).next_steps, [NextStep::Wait]);
+    assert_eq!(
+        plan_recovery(&statuses, &request(&[4], &[]))
+            .unwrap()
+            .continued,
+        []
+    );
+}
+
+#[test]
+fn leader_that_only_other_nodes_hear_leaves_the_state_unknown() {
+    assert_eq!(states(&after(&[4], &[], &[]))[2], "unknown");
+}
+
+#[test]
+fn group_is_lost_only_if_all_nodes_respond_without_its_data() {
+    assert_eq!(states(&after(&[6], &[4, 5], &[]))[2], "unknown");
+    assert_eq!(states(&after(&[], &[4, 5, 6], &[]))[2], "lost");
+}
+
+#[test]
+fn no_node_is_removed_while_its_backup_may_be_the_last_copy_of_a_group() {
+    let statuses = after(&[4, 5, 6], &[], &[]);
+    let kept = plan_recovery(&statuses, &request(&[4, 5, 6], &[])).unwrap();
+    assert_eq!(
+        (kept.removed.len(), kept.without_data),
+        (0, BTreeSet::from([2]))
+    );
+    let abandoned = plan_recovery(&statuses, &request(&[4, 5, 6], &[1, 2])).unwrap();
+    let [only] = &abandoned.continued[..] else {
+        panic!("group 1 has data")
+    };
+    assert_eq!(
+        (only.group, only.how.is_empty, only.how.index),
+        (2, true, 100)
+    );
+    assert_eq!(abandoned.removed.len(), 3);
+}
+
+#[test]
+fn recovery_continues_from_the_latest_log_even_if_its_node_has_no_vote() {
+    let mut statuses = after(&[1, 2, 3], &[], &[0]);
+    for (node, replica) in replicas(&mut statuses, 0) {
+        replica.last_log = [(1, 120), (2, 110), (2, 105)][usize::try_from(node).unwrap() - 4];
+    }
+    let plan = plan_recovery(&statuses, &request(&[1, 2, 3], &[])).unwrap();
+    assert_eq!(
+        (plan.continued[0].node, plan.continued[0].how.index),
+        (5, 120)
+    );
+    assert_eq!(plan.continued[0].how.learners, BTreeSet::from([4, 6]));
+}
+
+#[test]
+fn backup_never_costs_a_group_its_majority() {
+    let backup = |statuses: &[Status]| {
+        diagnose(statuses)
+            .backup
+            .map(|it| (Vec::from_iter(it.nodes), it.at_once))
+    };
+    assert_eq!(backup(&after(&[], &[], &[])), Some((vec![1, 4], true)));
+    assert_eq!(backup(&after(&[5], &[], &[])), None);
+    let four_zones = cluster(
+        &[&[1, 2, 3], &[1, 2, 3], &[2, 3, 4], &[3, 4, 1], &[4, 1, 2]],
+        4,
+    );
+    assert_eq!(backup(&four_zones), Some((vec![1, 2], false)));
+}
+
+#[test]
+fn status_of_an_earlier_release_is_enough_for_a_diagnosis() {
+    let mut statuses = cluster(&SIX_NODES[..1], 3);
+    for status in &mut statuses {
+        (status.replicas, status.last_log_index) = (None, 100);
+    }
+    "leader".clone_into(&mut statuses[0].role);
+    assert_eq!(states(&statuses), ["available"]);
+    assert_eq!(states(&statuses[..2]), ["degraded"]);
+    assert_eq!(states(&statuses[2..]), ["without_majority"]);
+}

@@ -1,0 +1,39 @@
+//! Removes the nodes that an operator has declared destroyed. If one of them returns, the others refuse it.
+
+use std::collections::BTreeSet;
+
+use zonemq_queue::cluster::members::MemberCommand;
+use zonemq_queue::command::Command;
+use zonemq_world::World;
+
+use super::plan::{MemberStatus, without_destroyed};
+use crate::node_state::NodeState;
+
+/// Records the members without these nodes, or returns why that is not possible yet.
+pub(crate) async fn remove<W: World>(
+    node: &NodeState<W>,
+    destroyed: &BTreeSet<u64>,
+) -> Result<(), String> {
+    let current = node.router.until_current(node.groups.of_cluster()).await;
+    current.map_err(|error| error.to_string())?;
+    let members = node.cluster().read(|state| state.members().clone());
+    let nodes = members.nodes().iter().map(|(id, member)| MemberStatus {
+        id: *id,
+        zone: member.addresses.zone.clone(),
+        wanted: member.wanted,
+        answers: !destroyed.contains(id),
+    });
+    let wanted = without_destroyed(&nodes.collect::<Vec<_>>(), destroyed);
+    let change = MemberCommand::Change {
+        revision: members.revision(),
+        wanted,
+    };
+    let reply = node
+        .router
+        .execute(Command::Member(Box::new(change)), None)
+        .await;
+    reply
+        .map_err(|error| error.to_string())?
+        .map(drop)
+        .map_err(|error| error.to_string())
+}

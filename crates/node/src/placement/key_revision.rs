@@ -1,0 +1,61 @@
+//! Gets a queue group out of the state in which its leader serves nothing, because its node has older access keys than
+//! the group has seen (`leader/queue_group.rs`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use zonemq_queue::channels::GroupCommand;
+use zonemq_world::World;
+
+use crate::cluster_query::survey;
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+/// The pause between two checks, and the time in which the cluster's own group must answer.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Runs until the group ends.
+pub(super) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderService>) {
+    let lead = || async {
+        loop {
+            sleep(PAUSE).await;
+            check(&node, &service).await;
+        }
+    };
+    service.while_leading(node.config.id, lead).await;
+}
+
+/// What fails here is tried again by the next check.
+async fn check<W: World>(node: &NodeState<W>, service: &LeaderService) {
+    if !service.waits_for_cluster() {
+        return;
+    }
+    let (required, _) = service.revisions(node.cluster());
+    let current = node.router.until_current(node.groups.of_cluster());
+    if !matches!(timeout(PAUSE, current).await, Ok(Ok(()))) {
+        return hand_over(node, service).await;
+    }
+    let (_, known) = service.revisions(node.cluster());
+    if known.keys < required.keys {
+        tracing::warn!(
+            group = service.group.id().0,
+            "a recovery has undone changes of access keys: check with `zonemq keys list` whether deleted ones are back"
+        );
+        let (from, to) = (required.keys, known.keys);
+        let _ = service
+            .maintain(GroupCommand::RequireKeys { from, to })
+            .await;
+    }
+}
+
+/// Lets a node lead that knows more.
+async fn hand_over<W: World>(node: &NodeState<W>, service: &LeaderService) {
+    let (statuses, group) = (survey::ask_all(node).await, &service.group);
+    let can_serve = |id| {
+        let status = statuses.iter().filter(|status| status.id == id);
+        let mut replicas = status.flat_map(|status| status.replicas.iter().flatten());
+        replicas.any(|it| it.group == group.id().0 && !it.waits_for_cluster)
+    };
+    group.hand_over_to(can_serve).await;
+}

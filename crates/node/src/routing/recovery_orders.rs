@@ -1,0 +1,57 @@
+//! Orders of a recovery to the node whose replica a group continues from.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use zonemq_raft::{Continuation, GroupId, Peers, codec};
+
+use super::groups::Groups;
+
+/// Orders are forwarded to this group id, which no group has.
+pub(crate) const RECOVERY_ORDERS: GroupId = GroupId(u32::MAX - 1);
+/// A large snapshot takes longer. The order goes on then, and the next plan finds out how it has ended.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
+const START_PAUSE: Duration = Duration::from_millis(20);
+
+/// Sends an order to a node, or carries it out here if `peers` is `None`.
+pub(super) async fn give(
+    groups: &Arc<Groups>,
+    peers: Option<&Peers>,
+    node: u64,
+    order: (u32, Continuation),
+) -> Result<(), String> {
+    let order = codec::encode(&order);
+    let reply = async {
+        let Some(peers) = peers else {
+            return carry_out(groups.clone(), &order).await;
+        };
+        let reply = peers.forward(node, RECOVERY_ORDERS, order.into()).await;
+        codec::decode(&reply.map_err(|error| error.to_string())?)
+            .map_err(|error| error.to_string())?
+    };
+    let reply = timeout(REPLY_TIMEOUT, reply).await;
+    reply.unwrap_or_else(|_| Err(format!("n{node} is still writing its snapshot")))
+}
+
+/// Carries out an encoded order. Once it has begun, it runs to its end even if this future is dropped.
+pub(super) async fn carry_out(groups: Arc<Groups>, order: &[u8]) -> Result<(), String> {
+    let (group, how): (u32, Continuation) =
+        codec::decode(order).map_err(|error| error.to_string())?;
+    let route = groups.get(GroupId(group)).ok_or("there is no such group")?;
+    let started = async {
+        loop {
+            match route.replica() {
+                Some(replica) => return replica,
+                None if how.is_empty => route.start_empty.notify_waiters(),
+                None => {}
+            }
+            sleep(START_PAUSE).await;
+        }
+    };
+    let started = timeout(REPLY_TIMEOUT / 2, started).await;
+    let replica = started.map_err(|_| "its replica has not started yet")?;
+    let done = tokio::spawn(async move { replica.group.continue_alone(how).await }).await;
+    done.map_err(|error| error.to_string())?
+        .map_err(|error| error.to_string())
+}

@@ -1,0 +1,241 @@
+//! Recovers the whole cluster through one of its nodes: shows the plan, asks, and repeats its steps until all groups serve.
+
+use std::io::{self, IsTerminal};
+use std::time::Duration;
+
+use ::http::{Method, StatusCode};
+use anyhow::{Context, anyhow};
+use tokio::time::{Instant, sleep};
+use zonemq_node::diagnosis::{
+    Continued, Diagnosis, GroupState, RecoveryPlan, RecoveryRequest, group_name,
+};
+use zonemq_node::prediction::names;
+
+use crate::client::status::best_node;
+use crate::client::view::View;
+use crate::failure::Failure;
+use crate::http::no_response;
+use crate::operate::member::delete_node;
+use crate::options::ClusterArgs;
+use crate::terminal::diagnosis::{capitalized, print};
+use crate::terminal::output::{print_line, prompt};
+
+/// The node asks all others, and may wait for a leader.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// A snapshot of many millions of messages is written twice in this time.
+const TIMEOUT: Duration = Duration::from_mins(2);
+/// After this time, nodes no longer name a leader that has died.
+const UNKNOWN_FOR: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// The node that plans and coordinates.
+struct Coordinator<'v> {
+    view: &'v View,
+    url: String,
+}
+
+pub(super) async fn recover(
+    operator: &ClusterArgs,
+    view: &View,
+    request: RecoveryRequest,
+    is_confirmed: bool,
+) -> Result<(), Failure> {
+    let coordinator = Coordinator::of(view).await?;
+    let plan = coordinator.first_plan(&request).await?;
+    let is_abandoned = |group: &&u32| {
+        plan.continued
+            .iter()
+            .any(|it| it.group == **group && it.how.is_empty)
+    };
+    if let Some(group) = request.abandon_groups.iter().find(|it| !is_abandoned(it)) {
+        let why = format!(
+            "queue group {group} is not lost, or does not exist: leave it out of --abandon-group"
+        );
+        return Err(Failure::Usage(why));
+    }
+    if plan.continued.is_empty() && plan.removed.is_empty() {
+        print_line!("There is nothing that a recovery could change.");
+        return outcome(&plan.diagnosis);
+    }
+    for line in describe(&plan) {
+        print_line!("{line}");
+    }
+    if !is_confirmed && !confirm()? {
+        return Err(Failure::Usage("nothing was changed".to_owned()));
+    }
+    let diagnosis = coordinator.execute(request).await?;
+    if let Some(folder) = operator.local_folder()? {
+        for node in &plan.removed {
+            delete_node(&folder, *node).await?;
+        }
+    }
+    outcome(&diagnosis)
+}
+
+/// Recovers the groups that `zonemq recover NODE` has left without a majority. The operator has accepted the loss.
+pub(super) async fn finish(view: &View) -> Result<(), Failure> {
+    outcome(
+        &Coordinator::of(view)
+            .await?
+            .execute(RecoveryRequest::default())
+            .await?,
+    )
+}
+
+impl Coordinator<'_> {
+    async fn of(view: &View) -> Result<Coordinator<'_>, Failure> {
+        let url = best_node(view).await?.url("/admin/recovery");
+        Ok(Coordinator { view, url })
+    }
+
+    async fn ask(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
+        let json = serde_json::json!(request).to_string();
+        let client = self.view.client.with_timeout(RESPONSE_TIMEOUT);
+        let response = client.send(Method::POST, &self.url, json).await;
+        let response = response.map_err(|error| no_response(&self.url, error))?;
+        match response.status {
+            StatusCode::CONFLICT | StatusCode::FORBIDDEN => Err(Failure::Usage(response.message())),
+            StatusCode::NOT_FOUND => Err(Failure::Usage(
+                "the node runs an earlier release: name the node whose data to keep, as in `zonemq recover n1`".to_owned(),
+            )),
+            _ => Ok(response.json()?),
+        }
+    }
+
+    /// The plan, once the nodes have noticed what has happened.
+    async fn first_plan(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
+        let until = Instant::now() + UNKNOWN_FOR;
+        loop {
+            let plan = self.ask(request).await?;
+            if plan.is_complete() || Instant::now() >= until {
+                return Ok(plan);
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Repeats the steps until none is left that can help, and returns the state of the cluster.
+    async fn execute(&self, request: RecoveryRequest) -> Result<Diagnosis, Failure> {
+        let request = RecoveryRequest {
+            execute: true,
+            ..request
+        };
+        let until = Instant::now() + TIMEOUT;
+        loop {
+            let plan = self.ask(&request).await?;
+            if plan.is_done() {
+                return Ok(plan.diagnosis);
+            }
+            if Instant::now() >= until {
+                print(&plan.diagnosis);
+                let failures: String = plan.failures.iter().flat_map(|why| ["; ", why]).collect();
+                return Err(
+                    anyhow!("the recovery has not ended: run the command again{failures}").into(),
+                );
+            }
+            sleep(PAUSE).await;
+        }
+    }
+}
+
+/// What will be kept, and what may be lost.
+fn describe(plan: &RecoveryPlan) -> Vec<String> {
+    let mut lines: Vec<String> = plan
+        .continued
+        .iter()
+        .map(|it| describe_group(it, &plan.diagnosis))
+        .collect();
+    if plan.continued.iter().any(|it| !it.how.is_empty) {
+        lines.push(
+            "What only other nodes had is lost, even if it was acknowledged: the latest messages may be missing, and \
+             deleted ones may return."
+                .to_owned(),
+        );
+    }
+    if plan.continued.iter().any(|it| it.group == 0) {
+        lines.push("Access keys that were deleted last may return as well: check them with `zonemq keys list`.".to_owned());
+    }
+    lines.extend(plan.without_data.iter().map(|group| {
+        format!("Queue group {group} stays down, because no node that responds has its data. Until it is restored or abandoned, no node is removed.")
+    }));
+    if !plan.removed.is_empty() {
+        lines.push(format!(
+            "Removed from the cluster for good: {}. Never start them with their old data.",
+            names(&plan.removed)
+        ));
+    }
+    lines
+}
+
+fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
+    let Continued {
+        group,
+        node,
+        missing_entries,
+        how,
+    } = continued;
+    let name = capitalized(&group_name(*group));
+    if how.is_empty {
+        return format!(
+            "{name} begins anew on n{node}. All its queues, topics and messages are lost."
+        );
+    }
+    let contents = diagnosis
+        .groups
+        .get(*group as usize)
+        .and_then(|it| it.affected.as_ref());
+    let kept = contents.map_or_else(String::new, |it| {
+        format!(" (queues: {}, messages: {})", it.queues, it.messages)
+    });
+    let missing = match missing_entries {
+        0 => String::new(),
+        count => format!(" At least {count} committed entries of its log are missing there."),
+    };
+    format!("{name} continues with the data of n{node}{kept}.{missing}")
+}
+
+fn confirm() -> Result<bool, Failure> {
+    prompt("Type yes to continue: ").context("the terminal was closed")?;
+    let mut answer = String::new();
+    let read = io::stdin()
+        .read_line(&mut answer)
+        .context("the answer cannot be read")?;
+    if !io::stdin().is_terminal() {
+        print_line!("{}", answer.trim());
+    }
+    if read == 0 {
+        return Err(Failure::Usage(
+            "there was no answer, so nothing was changed: add --yes".to_owned(),
+        ));
+    }
+    Ok(matches!(
+        answer.trim().to_ascii_lowercase().as_str(),
+        "yes" | "y"
+    ))
+}
+
+fn outcome(diagnosis: &Diagnosis) -> Result<(), Failure> {
+    if diagnosis.outages().next().is_some() {
+        print(diagnosis);
+        return Err(anyhow!("not all groups serve requests").into());
+    }
+    print_line!("All groups serve requests.");
+    if diagnosis
+        .groups
+        .iter()
+        .any(|it| it.state == GroupState::Degraded)
+    {
+        print_line!(
+            "Some of them have too few copies yet: `zonemq status` shows their progress, and what to do."
+        );
+    } else if diagnosis
+        .groups
+        .first()
+        .is_some_and(|own| own.members.all_voters().len() < 3)
+    {
+        print_line!(
+            "The cluster tolerates no further failure: add nodes until it has three zones."
+        );
+    }
+    Ok(())
+}
