@@ -25,7 +25,7 @@ pub(crate) enum Args {
     Flips(FlipsArgs),
     /// Repeat a scenario for each call that makes data durable, with only that call failing
     Syncs(SyncsArgs),
-    /// Check what no scenario shows of queue groups
+    /// Check what no scenario shows: recoveries, the diagnosis, and the space that data takes
     Groups(GroupCheckArgs),
     /// Inject one bug after the other, and count the seeds until each is found
     Bugs(BugsArgs),
@@ -199,6 +199,12 @@ pub(crate) struct GroupCheckArgs {
     /// Seed of all random choices
     #[arg(long, default_value_t = 1)]
     pub(crate) seed: u64,
+    /// Run a range of seeds on all cores, without the last one: 0..100
+    #[arg(long, value_parser = seeds, conflicts_with_all = ["seed", "plant", "trace"])]
+    pub(crate) seeds: Option<std::ops::Range<u64>>,
+    /// Write the complete log to this file
+    #[arg(long)]
+    pub(crate) trace: Option<PathBuf>,
     /// Inject a bug into the nodes: `bugs --help` lists them
     #[arg(long, value_parser = bug)]
     pub(crate) plant: Option<Bug>,
@@ -210,6 +216,18 @@ pub(crate) enum GroupCheck {
     Recovery,
     /// A group with few messages does not keep the log of a busy one
     QuietGroup,
+    /// After nodes are destroyed, the diagnosis is true, and following it makes the cluster whole
+    Outage,
+    /// A deleted access key stays deleted while the cluster's own group is down
+    DeletedKey,
+    /// The queue time does not fall behind with moves, and does not jump ahead with a restart
+    QueueTime,
+    /// A copy continues after changes of the leader
+    InterruptedCopy,
+    /// A FIFO publish that waits in a channel does not prolong its deduplication
+    StalledPublish,
+    /// A deposed leader that gets late replies does not say that a queue is empty
+    DeposedLeader,
 }
 
 /// Planted bugs.

@@ -48,7 +48,7 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                         let mut command = Command::new(&program);
                         match scenario_for(bug) {
                             FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
-                            check @ (RECOVERY | QUIET_GROUP) => command.args(check.split(' ')),
+                            check if check.starts_with("groups ") => command.args(check.split(' ')),
                             scenario if needs_queue_groups(bug) => {
                                 command.args(["run", scenario, "--queue-groups", "3"])
                             }
@@ -83,12 +83,12 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
 }
 
 fn print_results(detections: &[Detection]) -> ExitCode {
-    println!("{:<32} {:<22} {:>6}  caught by", "bug", "scenario", "seeds");
+    println!("{:<32} {:<24} {:>6}  caught by", "bug", "scenario", "seeds");
     for Detection { bug, caught } in detections {
         let (name, scenario) = (bug.as_str(), scenario_for(*bug));
         match caught {
-            Some((seed, violation)) => println!("{name:<32} {scenario:<22} {seed:>6}  {violation}"),
-            None => println!("{name:<32} {scenario:<22}      -  it got away"),
+            Some((seed, violation)) => println!("{name:<32} {scenario:<24} {seed:>6}  {violation}"),
+            None => println!("{name:<32} {scenario:<24}      -  it got away"),
         }
     }
     let caught = detections
@@ -107,10 +107,8 @@ fn print_results(detections: &[Detection]) -> ExitCode {
     }
 }
 
-/// Not scenarios, but commands of the simulator.
+/// Not a scenario, but a command of the simulator, like those that begin with `groups`.
 const FLIPS: &str = "flips";
-const RECOVERY: &str = "groups recovery";
-const QUIET_GROUP: &str = "groups quiet-group";
 
 fn needs_queue_groups(bug: Bug) -> bool {
     matches!(
@@ -131,8 +129,14 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
         Bug::RepairNotKept => FLIPS,
-        Bug::NumbersReusedAfterRecovery => RECOVERY,
-        Bug::IdleGroupKeepsTheLog => QUIET_GROUP,
+        Bug::NumbersReusedAfterRecovery => "groups recovery",
+        Bug::IdleGroupKeepsTheLog => "groups quiet-group",
+        Bug::RecoveredFromShorterLog | Bug::RefusalCountsAsAnswer => "groups outage",
+        Bug::OutdatedKeysServe => "groups deleted-key",
+        Bug::ReplayLosesTime | Bug::RestartIgnoresLag => "groups queue-time",
+        Bug::CopyStartsOver => "groups interrupted-copy",
+        Bug::DeduplicatedByArrival => "groups stalled-publish",
+        Bug::LateReplyConfirmsLeader => "groups deposed-leader",
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",

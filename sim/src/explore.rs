@@ -12,8 +12,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 use crate::args::ExploreArgs;
 use crate::report::HARNESS_FAILED;
 
-/// Runs all seeds and counts their results.
-pub(crate) fn explore(args: &ExploreArgs) -> anyhow::Result<ExitCode> {
+/// Runs this command of the simulator with all seeds, and counts their results.
+pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitCode> {
     let program = std::env::current_exe().context("this program's own file is not known")?;
     let jobs = match args.jobs {
         Some(jobs) => jobs.max(1),
@@ -37,6 +37,7 @@ pub(crate) fn explore(args: &ExploreArgs) -> anyhow::Result<ExitCode> {
                     }
                     let run = Run {
                         program: &program,
+                        command,
                         scenario: &args.scenario,
                         seed,
                         queue_groups: args.groups.queue_groups,
@@ -86,6 +87,7 @@ pub(crate) fn explore(args: &ExploreArgs) -> anyhow::Result<ExitCode> {
 /// The run of a seed.
 struct Run<'r> {
     program: &'r Path,
+    command: &'r str,
     scenario: &'r str,
     seed: u64,
     queue_groups: Option<u32>,
@@ -96,13 +98,14 @@ impl Run<'_> {
     fn once(&self, more: &[&str]) -> (u8, String) {
         let Run {
             program,
+            command,
             scenario,
             seed,
             queue_groups,
         } = self;
         let groups = queue_groups.map(|groups| format!("--queue-groups={groups}"));
         let output = Command::new(program)
-            .args(["run", scenario, "--seed", &seed.to_string()])
+            .args([*command, scenario, "--seed", &seed.to_string()])
             .args(groups)
             .args(more)
             .output();

@@ -199,11 +199,24 @@ pub(crate) async fn post_as_operator(
     path: &str,
     asked: &Value,
 ) -> anyhow::Result<String> {
-    let mut request = Request::post(path)
+    send_as_operator(network, node, "POST", path, &asked.to_string()).await
+}
+
+/// The same with any method.
+pub(crate) async fn send_as_operator(
+    network: &SimNetwork,
+    node: SocketAddr,
+    method: &str,
+    path: &str,
+    asked: &str,
+) -> anyhow::Result<String> {
+    let mut request = Request::builder()
+        .method(method)
+        .uri(path)
         .header("content-type", "application/json")
         .header("host", node.to_string())
         .header("connection", "close")
-        .body(Bytes::from(asked.to_string()))?;
+        .body(Bytes::from(asked.to_owned()))?;
     let key = cluster_key().root_key();
     let signature = Signature {
         key: &key,
@@ -214,7 +227,7 @@ pub(crate) async fn post_as_operator(
         &mut request,
         UnixSeconds((EPOCH + world::elapsed()).as_secs()),
     );
-    let mut text = format!("POST {path} HTTP/1.1\r\n");
+    let mut text = format!("{method} {path} HTTP/1.1\r\n");
     for (name, value) in request.headers() {
         write!(text, "{name}: {}\r\n", value.to_str()?)?;
     }

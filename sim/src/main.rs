@@ -77,7 +77,7 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
     );
     match args {
         Args::Run(args) | Args::Replay(args) => run(args),
-        Args::Explore(args) => explore::explore(args),
+        Args::Explore(args) => explore::explore("run", args),
         Args::Shrink(args) => shrink::shrink(args),
         Args::Flips(args) => bit_flips::flips(args),
         Args::Syncs(args) => syncs::syncs(args),

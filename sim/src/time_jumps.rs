@@ -1,18 +1,23 @@
 //! Detects permitted jumps of queue time.
 //!
-//! After most nodes have restarted, possibly nobody knows queue time, and wall clocks are used. Queue time can then
-//! jump forward, and end timeouts. The judge sees this like an operator who advances the time. Other jumps are not
-//! permitted. Each group has a time of its own; the judge counts the jumps of all of them for every queue.
+//! After most nodes have restarted, possibly nobody knows queue time. It is then set from the wall clocks and the lag
+//! that they had before, and can jump forward: slightly, or by any time if wall clocks were changed. The judge sees this
+//! like an operator who advances the time. Other jumps are not permitted. Each group has a time of its own; the judge
+//! counts the jumps of all of them for every queue.
 
 use zonemq_history::event::{Operation, Outcome};
 use zonemq_raft::GroupId;
 use zonemq_workload::Recorder;
+use zonemq_world::World;
 
 use crate::cluster::{Cluster, HostIndex};
 use crate::world::EPOCH;
 
 /// The client in the history that advances the time.
 const WALL_CLOCKS: &str = "wall clocks";
+
+/// A noted lag is that of a follower, and may be from the previous leader.
+const MAX_JUMP_MILLIS: u64 = 200;
 
 /// Observes the queue time of a group's leader.
 #[derive(Debug)]
@@ -59,6 +64,11 @@ impl TimeJumps {
         let jump = self.lead_millis.map_or(0, |before| lead - before);
         if let Ok(millis @ 1..) = u64::try_from(jump)
             && self.may_jump
+            && (millis <= MAX_JUMP_MILLIS
+                || cluster
+                    .hosts
+                    .iter()
+                    .any(|host| host.world.clock().was_changed()))
         {
             cluster.coverage.add("clock: jumps of the queues' time", 1);
             let call = recorder.invoke(WALL_CLOCKS, Operation::AdvanceClock { millis });
@@ -70,7 +80,7 @@ impl TimeJumps {
 }
 
 /// The queue time of the leader with the latest term, and this term; `None` while it does not know the time.
-fn queue_time_error_millis(cluster: &Cluster, group: GroupId) -> Option<(u64, i64)> {
+pub(crate) fn queue_time_error_millis(cluster: &Cluster, group: GroupId) -> Option<(u64, i64)> {
     let group = cluster.replica(cluster.leader_of(group)?, group)?;
     let time = group.time().is_known().then(|| group.time().now().0)?;
     let right = (EPOCH + cluster.now()).as_millis();

@@ -208,10 +208,24 @@ fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
 }
 
 #[test]
-fn cross_group_delivery_survives_recovery_and_idle_groups_do_not_pin_the_log() {
-    for check in ["recovery", "quiet-group"] {
+fn scripted_checks_of_groups_pass() {
+    for check in [
+        "recovery",
+        "quiet-group",
+        "deleted-key",
+        "queue-time",
+        "interrupted-copy",
+        "stalled-publish",
+        "deposed-leader",
+    ] {
         simulate(0, &["groups", check]);
     }
+}
+
+#[test]
+fn operator_who_follows_the_diagnosis_always_gets_a_whole_cluster() {
+    let text = simulate(0, &["groups", "outage", "--seeds", "0..12"]);
+    assert!(text.contains(": 12 passed"), "{text}");
 }
 
 #[test]
@@ -258,9 +272,17 @@ fn injected_bugs_are_detected() {
             "refusal-forgotten",
             "numbers-reused-after-recovery",
             "idle-group-keeps-the-log",
+            "outdated-keys-serve",
+            "recovered-from-shorter-log",
+            "refusal-counts-as-answer",
+            "replay-loses-time",
+            "restart-ignores-lag",
+            "copy-starts-over",
+            "deduplicated-by-arrival",
+            "late-reply-confirms-leader",
         ],
     );
-    assert!(text.contains("16 of 16 bugs caught"), "{text}");
+    assert!(text.contains("24 of 24 bugs caught"), "{text}");
 }
 
 #[test]

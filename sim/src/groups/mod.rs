@@ -1,17 +1,53 @@
-//! `cargo sim groups`: checks of queue groups that no scenario can make. The judge accepts no loss, so it cannot follow
-//! a recovery, and it does not see the size of a log.
+//! `cargo sim groups`: checks that follow a script, because no scenario can make them. The judge accepts no loss, so it
+//! cannot follow a recovery, and it does not see the size of a log.
 
+mod deleted_key;
+mod deposed_leader;
+mod interrupted_copy;
 mod operator;
+mod outage;
+mod queue_time;
 mod quiet_group;
 mod recovery;
+mod stalled_publish;
 
 use std::process::ExitCode;
 
-use crate::args::{GroupCheck, GroupCheckArgs};
-use crate::run;
+use clap::ValueEnum;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
-/// Runs one check with one seed.
+use crate::args::{ExploreArgs, GroupCheck, GroupCheckArgs, GroupsArgs};
+use crate::trace::Trace;
+use crate::{explore, run};
+
+/// Runs one check, with one seed or many.
 pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
+    if let Some(seeds) = args.seeds.clone() {
+        let name = args
+            .check
+            .to_possible_value()
+            .map(|it| it.get_name().to_owned())
+            .unwrap_or_default();
+        let groups = GroupsArgs { queue_groups: None };
+        let all = ExploreArgs {
+            scenario: name,
+            seeds,
+            keep_going: true,
+            twice: false,
+            groups,
+            jobs: None,
+        };
+        return explore::explore("groups", &all);
+    }
+    let trace = args
+        .trace
+        .as_deref()
+        .map(|path| Trace::begin(Some(path)))
+        .transpose()?;
+    tracing_subscriber::registry()
+        .with(trace.as_ref().map(Trace::layer))
+        .init();
     if let Some(bug) = args.plant {
         zonemq_bug_injection::inject(bug);
     }
@@ -19,13 +55,21 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
     let mut violations = match args.check {
         GroupCheck::Recovery => recovery::check(args.seed)?,
         GroupCheck::QuietGroup => quiet_group::check(args.seed)?,
+        GroupCheck::Outage => outage::check(args.seed)?,
+        GroupCheck::DeletedKey => deleted_key::check(args.seed)?,
+        GroupCheck::QueueTime => queue_time::check(args.seed)?,
+        GroupCheck::InterruptedCopy => interrupted_copy::check(args.seed)?,
+        GroupCheck::StalledPublish => stalled_publish::check(args.seed)?,
+        GroupCheck::DeposedLeader => deposed_leader::check(args.seed)?,
     };
+    trace.as_ref().map(Trace::finish).transpose()?;
     violations.extend(run::panics().iter().map(|panic| format!("panic: {panic}")));
     if violations.is_empty() {
         println!("pass: seed {}", args.seed);
         return Ok(ExitCode::SUCCESS);
     }
     println!("violation: seed {}", args.seed);
+    violations.dedup();
     for violation in violations {
         println!("  {violation}");
     }

@@ -1,4 +1,4 @@
-//! A simulated cluster with queue groups, and one client that makes one request after the other.
+//! A simulated cluster, and one client whose requests follow a script.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -7,17 +7,20 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, ensure};
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
-use zonemq_scenario::Size;
+use zonemq_scenario::{Size, Store};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{Client, Credentials};
+use zonemq_world::faulty::LinkRule;
 
 use crate::builds::Builds;
-use crate::cluster::{Cluster, HostIndex};
+use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::invariants::Invariants;
-use crate::joining::post_as_operator;
+use crate::joining::{JoinRequest, post_as_operator, send_as_operator};
 use crate::run;
 use crate::script::Scripted;
 use crate::software::Layout;
@@ -26,13 +29,26 @@ use crate::world::{EPOCH, SimNetwork, recorder};
 /// Maximum time for a request, or until the cluster is in a wanted state.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
-enum Request {
+/// Checking the invariants costs more than a step of idle nodes.
+const STEPS_BETWEEN_CHECKS: u128 = 20;
+
+pub(super) enum Request {
     Sqs(&'static str, Value),
     Sns(String),
     Admin(&'static str, Value),
+    /// The body of the response, as text.
+    Get(&'static str),
 }
 
-type Order = (SocketAddr, Request, oneshot::Sender<anyhow::Result<Value>>);
+/// A request that is under way.
+pub(super) type Pending = oneshot::Receiver<anyhow::Result<Value>>;
+
+struct Order {
+    node: SocketAddr,
+    request: Request,
+    credentials: Option<Credentials>,
+    reply: oneshot::Sender<anyhow::Result<Value>>,
+}
 
 /// Runs the simulation while it waits for something.
 pub(super) struct Operator {
@@ -42,6 +58,10 @@ pub(super) struct Operator {
     pub(super) emptied: BTreeSet<HostIndex>,
     /// The node that gets the requests of clients.
     pub(super) contact: HostIndex,
+    /// With which it signs them.
+    pub(super) credentials: Option<Credentials>,
+    /// Hosts that will never run again.
+    pub(super) gone: BTreeSet<HostIndex>,
     directory: Directory,
     orders: mpsc::UnboundedSender<Order>,
 }
@@ -54,23 +74,50 @@ impl Scripted for Operator {
     fn step(&mut self) -> anyhow::Result<()> {
         let (_, ended) = self.cluster.step()?;
         determinism::advance(EPOCH + self.cluster.now());
-        ensure!(ended.is_empty(), "a node has stopped: {ended:?}");
-        self.invariants.check(&self.cluster, &self.emptied);
+        for (host, end) in ended {
+            ensure!(end.was_removed(), "a node has stopped: {end:?}");
+            self.gone.insert(host);
+        }
+        if self.now().as_millis().is_multiple_of(STEPS_BETWEEN_CHECKS) {
+            self.invariants.check(&self.cluster, &self.emptied);
+        }
         Ok(())
     }
 }
 
 impl Operator {
-    /// Starts a cluster, and waits for its queue groups.
+    /// Starts a cluster in three zones, and waits for its queue groups.
+    pub(super) fn in_three_zones(
+        seed: u64,
+        nodes_per_zone: u8,
+        queue_groups: u32,
+    ) -> anyhow::Result<Operator> {
+        let store = Store::default();
+        Operator::start(
+            seed,
+            Size {
+                zones: 3,
+                nodes_per_zone,
+            },
+            Layout {
+                store,
+                queue_groups,
+            },
+        )
+    }
+
+    /// The same for any cluster.
     pub(super) fn start(seed: u64, size: Size, layout: Layout) -> anyhow::Result<Operator> {
         let sim = run::simulation(seed);
         let mut cluster = Cluster::start(sim, seed, size, layout, 1, Builds::Newest, recorder);
         let host = cluster.clients().first().context("no host for clients")?;
         let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
         let (orders, waiting) = mpsc::unbounded_channel();
-        let serving = serve(network, cluster.credentials.clone(), waiting);
+        let serving = serve(network, waiting);
         cluster.sim.client(name, serving);
         let mut operator = Operator {
+            credentials: cluster.credentials.clone(),
+            gone: BTreeSet::new(),
             cluster,
             invariants: Invariants::default(),
             emptied: BTreeSet::new(),
@@ -80,6 +127,12 @@ impl Operator {
         };
         operator.settle()?;
         Ok(operator)
+    }
+
+    /// The hosts of a group's voters.
+    pub(super) fn hosts_of(&self, group: GroupId) -> Vec<HostIndex> {
+        self.cluster
+            .hosts_of(&Vec::from_iter(self.cluster.voters_of(group)))
     }
 
     /// A name that belongs to this group, for a queue or a topic.
@@ -92,29 +145,103 @@ impl Operator {
         names.find(is_there).context("no name belongs to the group")
     }
 
-    /// Waits until all replicas of all groups are up to date.
+    /// The groups that hold queues.
+    pub(super) fn groups(&self) -> Vec<GroupId> {
+        self.directory
+            .groups()
+            .map(|group| GroupId(group.0))
+            .collect()
+    }
+
+    /// Whether all replicas of all groups are where they belong, and up to date.
+    pub(super) fn is_settled(&self) -> bool {
+        let Operator { cluster, gone, .. } = self;
+        let is_placed = || {
+            cluster
+                .placement()
+                .is_some_and(|it| it.is_empty() != self.directory.is_in_force())
+        };
+        cluster.is_settled(gone) && is_placed() && cluster.unsettled_queue_group(gone).is_none()
+    }
+
     pub(super) fn settle(&mut self) -> anyhow::Result<()> {
-        let none = BTreeSet::new();
-        let is_settled = self.until(TIMEOUT, |Operator { cluster, .. }| {
-            let is_placed = cluster.placement().is_some_and(|it| !it.is_empty());
-            is_placed && cluster.is_settled(&none) && cluster.unsettled_queue_group(&none).is_none()
-        })?;
-        ensure!(is_settled, "the groups do not settle");
+        self.wait_for("the groups settle", Operator::is_settled)
+    }
+
+    /// Waits for a condition that is expensive to check.
+    pub(super) fn wait_for(
+        &mut self,
+        what: &str,
+        is_so: impl Fn(&Operator) -> bool,
+    ) -> anyhow::Result<()> {
+        let is_due = |it: &Operator| it.now().as_millis().is_multiple_of(STEPS_BETWEEN_CHECKS);
+        ensure!(
+            self.until(TIMEOUT, |it| is_due(it) && is_so(it))?,
+            "not within {TIMEOUT:?}: {what}"
+        );
         Ok(())
     }
 
+    /// Starts a new machine, and waits until its node runs.
+    pub(super) fn add_node(&mut self, zone: &str) -> anyhow::Result<HostIndex> {
+        let host = self.cluster.join(zone.to_owned(), JoinRequest::Stay);
+        self.wait_for("a node joins", |it| it.cluster.group(host).is_some())?;
+        Ok(host)
+    }
+
+    /// Kills the nodes on these hosts, and starts them again after a pause.
+    pub(super) fn restart(&mut self, hosts: &[HostIndex], pause: Duration) -> anyhow::Result<()> {
+        for host in hosts {
+            self.cluster.crash(*host, Crash::Process);
+        }
+        self.pass(pause)?;
+        for host in hosts {
+            self.cluster.restart(*host);
+        }
+        Ok(())
+    }
+
+    /// Sets the rule for the links between these hosts and all other nodes, in both directions.
+    pub(super) fn set_links(&self, hosts: &[HostIndex], rule: LinkRule) {
+        let cluster = &self.cluster;
+        for inside in hosts.iter().map(|host| cluster.host(*host).ip) {
+            for outside in cluster.indexes().filter(|it| !hosts.contains(it)) {
+                cluster.fabric.set(inside, cluster.host(outside).ip, rule);
+                cluster.fabric.set(cluster.host(outside).ip, inside, rule);
+            }
+        }
+    }
+
+    /// Sends a request without waiting for its response.
+    pub(super) fn begin(&self, node: HostIndex, request: Request) -> Pending {
+        let (reply, pending) = oneshot::channel();
+        let (node, credentials) = (self.cluster.host(node).api, self.credentials.clone());
+        // If the client has ended, waiting for the response fails.
+        let _ = self.orders.send(Order {
+            node,
+            request,
+            credentials,
+            reply,
+        });
+        pending
+    }
+
     /// The response, or why there is none.
-    fn ask(&mut self, node: HostIndex, request: Request) -> anyhow::Result<anyhow::Result<Value>> {
-        let (reply, mut replied) = oneshot::channel();
-        let order = (self.cluster.host(node).api, request, reply);
-        let sent = self.orders.send(order);
-        sent.map_err(|_| anyhow!("the client has ended"))?;
+    pub(super) fn finish(&mut self, mut pending: Pending) -> anyhow::Result<anyhow::Result<Value>> {
         let mut response = None;
-        self.until(TIMEOUT, |_| {
-            response = replied.try_recv().ok();
+        self.until(TIMEOUT + Duration::from_secs(1), |_| {
+            response = pending.try_recv().ok();
             response.is_some()
         })?;
         response.context("there is no response")
+    }
+
+    pub(super) fn ask(
+        &mut self,
+        node: HostIndex,
+        request: Request,
+    ) -> anyhow::Result<anyhow::Result<Value>> {
+        self.finish(self.begin(node, request))
     }
 
     /// Calls an operation of SQS with this queue. It must succeed.
@@ -122,14 +249,9 @@ impl Operator {
         &mut self,
         action: &'static str,
         queue: &str,
-        mut input: Value,
+        input: Value,
     ) -> anyhow::Result<Value> {
-        if action == "CreateQueue" {
-            input["QueueName"] = queue.into();
-        } else {
-            input["QueueUrl"] = format!("http://zonemq/000000000000/{queue}").into();
-        }
-        self.ask(self.contact, Request::Sqs(action, input))?
+        self.ask(self.contact, sqs(action, queue, input))?
             .context(action)
     }
 
@@ -137,6 +259,23 @@ impl Operator {
     pub(super) fn sns(&mut self, form: &str) -> anyhow::Result<()> {
         let response = self.ask(self.contact, Request::Sns(form.to_owned()))?;
         response.map(drop).with_context(|| form.to_owned())
+    }
+
+    /// Creates a topic, and subscribes a queue with raw delivery. Returns the beginning of a publish.
+    pub(super) fn subscribe(&mut self, topic: &str, queue: &str) -> anyhow::Result<String> {
+        let is_fifo = topic.rsplit('.').next() == Some("fifo");
+        let fifo = if is_fifo {
+            "&Attributes.entry.1.key=FifoTopic&Attributes.entry.1.value=true"
+        } else {
+            ""
+        };
+        self.sns(&format!("Action=CreateTopic&Name={topic}{fifo}"))?;
+        let (topic, queue) = (arn("sns", topic), arn("sqs", queue));
+        self.sns(&format!(
+            "Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={queue}\
+             &Attributes.entry.1.key=RawMessageDelivery&Attributes.entry.1.value=true"
+        ))?;
+        Ok(format!("Action=Publish&TopicArn={topic}"))
     }
 
     /// Repeats a request of the operator until the node accepts it.
@@ -156,9 +295,15 @@ impl Operator {
 
     /// Receives all messages of a queue, and returns their bodies in alphabetical order.
     pub(super) fn receive_all(&mut self, queue: &str) -> anyhow::Result<Vec<String>> {
-        let input =
-            json!({"MaxNumberOfMessages": 10, "VisibilityTimeout": 3_600, "WaitTimeSeconds": 2});
+        let input = json!({"MaxNumberOfMessages": 10, "VisibilityTimeout": 3_600});
         let mut bodies = Vec::new();
+        let is_empty = |it: &Operator| {
+            it.cluster
+                .replicas()
+                .iter()
+                .all(|(_, it)| it.read(State::messages_in_channels) == 0)
+        };
+        self.wait_for("the channels are empty", is_empty)?;
         loop {
             let response = self.sqs("ReceiveMessage", queue, input.clone())?;
             let Some(messages) = response["Messages"].as_array().filter(|it| !it.is_empty()) else {
@@ -175,29 +320,48 @@ impl Operator {
     }
 }
 
+/// A call of SQS with this queue.
+pub(super) fn sqs(action: &'static str, queue: &str, mut input: Value) -> Request {
+    if action == "CreateQueue" {
+        input["QueueName"] = queue.into();
+    } else {
+        input["QueueUrl"] = format!("http://zonemq/000000000000/{queue}").into();
+    }
+    Request::Sqs(action, input)
+}
+
 /// The ARN of a queue or topic.
-pub(super) fn arn(service: &str, name: &str) -> String {
+fn arn(service: &str, name: &str) -> String {
     format!("arn:aws:{service}:us-east-1:000000000000:{name}")
 }
 
-async fn serve(
-    network: SimNetwork,
-    credentials: Option<Credentials>,
-    mut orders: mpsc::UnboundedReceiver<Order>,
-) -> turmoil::Result {
-    while let Some((node, request, reply)) = orders.recv().await {
-        let mut client = Client::new(network.clone(), vec![node], 0, credentials.clone());
-        let response = async {
+async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) -> turmoil::Result {
+    while let Some(Order {
+        node,
+        request,
+        credentials,
+        reply,
+    }) = orders.recv().await
+    {
+        let network = network.clone();
+        let response = async move {
+            let mut client = Client::new(network.clone(), vec![node], 0, credentials);
             Ok(match request {
                 Request::Sqs(action, input) => client.call(action, &input, TIMEOUT).await?,
                 Request::Sns(form) => client.ask_topics(&form, TIMEOUT).await?.into(),
                 Request::Admin(path, input) => {
                     post_as_operator(&network, node, path, &input).await?.into()
                 }
+                Request::Get(path) => send_as_operator(&network, node, "GET", path, "")
+                    .await?
+                    .into(),
             })
         };
-        // The operator may have stopped waiting.
-        let _ = reply.send(response.await);
+        tokio::task::spawn_local(async move {
+            let response = timeout(TIMEOUT, response).await;
+            // The operator may have stopped waiting.
+            let _ = reply.send(response.unwrap_or_else(|_| Err(anyhow!("no response"))));
+        });
     }
     Ok(())
 }

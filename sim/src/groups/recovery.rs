@@ -6,12 +6,10 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 use serde_json::json;
 use zonemq_raft::GroupId;
-use zonemq_scenario::{Size, Store};
 use zonemq_world::World;
 
-use super::operator::{Operator, arn};
+use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};
-use crate::software::Layout;
 use crate::world::SimRandom;
 
 /// With six nodes, these two groups have none in common.
@@ -20,19 +18,10 @@ const RECEIVER: GroupId = GroupId(2);
 
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
-    let size = Size {
-        zones: 3,
-        nodes_per_zone: 2,
-    };
-    let layout = Layout {
-        store: Store::default(),
-        queue_groups: 2,
-    };
-    let mut operator = Operator::start(seed, size, layout)?;
+    let mut operator = Operator::in_three_zones(seed, 2, 2)?;
     let random = SimRandom::new(seed, "recovery");
     let hosts_of = |group| -> Vec<HostIndex> {
-        let voters = Vec::from_iter(operator.cluster.voters_of(group));
-        let mut hosts = operator.cluster.hosts_of(&voters);
+        let mut hosts = operator.hosts_of(group);
         random.draw(|rng| hosts.shuffle(rng));
         hosts
     };
@@ -41,19 +30,14 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.contact = unharmed.pop().context("the group has no voters")?;
 
     let (topic, queue) = (operator.name_in(SENDER)?, operator.name_in(RECEIVER)?);
-    let topic_arn = arn("sns", &topic);
+
     operator.sqs("CreateQueue", &queue, json!({}))?;
-    operator.sns(&format!("Action=CreateTopic&Name={topic}"))?;
-    operator.sns(&format!(
-        "Action=Subscribe&TopicArn={topic_arn}&Protocol=sqs&Endpoint={}\
-         &Attributes.entry.1.key=RawMessageDelivery&Attributes.entry.1.value=true",
-        arn("sqs", &queue)
-    ))?;
+    let to_topic = operator.subscribe(&topic, &queue)?;
     let mut published = Vec::new();
     let mut publish = |operator: &mut Operator, when: &str| {
         (0..random.draw(|rng| rng.random_range(1..10))).try_for_each(|number| {
             let body = format!("{when}-{number}");
-            let form = format!("Action=Publish&TopicArn={topic_arn}&Message={body}");
+            let form = format!("{to_topic}&Message={body}");
             published.push(body);
             operator.sns(&form)
         })

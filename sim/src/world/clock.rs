@@ -1,7 +1,7 @@
 //! The wall clock of a host, which may be wrong.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use zonemq_world::Clock;
@@ -23,6 +23,7 @@ struct Errors {
     offset_millis: AtomicI64,
     drift_per_million: AtomicI64,
     drifts_since_millis: AtomicI64,
+    was_changed: AtomicBool,
 }
 
 impl SimClock {
@@ -36,11 +37,17 @@ impl SimClock {
 
     /// Sets the difference to the correct time.
     pub(crate) fn jump(&self, millis: i64) {
+        self.errors
+            .was_changed
+            .fetch_or(millis != 0, Ordering::SeqCst);
         self.errors.offset_millis.store(millis, Ordering::SeqCst);
     }
 
     /// Sets the drift in microseconds per second.
     pub(crate) fn drift(&self, now: Duration, per_million: i64) {
+        self.errors
+            .was_changed
+            .fetch_or(per_million != 0, Ordering::SeqCst);
         let now = millis(now);
         self.errors
             .offset_millis
@@ -49,6 +56,11 @@ impl SimClock {
             .drift_per_million
             .store(per_million, Ordering::SeqCst);
         self.errors.drifts_since_millis.store(now, Ordering::SeqCst);
+    }
+
+    /// Whether the clock has been wrong at any time.
+    pub(crate) fn was_changed(&self) -> bool {
+        self.errors.was_changed.load(Ordering::SeqCst)
     }
 
     /// Corrects the clock, like NTP.

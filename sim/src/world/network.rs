@@ -47,6 +47,8 @@ struct FabricState {
     links: BTreeMap<(IpAddr, IpAddr), LinkState>,
     /// Hosts without power, which neither send nor receive.
     dark: BTreeSet<IpAddr>,
+    /// By sender and receiver: what happens to replies instead, on connections that the receiver has opened.
+    replies: BTreeMap<(IpAddr, IpAddr), Passage>,
 }
 
 impl FabricState {
@@ -92,6 +94,13 @@ impl Fabric {
     pub(crate) fn set(&self, from: IpAddr, to: IpAddr, rule: LinkRule) {
         let mut state = self.locked();
         state.links.entry((from, to)).or_default().rule = rule;
+        state.wake_all();
+    }
+
+    /// Holds or releases only the replies from `from` to `to`, whatever the rule for their link is.
+    pub(crate) fn set_replies(&self, from: IpAddr, to: IpAddr, passage: Passage) {
+        let mut state = self.locked();
+        state.replies.insert((from, to), passage);
         state.wake_all();
     }
 
@@ -163,6 +172,7 @@ impl SimNetwork {
     fn stream(&self, inner: turmoil::net::TcpStream, peer: IpAddr) -> SimStream {
         SimStream {
             inner,
+            is_opener: false,
             fabric: self.fabric.clone(),
             me: self.me,
             peer,
@@ -203,7 +213,10 @@ impl Network for SimNetwork {
             sleep(late).await;
         }
         let stream = turmoil::net::TcpStream::connect(address).await?;
-        Ok(self.stream(stream, address.ip()))
+        Ok(SimStream {
+            is_opener: true,
+            ..self.stream(stream, address.ip())
+        })
     }
 }
 
@@ -239,6 +252,8 @@ pub(crate) struct SimStream {
     fabric: Fabric,
     me: IpAddr,
     peer: IpAddr,
+    /// Whether this end has opened the connection, and so reads replies.
+    is_opener: bool,
     /// Received data in order, with the time from which it may be read.
     inbox: VecDeque<(Duration, Arrival)>,
     inbox_bytes: usize,
@@ -302,7 +317,12 @@ impl SimStream {
             return Poll::Pending;
         };
         let mut state = self.fabric.locked();
-        if state.rule(self.peer, self.me).passage != Passage::Open {
+        let of_replies = state
+            .replies
+            .get(&(self.peer, self.me))
+            .filter(|_| self.is_opener)
+            .copied();
+        if of_replies.unwrap_or_else(|| state.rule(self.peer, self.me).passage) != Passage::Open {
             state.wait(self.peer, self.me, context.waker());
             return Poll::Pending;
         }

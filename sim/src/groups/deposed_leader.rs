@@ -1,0 +1,61 @@
+//! The replies to an append are held back until another node leads and has acknowledged a send. When they arrive, the
+//! old leader must not take them for proof that it leads, and say that the queue is empty.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use rand::Rng;
+use serde_json::json;
+use zonemq_world::faulty::{LinkRule, Passage};
+
+use super::operator::{Operator, sqs};
+use crate::script::Scripted;
+use crate::world::SimRandom;
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 1, 0)?;
+    let random = SimRandom::new(seed, "deposed leader");
+    let pause = || Duration::from_millis(random.draw(|rng| rng.random_range(5..50)));
+    for queue in ["busy", "empty"] {
+        operator.sqs("CreateQueue", queue, json!({}))?;
+    }
+    operator.pass(Duration::from_secs(1) + pause())?;
+    let old = operator.cluster.leader().context("there is no leader")?;
+    let followers = operator
+        .cluster
+        .indexes()
+        .filter(|host| *host != old)
+        .collect::<Vec<_>>();
+    let set_replies = |operator: &Operator, from, passage| {
+        let cluster = &operator.cluster;
+        cluster
+            .fabric
+            .set_replies(cluster.host(from).ip, cluster.host(old).ip, passage);
+    };
+
+    for follower in &followers {
+        set_replies(&operator, *follower, Passage::Held);
+    }
+    let _unanswered = operator.begin(old, sqs("SendMessage", "busy", json!({"MessageBody": "m"})));
+    operator.pass(pause())?;
+    operator.set_links(&[old], LinkRule::passing(Passage::Held));
+    operator.contact = followers[0];
+    operator.sqs("SendMessage", "empty", json!({"MessageBody": "m"}))?;
+    for follower in &followers {
+        set_replies(&operator, *follower, Passage::Open);
+        operator.pass(pause())?;
+    }
+
+    let response = operator.ask(
+        old,
+        sqs("ReceiveMessage", "empty", json!({"WaitTimeSeconds": 0})),
+    )?;
+    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    if response.is_ok_and(|it| !it["Messages"][0].is_object()) {
+        violations.push(
+            "stale read: a deposed leader says that a queue with a message is empty".to_owned(),
+        );
+    }
+    Ok(violations)
+}

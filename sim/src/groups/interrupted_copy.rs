@@ -1,0 +1,68 @@
+//! A new node gets its copy over a slow link, while the leader changes ten times. The copy must end, and take little
+//! more space than the data.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use serde_json::json;
+use zonemq_raft::GroupId;
+use zonemq_world::World;
+use zonemq_world::faulty::LinkRule;
+
+use super::operator::Operator;
+use crate::cluster::HostIndex;
+use crate::script::Scripted;
+
+const MESSAGES: usize = 400;
+const BODY_BYTES: usize = 32 << 10;
+const BYTES_PER_SECOND: u64 = 1_500_000;
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 1, 0)?;
+    let queue = operator.name_in(GroupId::CLUSTER)?;
+    operator.sqs("CreateQueue", &queue, json!({}))?;
+    for _ in 0..MESSAGES {
+        operator.sqs(
+            "SendMessage",
+            &queue,
+            json!({"MessageBody": "x".repeat(BODY_BYTES)}),
+        )?;
+    }
+    operator.pass(Duration::from_secs(3))?;
+    let stored = |operator: &Operator, host| -> usize {
+        let files = operator.cluster.host(host).world.disk().files();
+        files.iter().map(|(_, it)| it.len()).sum()
+    };
+    let whole = stored(&operator, HostIndex(0));
+
+    let new = operator.add_node("d")?;
+    operator.set_links(
+        &[new],
+        LinkRule {
+            bytes_per_second: Some(BYTES_PER_SECOND),
+            ..LinkRule::default()
+        },
+    );
+    let mut most = 0;
+    for _ in 0..10 {
+        let goal = stored(&operator, new) + whole / 5;
+        operator.wait_for("the copy goes on", |it| {
+            let is_due = it.now().as_millis().is_multiple_of(200);
+            is_due && (stored(it, new) > goal || it.is_settled())
+        })?;
+        let leader = operator.cluster.leader().context("there is no leader")?;
+        operator.restart(&[leader], Duration::from_millis(500))?;
+        most = most.max(stored(&operator, new));
+    }
+    operator.settle()?;
+    most = most.max(stored(&operator, new));
+
+    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    if 2 * most > 3 * whole {
+        violations.push(format!(
+            "size of a copy: it took {most} bytes, and the original {whole}"
+        ));
+    }
+    Ok(violations)
+}

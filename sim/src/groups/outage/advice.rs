@@ -1,0 +1,129 @@
+//! Does what the diagnosis says, with the requests that the commands send.
+
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use serde_json::json;
+use zonemq_node::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
+use zonemq_raft::GroupId;
+
+use super::Outage;
+use crate::cluster::HostIndex;
+use crate::groups::operator::Request;
+use crate::script::Scripted;
+
+/// For all steps together, and for one recovery.
+const WHOLE_WITHIN: Duration = Duration::from_mins(3);
+const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
+
+impl Outage {
+    pub(super) fn follow_until_whole(&mut self) -> anyhow::Result<()> {
+        let end = self.operator.now() + WHOLE_WITHIN;
+        while self.follow_one_step()? || !self.operator.is_settled() {
+            if self.operator.now() > end {
+                let (diagnosis, cluster) = (self.diagnose()?, &self.operator.cluster);
+                let groups: Vec<String> =
+                    diagnosis.groups.iter().map(ToString::to_string).collect();
+                let unsettled = cluster.unsettled_queue_group(&self.operator.gone);
+                bail!(
+                    "the cluster is not whole: {groups:?}; {unsettled:?}; {}",
+                    cluster.describe_positions()
+                );
+            }
+            self.operator.pass(Duration::from_secs(1))?;
+        }
+        self.operator.contact = self.best_node()?;
+        Ok(())
+    }
+
+    /// Returns `false` if there is no step.
+    pub(super) fn follow_one_step(&mut self) -> anyhow::Result<bool> {
+        let Some(step) = self.diagnose()?.next_steps.into_iter().next() else {
+            return Ok(false);
+        };
+        if step != NextStep::Wait {
+            self.note(&step.to_string());
+        }
+        match step {
+            NextStep::Wait => {}
+            NextStep::Replace { node, add_in_zone } => {
+                self.ensure_destroyed(node)?;
+                if let Some(zone) = add_in_zone {
+                    self.operator.add_node(&zone)?;
+                    self.operator.pass(Duration::from_secs(1))?;
+                }
+                let replace =
+                    Request::Admin("/admin/members", json!({"action": "replace", "node": node}));
+                if let Err(refusal) = self.operator.ask(self.best_node()?, replace)? {
+                    self.note(&format!("refused: {refusal}"));
+                }
+            }
+            NextStep::Recover {
+                silent,
+                without_data,
+            } => {
+                silent
+                    .iter()
+                    .try_for_each(|node| self.ensure_destroyed(*node))?;
+                self.recover(&RecoveryRequest {
+                    destroyed: silent,
+                    abandon_groups: without_data,
+                    execute: false,
+                })?;
+            }
+            NextStep::FreeSpace | NextStep::Restore => bail!("the advice does not fit: {step}"),
+        }
+        Ok(true)
+    }
+
+    fn ensure_destroyed(&self, node: u64) -> anyhow::Result<()> {
+        let hosts = self.operator.cluster.hosts_of(&[node]);
+        ensure!(
+            hosts.iter().all(|host| self.operator.gone.contains(host)),
+            "n{node} runs, and is said to be silent"
+        );
+        Ok(())
+    }
+
+    fn recover(&mut self, request: &RecoveryRequest) -> anyhow::Result<()> {
+        let (node, end) = (self.best_node()?, self.operator.now() + RECOVERED_WITHIN);
+        let mut plan = self.plan(node, request)?;
+        self.check_plan(&plan)?;
+        self.take_invariants();
+        while !plan.is_done() {
+            ensure!(
+                self.operator.now() < end,
+                "the recovery does not end: {plan:?}"
+            );
+            if plan.continued.iter().any(|it| it.how.is_empty) {
+                // The group begins without the votes of former replicas.
+                self.operator
+                    .emptied
+                    .extend(self.operator.cluster.indexes());
+            }
+            plan = self.plan(
+                node,
+                &RecoveryRequest {
+                    execute: true,
+                    ..request.clone()
+                },
+            )?;
+            for continued in &plan.continued {
+                self.ledger.note_recovery(GroupId(continued.group));
+            }
+            self.operator.pass(Duration::from_millis(300))?;
+        }
+        self.take_invariants();
+        self.note("the recovery has ended");
+        Ok(())
+    }
+
+    fn plan(&mut self, node: HostIndex, request: &RecoveryRequest) -> anyhow::Result<RecoveryPlan> {
+        let response = self
+            .operator
+            .ask(node, Request::Admin("/admin/recovery", json!(request)))??;
+        Ok(serde_json::from_str(
+            response.as_str().context("a response is text")?,
+        )?)
+    }
+}

@@ -1,0 +1,127 @@
+//! Compares what the diagnosis, `/health` and the metrics claim with what the simulator knows. Claims are checked only
+//! once the nodes had time to notice the last failure.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use zonemq_node::diagnosis::{Diagnosis, GroupDiagnosis, GroupState, RecoveryPlan, diagnose};
+use zonemq_node::responses::Status;
+use zonemq_raft::{CopyState, GroupId};
+
+use super::{Outage, ledger};
+use crate::cluster::HostIndex;
+use crate::groups::operator::Request;
+use crate::script::Scripted;
+
+impl Outage {
+    /// Makes a diagnosis as `zonemq status` does, and checks it.
+    pub(super) fn diagnose(&mut self) -> anyhow::Result<Diagnosis> {
+        let asked: Vec<_> = self
+            .reachable()
+            .map(|host| self.operator.begin(host, Request::Get("/admin/status")))
+            .collect();
+        let mut statuses: Vec<Status> = Vec::new();
+        for pending in asked {
+            if let Ok(response) = self.operator.finish(pending)? {
+                statuses.push(serde_json::from_str(
+                    response.as_str().context("a response is text")?,
+                )?);
+            }
+        }
+        let diagnosis = diagnose(&statuses);
+        for group in &diagnosis.groups {
+            if !self.is_true(group) {
+                self.violations
+                    .push(format!("diagnosis: it is false that {group}"));
+            }
+        }
+        Ok(diagnosis)
+    }
+
+    fn reachable(&self) -> impl Iterator<Item = HostIndex> {
+        let cluster = &self.operator.cluster;
+        cluster
+            .indexes()
+            .filter(|host| cluster.host(*host).is_up && !self.cut_off.contains(host))
+    }
+
+    /// The state of the replica on a node that can be reached.
+    fn copy(&self, node: u64, group: GroupId) -> Option<CopyState> {
+        let cluster = &self.operator.cluster;
+        let host = self
+            .reachable()
+            .find(|host| cluster.host(*host).id == node)?;
+        Some(cluster.replica(host, group)?.status().copy)
+    }
+
+    fn is_true(&self, claim: &GroupDiagnosis) -> bool {
+        let group = GroupId(claim.group);
+        let follows = |node| {
+            self.copy(node, group)
+                .is_some_and(|copy| copy != CopyState::Empty)
+        };
+        match claim.state {
+            GroupState::Available => claim
+                .members
+                .all_voters()
+                .into_iter()
+                .all(|node| self.copy(node, group) == Some(CopyState::Complete)),
+            GroupState::Degraded => claim.members.is_majority(follows),
+            GroupState::WithoutMajority => ledger::longest_log(&self.operator, group).1 > 0,
+            GroupState::Lost => ledger::longest_log(&self.operator, group).1 == 0,
+            GroupState::Unknown => true,
+        }
+    }
+
+    /// A recovery is for groups that would not come back by themselves.
+    pub(super) fn check_plan(&mut self, plan: &RecoveryPlan) -> anyhow::Result<()> {
+        self.operator.pass(Duration::from_secs(2))?;
+        let later = self.diagnose()?;
+        for group in plan
+            .continued
+            .iter()
+            .filter_map(|it| later.groups.get(it.group as usize))
+        {
+            if group.state.serves() {
+                self.violations
+                    .push(format!("diagnosis: a recovery was planned, but {group}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The other tools must agree with the diagnosis, unless it changes meanwhile.
+    pub(super) fn check_tools(&mut self) -> anyhow::Result<()> {
+        let serving = |it: &Diagnosis| -> Vec<bool> {
+            it.groups.iter().map(|group| group.state.serves()).collect()
+        };
+        let (before, host) = (serving(&self.diagnose()?), self.best_node()?);
+        let metrics = self.operator.ask(host, Request::Get("/metrics"))??;
+        let is_healthy = self.operator.ask(host, Request::Get("/health"))?.is_ok();
+        if serving(&self.diagnose()?) != before {
+            return Ok(());
+        }
+        let (name, metrics) = (
+            self.name(host),
+            metrics.as_str().context("a response is text")?,
+        );
+        if is_healthy && !before.contains(&true) {
+            self.violations.push(format!(
+                "health: {name} is healthy, although no group serves"
+            ));
+        }
+        for (group, serves) in before.into_iter().enumerate() {
+            let is = |state| {
+                metrics.contains(&format!(
+                    "zonemq_group_state{{group=\"{group}\",state=\"{state}\"}} 1"
+                ))
+            };
+            if (is("available") || is("degraded")) != serves {
+                self.violations.push(format!(
+                    "metrics: {name} disagrees with the diagnosis of group {group}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}

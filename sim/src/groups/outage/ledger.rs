@@ -1,0 +1,191 @@
+//! The clients of an outage, and the messages that must survive it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use serde_json::json;
+use zonemq_raft::GroupId;
+
+use crate::groups::operator::{Operator, Pending, Request, sqs};
+use crate::script::Scripted;
+use crate::world::SimRandom;
+
+/// The term and index of an entry.
+type Position = (u64, u64);
+
+/// A message that was sent, or published to the topic.
+struct Message {
+    body: String,
+    /// The group that acknowledges it.
+    group: GroupId,
+    is_published: bool,
+}
+
+pub(super) struct Ledger {
+    /// One in each group.
+    queues: BTreeMap<GroupId, String>,
+    /// The first group has a topic, to which the queue of the last one is subscribed.
+    publish: String,
+    sent: usize,
+    pending: Vec<(Message, Pending)>,
+    /// Each with an entry that is not before its own.
+    acknowledged: Vec<(Message, Position)>,
+}
+
+/// The end of the longest log that a running node has of a group.
+pub(super) fn longest_log(operator: &Operator, group: GroupId) -> Position {
+    let replicas = operator
+        .cluster
+        .indexes()
+        .filter_map(|host| operator.cluster.replica(host, group));
+    replicas
+        .map(|it| it.last_log_position())
+        .max()
+        .unwrap_or_default()
+}
+
+impl Ledger {
+    pub(super) fn begin(operator: &mut Operator) -> anyhow::Result<Ledger> {
+        let mut queues = BTreeMap::new();
+        for group in operator.groups() {
+            let queue = operator.name_in(group)?;
+            operator.sqs("CreateQueue", &queue, json!({}))?;
+            queues.insert(group, queue);
+        }
+        let names: Vec<&String> = queues.values().collect();
+        let publish = operator.subscribe(names[0], names[names.len() - 1])?;
+        Ok(Ledger {
+            queues,
+            publish,
+            sent: 0,
+            pending: Vec::new(),
+            acknowledged: Vec::new(),
+        })
+    }
+
+    /// Sends to any group through any node. Requests are still under way when the time is over.
+    pub(super) fn send_for(
+        &mut self,
+        operator: &mut Operator,
+        random: &SimRandom,
+        time: Duration,
+    ) -> anyhow::Result<()> {
+        let (end, groups) = (operator.now() + time, operator.groups());
+        while operator.now() < end {
+            let cluster = &operator.cluster;
+            let hosts = cluster
+                .indexes()
+                .filter(|host| cluster.host(*host).is_up)
+                .collect::<Vec<_>>();
+            let (host, at, pause) = random.draw(|rng| {
+                (
+                    hosts.choose(rng).copied(),
+                    rng.random_range(0..=groups.len()),
+                    rng.random_range(1..100),
+                )
+            });
+            let message = self.next_message(groups[at % groups.len()], at == groups.len());
+            let pending = operator.begin(host.unwrap_or(operator.contact), self.request(&message));
+            self.pending.push((message, pending));
+            for _ in 0..pause {
+                operator.step()?;
+                self.collect(operator);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if a group does not acknowledge a send.
+    pub(super) fn send_to_each_group(&mut self, operator: &mut Operator) -> anyhow::Result<()> {
+        let cluster = &operator.cluster;
+        let host = cluster
+            .indexes()
+            .find(|host| cluster.host(*host).is_up)
+            .unwrap_or(operator.contact);
+        for group in operator.groups() {
+            let message = self.next_message(group, false);
+            operator.ask(host, self.request(&message))??;
+            self.acknowledge(operator, message);
+        }
+        Ok(())
+    }
+
+    fn next_message(&mut self, group: GroupId, is_published: bool) -> Message {
+        self.sent += 1;
+        Message {
+            body: format!("m{}", self.sent),
+            group,
+            is_published,
+        }
+    }
+
+    fn request(&self, message: &Message) -> Request {
+        if message.is_published {
+            return Request::Sns(format!("{}&Message={}", self.publish, message.body));
+        }
+        sqs(
+            "SendMessage",
+            &self.queues[&message.group],
+            json!({"MessageBody": message.body}),
+        )
+    }
+
+    fn collect(&mut self, operator: &Operator) {
+        for (message, mut pending) in std::mem::take(&mut self.pending) {
+            match pending.try_recv() {
+                Ok(Ok(_)) => self.acknowledge(operator, message),
+                Ok(Err(_)) => {}
+                Err(_) => self.pending.push((message, pending)),
+            }
+        }
+    }
+
+    /// A majority has the message, so the longest log of a running node includes it.
+    fn acknowledge(&mut self, operator: &Operator, message: Message) {
+        let position = longest_log(operator, message.group);
+        self.acknowledged.push((message, position));
+    }
+
+    /// After a failure: gives up the messages of which no copy is left, and those that were under way.
+    pub(super) fn forget_lost(&mut self, operator: &Operator) {
+        self.pending.clear();
+        self.acknowledged
+            .retain(|(message, position)| *position <= longest_log(operator, message.group));
+    }
+
+    /// A topic forgets a message once it has arrived, so a recovery of the queue's group may lose the only copy.
+    pub(super) fn note_recovery(&mut self, group: GroupId) {
+        if self.queues.keys().next_back() == Some(&group) {
+            self.acknowledged
+                .retain(|(message, _)| !message.is_published);
+        }
+    }
+
+    /// Checks that each group works, and has each of its messages once. Returns the violations.
+    pub(super) fn check(&mut self, operator: &mut Operator) -> anyhow::Result<Vec<String>> {
+        // A group may have been abandoned.
+        for queue in self.queues.values() {
+            operator.sqs("CreateQueue", queue, json!({}))?;
+        }
+        self.send_to_each_group(operator)?;
+        let (mut received, mut violations) = (BTreeSet::new(), Vec::new());
+        for queue in self.queues.values() {
+            let bodies = operator.receive_all(queue)?.into_iter();
+            let twice = bodies.filter(|body| !received.insert(body.clone()));
+            violations.extend(twice.map(|body| format!("integrity: {body} was received twice")));
+        }
+        let lost = self
+            .acknowledged
+            .iter()
+            .filter(|(it, _)| !received.contains(&it.body));
+        violations.extend(lost.map(|(it, at)| {
+            format!(
+                "durability: {} is lost, although entry {at:?} of group {} has survived",
+                it.body, it.group.0
+            )
+        }));
+        Ok(violations)
+    }
+}

@@ -1,0 +1,277 @@
+//! The simulator as an operator. While clients send and groups move, it destroys nodes for good. Then it does only what
+//! the diagnosis says, until the cluster is whole. No claim of the diagnosis may be false, and no message may be lost of
+//! which a committed copy has survived.
+
+mod advice;
+mod claims;
+mod ledger;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::Context;
+use rand::Rng;
+use rand::seq::SliceRandom;
+use zonemq_raft::GroupId;
+use zonemq_world::World;
+use zonemq_world::faulty::{LinkRule, Passage};
+
+use super::operator::Operator;
+use crate::cluster::{Crash, HostIndex};
+use crate::script::Scripted;
+use crate::world::SimRandom;
+use ledger::Ledger;
+
+const ZONES: [&str; 3] = ["a", "b", "c"];
+/// After this time, no node remembers a leader that is gone, and every group that can has elected another.
+const NOTICED_WITHIN: Duration = Duration::from_secs(5);
+
+/// One run.
+struct Outage {
+    operator: Operator,
+    random: SimRandom,
+    ledger: Ledger,
+    /// Nodes that run, but that neither the others nor the operator can reach.
+    cut_off: Vec<HostIndex>,
+    /// What has happened, for the report of a violation.
+    story: Vec<String>,
+    violations: Vec<String>,
+}
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let random = SimRandom::new(seed, "outage");
+    let (queue_groups, per_zone) = random.draw(|rng| {
+        (
+            [0, 1, 6, 6][rng.random_range(0..4)],
+            1 + u8::from(rng.random_ratio(1, 8)),
+        )
+    });
+    let mut operator = Operator::in_three_zones(seed, per_zone, queue_groups)?;
+    let mut outage = Outage {
+        ledger: Ledger::begin(&mut operator)?,
+        operator,
+        random,
+        cut_off: Vec::new(),
+        story: Vec::new(),
+        violations: Vec::new(),
+    };
+    outage.note(&format!(
+        "{} nodes with {queue_groups} queue groups",
+        3 * per_zone
+    ));
+    if let Err(error) = outage.run() {
+        outage.violations.push(format!("liveness: {error:#}"));
+    }
+    outage.take_invariants();
+    if !outage.violations.is_empty() {
+        outage.violations.append(&mut outage.story);
+    }
+    Ok(outage.violations)
+}
+
+impl Outage {
+    fn run(&mut self) -> anyhow::Result<()> {
+        self.send_for(1_000)?;
+        let first = self.operator.cluster.hosts.len();
+        for number in first..self.random.draw(|rng| rng.random_range(first..=9)) {
+            let host = self.operator.add_node(ZONES[number % 3])?;
+            self.note(&format!("{} joins", self.name(host)));
+        }
+        // Moves begin at once, and end after five seconds or more.
+        self.send_for(8_000)?;
+        match self.random.draw(|rng| rng.random_range(0..10)) {
+            0 => self.cut_off_for_a_while()?,
+            1 | 2 if self.restore_backup()? => {}
+            _ => self.destroy_some(8)?,
+        }
+        if self.random.draw(|rng| rng.random_ratio(1, 4)) {
+            self.follow_one_step()?;
+            self.send_for(7_000)?;
+            self.destroy_some(2)?;
+        }
+        self.follow_until_whole()?;
+        let lost = self.ledger.check(&mut self.operator)?;
+        self.violations.extend(lost);
+        Ok(())
+    }
+
+    /// Lets clients send for a random time, up to this many milliseconds.
+    fn send_for(&mut self, millis: u64) -> anyhow::Result<()> {
+        let time = Duration::from_millis(self.random.draw(|rng| rng.random_range(0..=millis)));
+        self.ledger.send_for(&mut self.operator, &self.random, time)
+    }
+
+    /// At least one of the running nodes and at most `most`, but never all that have data.
+    fn some_nodes(&self, most: usize) -> Vec<HostIndex> {
+        let cluster = &self.operator.cluster;
+        let mut hosts = cluster
+            .indexes()
+            .filter(|host| cluster.host(*host).is_up)
+            .collect::<Vec<_>>();
+        self.random.draw(|rng| hosts.shuffle(rng));
+        let has_data =
+            |host: &HostIndex| cluster.status(*host).is_some_and(|it| it.applied_index > 0);
+        if let Some(spared) = hosts.iter().position(has_data) {
+            hosts.remove(spared);
+        }
+        // Few nodes are more likely than many.
+        let count = self.random.draw(|rng| {
+            rng.random_range(1..=most)
+                .min(rng.random_range(1..=most) + 1)
+        });
+        hosts.truncate(count);
+        hosts
+    }
+
+    /// Each destroyed node stays away, or returns with an empty disk. Another may be down for a while before, and lag.
+    fn destroy_some(&mut self, most: usize) -> anyhow::Result<()> {
+        let destroyed = self.some_nodes(most);
+        let mut lagging = self.some_nodes(1);
+        lagging.retain(|host| {
+            !destroyed.contains(host) && self.random.draw(|rng| rng.random_bool(0.5))
+        });
+        for host in &lagging {
+            self.operator.cluster.crash(*host, Crash::Process);
+            self.note(&format!("{} is stopped", self.name(*host)));
+            self.send_for(2_000)?;
+        }
+        let share = self
+            .random
+            .draw(|rng| [0.0, 0.5, 1.0][rng.random_range(0..3)]);
+        for host in destroyed {
+            self.wipe(host);
+            if self.random.draw(|rng| rng.random_bool(share)) && !self.operator.gone.contains(&host)
+            {
+                self.operator.cluster.restart(host);
+                self.note(&format!("{} returns with an empty disk", self.name(host)));
+            } else {
+                self.operator.gone.insert(host);
+                self.note(&format!("{} is destroyed", self.name(host)));
+            }
+        }
+        self.operator.restart(&lagging, Duration::ZERO)?;
+        self.take_stock()
+    }
+
+    fn wipe(&mut self, host: HostIndex) {
+        self.operator.cluster.crash(host, Crash::Process);
+        self.operator.cluster.host(host).world.disk().replace();
+        self.operator.emptied.insert(host);
+    }
+
+    fn take_stock(&mut self) -> anyhow::Result<()> {
+        self.operator.pass(NOTICED_WITHIN)?;
+        self.ledger.forget_lost(&self.operator);
+        self.check_tools()
+    }
+
+    /// Nodes that are only cut off look the same as destroyed ones.
+    fn cut_off_for_a_while(&mut self) -> anyhow::Result<()> {
+        self.cut_off = self.some_nodes(4);
+        let names: Vec<String> = self.cut_off.iter().map(|host| self.name(*host)).collect();
+        self.note(&format!("{names:?} are cut off"));
+        self.operator
+            .set_links(&self.cut_off, LinkRule::passing(Passage::Held));
+        self.take_stock()?;
+        self.operator
+            .set_links(&std::mem::take(&mut self.cut_off), LinkRule::default());
+        self.operator.pass(NOTICED_WITHIN)
+    }
+
+    /// Makes the backup that the diagnosis advises, and restores it after all disks are lost. Returns `false` if no
+    /// backup is advised now.
+    fn restore_backup(&mut self) -> anyhow::Result<bool> {
+        // Each new node must be a member in the backup.
+        self.operator.pass(Duration::from_millis(500))?;
+        let Some(backup) = self.diagnose()?.backup.filter(|it| it.at_once) else {
+            return Ok(false);
+        };
+        let hosts = self
+            .operator
+            .cluster
+            .hosts_of(&Vec::from_iter(backup.nodes));
+        let mut copies = Vec::new();
+        for host in &hosts {
+            self.operator.cluster.crash(*host, Crash::Process);
+            copies.push((
+                *host,
+                self.operator.cluster.host(*host).world.disk().durable(),
+            ));
+            self.note(&format!("{} is stopped for a backup", self.name(*host)));
+        }
+        let served = self.ledger.send_to_each_group(&mut self.operator);
+        self.violations.extend(
+            served
+                .err()
+                .map(|error| format!("backup: it stops a group: {error:#}")),
+        );
+        self.operator.restart(&hosts, Duration::ZERO)?;
+        self.send_for(3_000)?;
+
+        let all = self.operator.cluster.indexes().collect::<Vec<_>>();
+        for host in &all {
+            self.wipe(*host);
+        }
+        for (host, copy) in &copies {
+            self.operator
+                .cluster
+                .host(*host)
+                .world
+                .disk()
+                .roll_back(copy);
+        }
+        self.take_invariants();
+        self.operator.restart(&all, Duration::ZERO)?;
+        self.note("all disks are lost, and the backup is restored");
+        self.take_stock()?;
+        let missing: BTreeSet<GroupId> = self
+            .operator
+            .groups()
+            .into_iter()
+            .filter(|it| ledger::longest_log(&self.operator, *it).1 == 0)
+            .collect();
+        if !missing.is_empty() {
+            self.violations
+                .push(format!("backup: it lacks {missing:?}"));
+        }
+        Ok(true)
+    }
+
+    /// A recovery breaks Raft's invariants once, so they begin anew. It also leaves groups with one voter.
+    fn take_invariants(&mut self) {
+        self.operator
+            .invariants
+            .check_states(&self.operator.cluster);
+        let violations = std::mem::take(&mut self.operator.invariants).violations;
+        self.violations.extend(
+            violations
+                .into_iter()
+                .filter(|it| !it.starts_with("members:")),
+        );
+    }
+
+    /// The running node with the most data, as an operator would choose it.
+    fn best_node(&self) -> anyhow::Result<HostIndex> {
+        let cluster = &self.operator.cluster;
+        let running = cluster
+            .indexes()
+            .filter(|host| !self.cut_off.contains(host));
+        let best = running
+            .filter_map(|host| Some((cluster.group(host)?.last_log_position(), host)))
+            .max();
+        Ok(best.context("no node runs")?.1)
+    }
+
+    fn name(&self, host: HostIndex) -> String {
+        format!("n{}", self.operator.cluster.host(host).id)
+    }
+
+    fn note(&mut self, what: &str) {
+        tracing::info!(what, "operator");
+        self.story.push(format!(
+            "  {:6.1} s  {what}",
+            self.operator.now().as_secs_f64()
+        ));
+    }
+}

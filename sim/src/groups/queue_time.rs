@@ -1,0 +1,75 @@
+//! Nodes are restarted in turn, and groups move. Their queue time must not fall behind. Then the wall clocks are set
+//! forward, and all nodes are killed at once: a hidden message must not return early.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use serde_json::json;
+use zonemq_world::World;
+
+use super::operator::{Operator, sqs};
+use crate::script::Scripted;
+use crate::time_jumps::queue_time_error_millis;
+
+const TOLERANCE_MILLIS: u64 = 200;
+const HIDDEN: Duration = Duration::from_secs(10);
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 1, 2)?;
+    let groups = operator.groups();
+    let queues = groups.iter().map(|group| operator.name_in(*group));
+    let queues: Vec<String> = queues.collect::<anyhow::Result<_>>()?;
+    for host in operator.cluster.indexes().chain(operator.cluster.indexes()) {
+        operator.restart(&[host], Duration::from_secs(1))?;
+        operator.settle()?;
+        for queue in &queues {
+            operator.sqs("CreateQueue", queue, json!({}))?;
+        }
+    }
+    operator.pass(Duration::from_secs(5))?;
+    for zone in ["a", "b", "c"] {
+        operator.add_node(zone)?;
+    }
+    let is_new = |it: &Operator, group| it.cluster.leader_of(group).is_some_and(|host| host.0 >= 3);
+    operator.wait_for("a new node leads", |it| {
+        groups.iter().any(|group| is_new(it, *group)) && it.is_settled()
+    })?;
+
+    let mut violations = Vec::new();
+    for (group, queue) in groups.iter().zip(&queues) {
+        operator.sqs("SendMessage", queue, json!({"MessageBody": "m"}))?;
+        let (_, ahead) = queue_time_error_millis(&operator.cluster, *group)
+            .context("no leader knows the time")?;
+        if ahead.unsigned_abs() > TOLERANCE_MILLIS {
+            violations.push(format!(
+                "queue time: that of group {} is wrong by {ahead} ms",
+                group.0
+            ));
+        }
+    }
+
+    for host in &operator.cluster.hosts {
+        host.world.clock().jump(6_000);
+    }
+    operator.pass(Duration::from_secs(2))?;
+    let (queue, hidden_at) = (&queues[0], operator.now());
+    let hide = json!({"VisibilityTimeout": HIDDEN.as_secs(), "WaitTimeSeconds": 20});
+    operator.sqs("ReceiveMessage", queue, hide.clone())?;
+    operator.restart(
+        &operator.cluster.indexes().collect::<Vec<_>>(),
+        Duration::from_secs(1),
+    )?;
+    operator.settle()?;
+    let response = operator.ask(operator.contact, sqs("ReceiveMessage", queue, hide))??;
+    let hidden = operator.now().saturating_sub(hidden_at);
+    if !response["Messages"][0].is_object()
+        || hidden.abs_diff(HIDDEN) > Duration::from_millis(TOLERANCE_MILLIS)
+    {
+        violations.push(format!(
+            "visibility: a message that was hidden for {HIDDEN:?} is back after {hidden:?}"
+        ));
+    }
+    violations.append(&mut operator.invariants.violations);
+    Ok(violations)
+}
