@@ -26,7 +26,7 @@ jobs:
         include:
           - { name: lint, suites: format clippy linters dependencies rustdoc standalone }
           - { name: unit, suites: unit }
-          - { name: clusters, suites: end-to-end short-checks }
+          - { name: clusters, suites: end-to-end outages short-checks }
           - { name: simulator, suites: simulator instructions }
           - { name: clients, suites: boto3 node clients packages network }
           - { name: manual, suites: manual }

@@ -18,6 +18,7 @@ mod long_poll;
 mod majority_loss;
 mod migration;
 mod move_tasks;
+mod outages;
 mod path_access;
 mod paused_leader;
 mod queue_groups;

@@ -1,0 +1,81 @@
+//! Access keys while the cluster's own group, or a queue group, has no majority.
+
+use aws_sdk_sqs::error::ProvideErrorMetadata;
+use zonemq_tests::client::connect_as;
+use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::queue::Queue;
+
+use super::{eventually, grow_to_six, metric, restart};
+
+const APPLIED: &str = "zonemq_raft_applied_index{group=\"0\"}";
+const SNAPSHOT: &str = "zonemq_raft_snapshot_index{group=\"0\"}";
+
+/// The id and the secret that `zonemq keys` prints.
+fn key(cluster: &TestCluster, words: &[&str]) -> (String, String) {
+    let printed = cluster.stdout(&[&["keys"], words].concat());
+    let values: Vec<&str> = printed
+        .lines()
+        .filter_map(|line| line.split('=').nth(1))
+        .collect();
+    (values[0].to_owned(), values[1].to_owned())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_key_stays_deleted_while_queue_groups_serve_without_the_clusters_own_group() {
+    let cluster = TestCluster::start_with(&[
+        "--queue-groups",
+        "6",
+        "--auth",
+        "on",
+        "--request-timeout",
+        "2s",
+    ]);
+    let [user, root] = [&["create", "user"][..], &["root"]].map(|words| key(&cluster, words));
+    // Changes of the members put the key into the snapshots of all nodes.
+    grow_to_six(&cluster).await;
+    let [as_user, as_root] =
+        [&user, &root].map(|(id, secret)| connect_as(cluster.api(4), id, secret));
+    // Its name belongs to the first group.
+    let queue = Queue::create(&as_user, "orders", &[]).await;
+    queue.send("secret").await;
+    let before = metric(&cluster, 4, APPLIED).await;
+    cluster.stdout(&["keys", "delete", &user.0]);
+    eventually("n4 has stored the deletion", async || {
+        metric(&cluster, 4, SNAPSHOT).await > before
+    })
+    .await;
+
+    for node in ["n1", "n2"] {
+        cluster.fault("kill", node);
+    }
+    restart(&cluster, &[4, 5, 6]);
+    let as_root = queue.through(&as_root);
+    eventually("group 1 serves", async || {
+        as_root.try_counts().await.is_some()
+    })
+    .await;
+    let refused = queue
+        .receiver()
+        .send()
+        .await
+        .expect_err("the key is deleted");
+    assert!(refused.code().is_some(), "{refused:?}");
+    assert_eq!(as_root.receive_one().await.body(), Some("secret"));
+
+    eventually("n4 is healthy", async || {
+        let (status, text) = cluster.get(4, "/health").await;
+        status == 200 && text.contains("the cluster's own group is without a majority")
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_key_is_shown_although_a_queue_group_is_down() {
+    let cluster = TestCluster::start_with(&["--queue-groups", "6", "--auth", "on"]);
+    grow_to_six(&cluster).await;
+    for node in ["n5", "n6"] {
+        cluster.fault("kill", node);
+    }
+    let (id, _) = key(&cluster, &["create", "billing"]);
+    assert!(cluster.stdout(&["keys", "list"]).contains(&id));
+}
