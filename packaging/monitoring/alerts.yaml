@@ -3,13 +3,30 @@
 groups:
   - name: zonemq
     rules:
-      - alert: ZonemqServesNobody
-        expr: zonemq_raft_hears_majority == 0
+      - alert: ZonemqGroupIsDown
+        # All nodes that respond agree. If only some cannot reach the group, ZonemqRequestsFail reports those.
+        expr: max by (job, group) (sum by (job, group, instance) (zonemq_group_state{state=~"available|degraded"})) == 0
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} has no connection to a majority of its cluster and cannot serve requests"
-          action: "Run `zonemq status --endpoint` with the address of any node to see which nodes are missing. Restart them, or repair the network between them."
+          summary: "Group {{ $labels.group }} of {{ $labels.job }} serves no requests"
+          action: "Run `zonemq status --endpoint` with the address of any node. It names the affected queues, and says what to do. Group 0 holds the members and access keys, and without queue groups all queues."
+
+      - alert: ZonemqGroupIsDegraded
+        expr: min by (job, group) (zonemq_group_state{state="degraded"}) == 1
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Group {{ $labels.group }} of {{ $labels.job }} tolerates fewer failures than it should, or refuses sends"
+          action: "Run `zonemq status --endpoint` with the address of any node, and do what it says."
+
+      - alert: ZonemqServesNobody
+        expr: sum by (job, instance) (zonemq_group_state{state=~"available|degraded"}) == 0
+        for: 30s
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} reaches no group with a majority, and cannot serve requests"
+          action: "Run `zonemq status --endpoint` with the address of any node, and do what it says."
 
       - alert: ZonemqNodeIsAway
         expr: up{job="zonemq"} == 0
@@ -17,7 +34,14 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} does not respond"
-          action: "The other nodes still serve clients. Restart this node before another one fails. Its log shows why it stopped. If it is permanently lost, add a new node and run `zonemq member replace`."
+          action: "Restart this node. Its log shows why it stopped. `zonemq status --endpoint` with the address of another node shows whether all queues are still served, and what to do if this node is destroyed."
+
+      - alert: ZonemqChannelIsStalled
+        expr: max by (job, group) (zonemq_channel_oldest_message_seconds) > 60
+        labels: { severity: ticket }
+        annotations:
+          summary: "Messages of group {{ $labels.group }} have waited for another group for over a minute"
+          action: "They are safe, but publishes fail once 64 MiB wait. `zonemq status` shows which group is down, or refuses sends."
 
       - alert: ZonemqRequestsFail
         expr: |
