@@ -107,6 +107,11 @@ async fn advice_of_status_makes_six_nodes_whole_within_five_commands_after_two_a
 async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_confirmation() {
     let (cluster, queues) = six_nodes().await;
     destroy(&cluster, &[5, 6]);
+    eventually("all have noticed", async || {
+        let all = diagnosis(&cluster);
+        let mut groups = all["groups"].as_array().into_iter().flatten();
+        groups.any(|it| it["state"] == "without_majority") && !all.to_string().contains("unknown")
+    }).await;
     let printed = until_status_says(&cluster, "`zonemq recover --destroyed n5,n6`").await;
     assert!(printed.contains(name(&queues[0])), "{printed}");
     let public = cluster.get(4, "/admin/status").await.1 + &cluster.get(4, "/health").await.1;

@@ -85,7 +85,9 @@ async fn next<W: World>(
         // A group without a majority cannot move. The placement must still tell where its data is.
         return None;
     } else {
-        let is_ready = |id| node.reports.is_ready_for_replicas(id);
+        // The last report of a node that has just failed is still valid.
+        let responds = |id| id == node.config.id || node.cluster().answers(id);
+        let is_ready = |id| responds(id) && node.reports.is_ready_for_replicas(id);
         let placement = placed(members.placement(), members, is_ready);
         (placement != *members.placement()).then_some(placement)?
     };
