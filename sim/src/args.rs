@@ -228,6 +228,8 @@ pub(crate) enum GroupCheck {
     StalledPublish,
     /// A deposed leader that gets late replies does not say that a queue is empty
     DeposedLeader,
+    /// Each waiting receiver gets one message, although others leave and leaders fail
+    WaitingReceivers,
 }
 
 /// Planted bugs.

@@ -137,6 +137,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::CopyStartsOver => "groups interrupted-copy",
         Bug::DeduplicatedByArrival => "groups stalled-publish",
         Bug::LateReplyConfirmsLeader => "groups deposed-leader",
+        Bug::GoneReceiverWaitsOn | Bug::LongPollUnderANewId => "groups waiting-receivers",
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",

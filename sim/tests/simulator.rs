@@ -217,6 +217,7 @@ fn scripted_checks_of_groups_pass() {
         "interrupted-copy",
         "stalled-publish",
         "deposed-leader",
+        "waiting-receivers",
     ] {
         simulate(0, &["groups", check]);
     }
@@ -280,9 +281,11 @@ fn injected_bugs_are_detected() {
             "copy-starts-over",
             "deduplicated-by-arrival",
             "late-reply-confirms-leader",
+            "gone-receiver-waits-on",
+            "long-poll-under-a-new-id",
         ],
     );
-    assert!(text.contains("24 of 24 bugs caught"), "{text}");
+    assert!(text.contains("26 of 26 bugs caught"), "{text}");
 }
 
 #[test]

@@ -163,6 +163,10 @@ bugs! {
     DeduplicatedByArrival = "deduplicated-by-arrival",
     /// A late reply to an old append confirms the leadership of a deposed leader.
     LateReplyConfirmsLeader = "late-reply-confirms-leader",
+    /// A receiver that has disconnected from another node goes on waiting at the leader, and takes a message.
+    GoneReceiverWaitsOn = "gone-receiver-waits-on",
+    /// A waiting receive gets a new request id for each leader.
+    LongPollUnderANewId = "long-poll-under-a-new-id",
 }
 
 /// Whether the process has this bug.

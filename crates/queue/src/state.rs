@@ -154,7 +154,7 @@ impl State {
     pub fn apply(&mut self, batch: &Batch, logged: &[LoggedMessage]) -> Applied {
         let mut logged = logged;
         self.clock.stamp(batch.stamp);
-        self.sessions.expire(self.clock.wall());
+        self.sessions.expire(self.clock.wall(), self.cluster.rules);
         let mut events = Vec::new();
         let mut garbage = Garbage::default();
         let mut budget = WorkBudget::for_one_batch();

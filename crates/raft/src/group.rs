@@ -15,7 +15,7 @@ use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, RecoveredGroup};
 use zonemq_world::World;
 
-use crate::batching::batch::ProposeError;
+use crate::batching::batch::{Attached, PendingReply, ProposeError};
 use crate::batching::proposer::Proposer;
 use crate::bootstrap::discovery::Discovery;
 use crate::clock::clock_sync::ClockSync;
@@ -251,7 +251,8 @@ impl Group {
         self.config.group
     }
 
-    pub(crate) fn me(&self) -> NodeId {
+    /// The id of this node.
+    pub fn me(&self) -> NodeId {
         self.config.me
     }
 
@@ -305,8 +306,27 @@ impl Group {
     }
 
     /// Executes a request if this node leads. Resolves when the request is durable on a majority and applied here.
-    pub async fn propose(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
-        let reply = self.proposer.propose(request).await?;
+    pub fn propose(
+        &self,
+        request: Box<Request>,
+    ) -> impl Future<Output = Result<Reply, ProposeError>> {
+        self.propose_with(request, Vec::new())
+    }
+
+    /// The same with further requests, which are executed at the end of the same log entry.
+    pub async fn propose_with(
+        &self,
+        request: Box<Request>,
+        attached: Vec<Attached>,
+    ) -> Result<Reply, ProposeError> {
+        let reply = self.proposer.propose(request, attached).await?;
+        let filled = self.contents.fill(reply).await;
+        filled.map_err(|_| ProposeError::Unreadable)
+    }
+
+    /// Waits for the reply to an attached request.
+    pub async fn reply(&self, pending: PendingReply) -> Result<Reply, ProposeError> {
+        let reply = pending.0.await.map_err(|_| ProposeError::Unknown)??;
         let filled = self.contents.fill(reply).await;
         filled.map_err(|_| ProposeError::Unreadable)
     }

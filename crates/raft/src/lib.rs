@@ -28,7 +28,7 @@ mod storage;
 mod transport;
 mod types;
 
-pub use batching::batch::ProposeError;
+pub use batching::batch::{Attached, PendingReply, ProposeError};
 pub use bootstrap::forced_recovery::{Continuation, ContinueError};
 pub use bootstrap::majority_loss::RecoveryError;
 pub use bootstrap::promote_copy::{PromoteError, promote_copy};

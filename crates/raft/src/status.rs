@@ -5,7 +5,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
 
-use crate::elections::timing::QUORUM_LEASE;
+use crate::elections::timing::{HEARTBEAT_INTERVAL, QUORUM_LEASE};
 use crate::elections::vote_guard::Completeness;
 use crate::group::Group;
 use crate::membership::members::GroupMembers;
@@ -133,6 +133,18 @@ impl Group {
     pub fn answers(&self, node: NodeId) -> bool {
         self.peers().answers_within(node, QUORUM_LEASE)
             && !self.service().heartbeat_replies.is_refused_by(node)
+    }
+
+    /// On the leader: whether a reply to this node would arrive, as far as can be known. A node that is cut off does
+    /// not close its connections.
+    pub fn can_reach(&self, node: NodeId) -> bool {
+        if node == self.me() {
+            true
+        } else if self.members().all().contains(&node) {
+            self.peers().answers_within(node, 3 * HEARTBEAT_INTERVAL)
+        } else {
+            self.peers().answers_requests(node)
+        }
     }
 
     /// On the leader: the nodes that do not respond. Empty on other nodes.

@@ -10,6 +10,7 @@ mod queue_time;
 mod quiet_group;
 mod recovery;
 mod stalled_publish;
+mod waiting_receivers;
 
 use std::process::ExitCode;
 
@@ -61,6 +62,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::InterruptedCopy => interrupted_copy::check(args.seed)?,
         GroupCheck::StalledPublish => stalled_publish::check(args.seed)?,
         GroupCheck::DeposedLeader => deposed_leader::check(args.seed)?,
+        GroupCheck::WaitingReceivers => waiting_receivers::check(args.seed)?,
     };
     trace.as_ref().map(Trace::finish).transpose()?;
     violations.extend(run::panics().iter().map(|panic| format!("panic: {panic}")));

@@ -40,7 +40,7 @@ pub(super) enum Request {
     Get(&'static str),
 }
 
-/// A request that is under way.
+/// A request that is under way. Dropping that of a receive disconnects its client.
 pub(super) type Pending = oneshot::Receiver<anyhow::Result<Value>>;
 
 struct Order {
@@ -331,7 +331,7 @@ pub(super) fn sqs(action: &'static str, queue: &str, mut input: Value) -> Reques
 }
 
 /// The ARN of a queue or topic.
-fn arn(service: &str, name: &str) -> String {
+pub(super) fn arn(service: &str, name: &str) -> String {
     format!("arn:aws:{service}:us-east-1:000000000000:{name}")
 }
 
@@ -340,10 +340,13 @@ async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) 
         node,
         request,
         credentials,
-        reply,
+        mut reply,
     }) = orders.recv().await
     {
-        let network = network.clone();
+        let (network, is_receive) = (
+            network.clone(),
+            matches!(request, Request::Sqs("ReceiveMessage", _)),
+        );
         let response = async move {
             let mut client = Client::new(network.clone(), vec![node], 0, credentials);
             Ok(match request {
@@ -358,7 +361,11 @@ async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) 
             })
         };
         tokio::task::spawn_local(async move {
-            let response = timeout(TIMEOUT, response).await;
+            let response = tokio::select! {
+                biased;
+                response = timeout(TIMEOUT, response) => response,
+                () = reply.closed(), if is_receive => return,
+            };
             // The operator may have stopped waiting.
             let _ = reply.send(response.unwrap_or_else(|_| Err(anyhow!("no response"))));
         });

@@ -111,7 +111,8 @@ async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_co
         let all = diagnosis(&cluster);
         let mut groups = all["groups"].as_array().into_iter().flatten();
         groups.any(|it| it["state"] == "without_majority") && !all.to_string().contains("unknown")
-    }).await;
+    })
+    .await;
     let printed = until_status_says(&cluster, "`zonemq recover --destroyed n5,n6`").await;
     assert!(printed.contains(name(&queues[0])), "{printed}");
     let public = cluster.get(4, "/admin/status").await.1 + &cluster.get(4, "/health").await.1;

@@ -1,15 +1,18 @@
-//! Long polling: receivers wait at the leader without a log entry. For each message that becomes visible, by a send
-//! or at the end of a delay or visibility timeout, one receiver is woken.
+//! The lists of receivers that wait at the leader, without a log entry. For each message that becomes visible, by a
+//! send or at the end of a delay or visibility timeout, one receiver is woken.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::time::Instant;
 use zonemq_queue::command::Event;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::time::Millis;
-use zonemq_raft::QueueTime;
+use zonemq_raft::{PendingReply, QueueTime};
+
+use super::protocol::LongPoll;
 
 /// Alarms refer to queue time, which continues while the machine sleeps. Timers do not, so none is longer
 /// than this.
@@ -36,10 +39,22 @@ struct WaitLists {
     next_number: u64,
 }
 
+/// A receive that a send may propose for its receiver.
+#[derive(Debug)]
+pub(crate) struct Offer {
+    pub(crate) poll: LongPoll,
+    pub(crate) deadline: Instant,
+}
+
+/// What a woken receiver gets: the reply to come, if its receive is proposed already.
+pub(crate) type Wakeup = Option<PendingReply>;
+
 #[derive(Debug)]
 struct Position {
     number: u64,
-    wake: oneshot::Sender<()>,
+    /// Nodes of earlier releases propose their receives themselves.
+    offer: Option<Arc<Offer>>,
+    wake: oneshot::Sender<Wakeup>,
 }
 
 impl WaitLists {
@@ -53,7 +68,7 @@ impl WaitLists {
                 break;
             };
             // A receiver that has just disconnected does not count.
-            if position.wake.send(()).is_ok() {
+            if position.wake.send(None).is_ok() {
                 count -= 1;
             }
         }
@@ -64,7 +79,7 @@ impl WaitLists {
 
     fn wake_all(&mut self) {
         for position in std::mem::take(&mut self.by_queue).into_values().flatten() {
-            let _ = position.wake.send(());
+            let _ = position.wake.send(None);
         }
         self.alarms.clear();
     }
@@ -80,11 +95,23 @@ impl WaitLists {
     }
 
     /// Adds a receiver at its position: behind those with smaller numbers.
-    fn insert(&mut self, queue: &QueueKey, number: u64) -> oneshot::Receiver<()> {
+    fn insert(
+        &mut self,
+        queue: &QueueKey,
+        number: u64,
+        offer: Option<Arc<Offer>>,
+    ) -> oneshot::Receiver<Wakeup> {
         let (wake, woken) = oneshot::channel();
         let list = self.by_queue.entry(queue.clone()).or_default();
         let at = list.partition_point(|position| position.number < number);
-        list.insert(at, Position { number, wake });
+        list.insert(
+            at,
+            Position {
+                number,
+                offer,
+                wake,
+            },
+        );
         woken
     }
 
@@ -133,17 +160,38 @@ impl Waiters {
     }
 
     /// Adds a receiver at the end.
-    pub(crate) fn join(&self, queue: &QueueKey) -> Waiter {
+    pub(crate) fn join(&self, queue: &QueueKey, offer: Option<Arc<Offer>>) -> Waiter {
         let mut lists = self.locked();
         let number = lists.next_number;
         lists.next_number += 1;
-        let woken = lists.insert(queue, number);
+        let woken = lists.insert(queue, number, offer.clone());
         Waiter {
             waiters: self.clone(),
             queue: queue.clone(),
             number,
+            offer,
             woken: Some(woken),
         }
+    }
+
+    /// Takes the receiver that has waited longest off the list, if it has an offer. Dropping the sender wakes it.
+    pub(crate) fn take_first(
+        &self,
+        queue: &QueueKey,
+    ) -> Option<(Arc<Offer>, oneshot::Sender<Wakeup>)> {
+        let mut lists = self.locked();
+        let list = lists.by_queue.get_mut(queue)?;
+        let offer = list.front()?.offer.clone()?;
+        let wake = list.pop_front()?.wake;
+        if list.is_empty() {
+            lists.by_queue.remove(queue);
+        }
+        Some((offer, wake))
+    }
+
+    /// Whether no receiver waits at any queue.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.locked().by_queue.is_empty()
     }
 
     /// Wakes up to `count` receivers of the queue.
@@ -220,22 +268,37 @@ pub(crate) struct Waiter {
     waiters: Waiters,
     queue: QueueKey,
     number: u64,
-    woken: Option<oneshot::Receiver<()>>,
+    offer: Option<Arc<Offer>>,
+    woken: Option<oneshot::Receiver<Wakeup>>,
 }
 
 impl Waiter {
     /// Resolves when there may be a message. The receiver has left its position then.
-    pub(crate) async fn woken(&mut self) {
-        if let Some(woken) = self.woken.as_mut() {
-            // An error means that the sender was dropped: check again as well.
-            let _ = woken.await;
-        }
+    pub(crate) async fn woken(&mut self) -> Wakeup {
+        // An error means that the sender was dropped: check again as well.
+        let wakeup = self.woken.as_mut()?.await.ok().flatten();
         self.woken = None;
+        wakeup
+    }
+
+    /// Leaves the position. Afterwards nobody else proposes the receive, unless that has just happened.
+    pub(crate) fn leave(&mut self) -> Wakeup {
+        let mut woken = self.woken.take()?;
+        woken.close();
+        let Ok(wakeup) = woken.try_recv() else {
+            self.waiters.locked().remove(&self.queue, self.number);
+            return None;
+        };
+        wakeup
     }
 
     /// Returns to the previous position, if there was no message after all.
     pub(crate) fn rejoin(&mut self) {
-        self.woken = Some(self.waiters.locked().insert(&self.queue, self.number));
+        self.woken = Some(self.waiters.locked().insert(
+            &self.queue,
+            self.number,
+            self.offer.clone(),
+        ));
     }
 }
 
@@ -275,9 +338,9 @@ mod tests {
     #[test]
     fn one_visible_message_wakes_the_oldest_long_poll() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"));
-        let mut second = waiters.join(&queue("a"));
-        let mut other = waiters.join(&queue("b"));
+        let mut first = waiters.join(&queue("a"), None);
+        let mut second = waiters.join(&queue("a"), None);
+        let mut other = waiters.join(&queue("b"), None);
         waiters.wake(&queue("a"), 1);
         assert!(is_woken(&mut first));
         assert!(!is_woken(&mut second));
@@ -287,8 +350,8 @@ mod tests {
     #[test]
     fn long_poll_canceled_after_its_wakeup_wakes_the_next_one() {
         let waiters = Waiters::default();
-        let first = waiters.join(&queue("a"));
-        let mut second = waiters.join(&queue("a"));
+        let first = waiters.join(&queue("a"), None);
+        let mut second = waiters.join(&queue("a"), None);
         waiters.wake(&queue("a"), 1);
         drop(first);
         assert!(is_woken(&mut second));
@@ -297,8 +360,8 @@ mod tests {
     #[tokio::test]
     async fn long_poll_that_is_woken_without_a_message_keeps_its_position() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"));
-        let mut second = waiters.join(&queue("a"));
+        let mut first = waiters.join(&queue("a"), None);
+        let mut second = waiters.join(&queue("a"), None);
         waiters.wake(&queue("a"), 1);
         first.woken().await;
         first.rejoin();
@@ -310,7 +373,7 @@ mod tests {
     #[test]
     fn long_polls_keep_their_order_when_others_are_canceled() {
         let waiters = Waiters::default();
-        let mut list: Vec<Waiter> = (0..5).map(|_| waiters.join(&queue("a"))).collect();
+        let mut list: Vec<Waiter> = (0..5).map(|_| waiters.join(&queue("a"), None)).collect();
         drop(list.remove(4));
         drop(list.remove(2));
         drop(list.remove(0));
@@ -322,7 +385,7 @@ mod tests {
     #[test]
     fn empty_long_poll_wait_list_is_removed() {
         let waiters = Waiters::default();
-        let first = waiters.join(&queue("a"));
+        let first = waiters.join(&queue("a"), None);
         assert_eq!(waiters.count(), 1);
         drop(first);
         assert_eq!(waiters.count(), 0);
@@ -332,8 +395,8 @@ mod tests {
     #[test]
     fn timer_wakes_one_long_poll_when_it_is_due() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"));
-        let mut second = waiters.join(&queue("a"));
+        let mut first = waiters.join(&queue("a"), None);
+        let mut second = waiters.join(&queue("a"), None);
         waiters.wake_at(Millis(10), &queue("a"));
         waiters.locked().fire_alarms(Millis(9));
         assert!(!is_woken(&mut first));
@@ -345,8 +408,8 @@ mod tests {
     #[test]
     fn deleting_the_queue_or_advancing_the_clock_wakes_all_long_polls() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"));
-        let mut second = waiters.join(&queue("b"));
+        let mut first = waiters.join(&queue("a"), None);
+        let mut second = waiters.join(&queue("b"), None);
         waiters
             .locked()
             .take_event(Event::QueueDeleted { queue: queue("a") });

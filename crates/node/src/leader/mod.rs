@@ -13,6 +13,7 @@ pub(crate) mod protocol;
 pub(crate) mod queue_group;
 pub(crate) mod queue_history;
 pub(crate) mod queue_readings;
+mod receives;
 pub(crate) mod request_ids;
 pub(crate) mod rules_upgrade;
 pub(crate) mod service;

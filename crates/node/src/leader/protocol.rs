@@ -11,8 +11,7 @@ use zonemq_queue::time::Seconds;
 pub(crate) enum LeaderRequest {
     /// Execute a command. Boxed, since it passes through several futures, each of which is as large as its content.
     Execute(Box<Request>),
-    /// Wait until the queue may have a message. There is no request id: an id that stays open would keep the replies
-    /// to all later requests in memory.
+    /// Wait until the queue may have a message: a long poll before rules 11.
     Wait(Box<WaitingReceiver>),
     /// Execute a command, and record its caller. Since rules 2.
     ExecuteFor(Box<Requester>, Box<Request>),
@@ -24,6 +23,22 @@ pub(crate) enum LeaderRequest {
     CatchUp(u64),
     /// Execute a command that [spans groups](Command::spans_groups), for a router that has taken care of the others.
     ExecutePart(Option<Box<Requester>>, Box<Request>),
+    /// Wait for messages, and receive them. Since rules 11.
+    LongPoll(Box<LongPoll>),
+}
+
+/// A receive that the leader proposes whenever there may be a message, until it finds one. It takes effect once: the
+/// state machine keeps its reply unless that is empty.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LongPoll {
+    pub(crate) by: Option<Box<Requester>>,
+    pub(crate) request: Box<Request>,
+    /// The node to which the receiver is connected.
+    pub(crate) node: u64,
+    /// Time that has passed already, here or on earlier leaders.
+    pub(crate) waited_millis: u64,
+    /// The node shuts down, and only asks for what an earlier attempt may have received.
+    pub(crate) is_last: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +56,7 @@ pub(crate) enum LeaderReply {
     Done(Reply),
     /// There is no message yet, and the receiver waits.
     NothingYet,
-    /// There may be a message for a receiver that waited.
+    /// There may be a message for a receiver that waited, which must ask again.
     Ready,
     /// The last entry that the leader has applied, after it has caught up.
     Applied(u64),

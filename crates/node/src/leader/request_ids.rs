@@ -19,6 +19,9 @@ struct Numbers {
     next: u64,
     /// In order. Requests finish nearly in this order, too.
     open: VecDeque<u64>,
+    /// The number of sessions for long polls so far, and those that are not in use.
+    lone_sessions: u64,
+    unused: Vec<SessionId>,
 }
 
 impl Session {
@@ -29,6 +32,8 @@ impl Session {
             numbers: Mutex::new(Numbers {
                 next: 1,
                 open: VecDeque::new(),
+                lone_sessions: 0,
+                unused: Vec::new(),
             }),
         }
     }
@@ -43,6 +48,22 @@ impl Session {
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Numbers a request that stays open for long. It has a session to itself meanwhile, so that it keeps no other
+    /// reply in memory. The state machine learns of that session only if the request is proposed.
+    pub(crate) fn begin_alone(self: &Arc<Self>) -> LoneTicket {
+        let mut numbers = self.locked();
+        let session = numbers.unused.pop().unwrap_or_else(|| {
+            numbers.lone_sessions += 1;
+            SessionId(self.id.0.wrapping_add(numbers.lone_sessions))
+        });
+        let sequence = numbers.next;
+        numbers.next += 1;
+        LoneTicket {
+            owner: self.clone(),
+            id: RequestId { session, sequence },
+        }
+    }
+
     /// Numbers a new request, which is open until the ticket is dropped.
     pub(crate) fn begin(self: &Arc<Self>) -> Ticket {
         let mut numbers = self.locked();
@@ -53,6 +74,31 @@ impl Session {
             session: self.clone(),
             sequence,
         }
+    }
+}
+
+/// An open request with a session of its own, which is used again afterwards.
+#[derive(Debug)]
+pub(crate) struct LoneTicket {
+    owner: Arc<Session>,
+    id: RequestId,
+}
+
+impl LoneTicket {
+    /// The request to propose. Retries have the same id.
+    pub(crate) fn request(&self, command: Command) -> Box<Request> {
+        Box::new(Request {
+            id: self.id,
+            finished_below: self.id.sequence,
+            requester: None,
+            command,
+        })
+    }
+}
+
+impl Drop for LoneTicket {
+    fn drop(&mut self) {
+        self.owner.locked().unused.push(self.id.session);
     }
 }
 
@@ -94,6 +140,19 @@ impl Drop for Ticket {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn open_long_poll_keeps_no_reply_of_another_request() {
+        let session = Arc::new(Session::new(7));
+        let command = || Command::AdvanceClock { millis: 0 };
+        let idle = session.begin_alone();
+        let ordinary = session.begin().request(command());
+        assert_eq!(ordinary.finished_below, ordinary.id.sequence);
+        let [first, second] = [(); 2].map(|()| session.begin_alone().request(command()));
+        assert_eq!(first.id.session, second.id.session);
+        assert!(second.finished_below > first.id.sequence);
+        assert!(![ordinary.id.session, first.id.session].contains(&idle.id.session));
+    }
 
     fn finished_below(ticket: &Ticket) -> u64 {
         ticket

@@ -1,19 +1,18 @@
-//! The leader's service: proposes commands, and lets receivers of empty queues wait.
+//! The leader's service: checks commands, and proposes them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep_until};
+
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
-use zonemq_queue::ids::QueueKey;
-use zonemq_queue::state::{Readiness, State};
-use zonemq_queue::time::{Millis, Seconds};
+
+use zonemq_queue::state::State;
+
 use zonemq_queue::topics::command::TopicError;
 use zonemq_raft::{Group, Leadership, ProposeError};
 
@@ -22,7 +21,7 @@ use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
 use super::message_counts::MessageCounters;
-use super::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
+use super::protocol::{LeaderReply, LeaderRequest};
 use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::topic_contracts::ContractChecker;
@@ -30,16 +29,6 @@ use crate::access::policies::authorizer::{Authorizer, States};
 use crate::access::policies::new_policy::NewPolicy;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::message_bodies::Encryption;
-
-/// When a receiver was woken, the next one is woken this much later.
-const WAKE_NEXT_MILLIS: u64 = 100;
-
-/// Whether a receive waits for messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Poll {
-    Short,
-    Long,
-}
 
 /// Serves requests for one Raft group while this node leads.
 #[derive(Clone, Debug)]
@@ -82,6 +71,7 @@ impl LeaderService {
             LeaderRequest::ExecutePart(by, request) => (by, request),
             // Boxed, so that the future of a send is smaller than that of a waiting receiver.
             LeaderRequest::Wait(wait) => return Box::pin(self.wait(*wait)).await,
+            LeaderRequest::LongPoll(poll) => return Box::pin(self.long_poll(*poll)).await,
             LeaderRequest::Check(by, command) => return Box::pin(self.check(by, command)).await,
             LeaderRequest::CatchUp(_) => {
                 self.confirm_leadership().await?;
@@ -96,14 +86,7 @@ impl LeaderService {
             self.ensure_current().await?;
         }
         if let Some(by) = by {
-            if let Err(mut refusal) = self.allows(&by, &request.command) {
-                // Another group has the policy that may allow it.
-                if self
-                    .group
-                    .read(|state| state.is_misdirected(&request.command))
-                {
-                    refusal = CommandError::NeedsDirectory;
-                }
+            if let Some(refusal) = self.refusal(&by, &request.command) {
                 return Ok(LeaderReply::Done(Err(refusal)));
             }
             let changes = request.command.changes_queues();
@@ -183,6 +166,18 @@ impl LeaderService {
         self.read_with_keys(|states| self.authorizer.check(states, by, command, now))
     }
 
+    /// The reply to a command that is not allowed here.
+    pub(super) fn refusal(&self, by: &Requester, command: &Command) -> Option<CommandError> {
+        let refusal = self.allows(by, command).err()?;
+        // Another group has the policy that may allow it.
+        let is_misdirected = self.group.read(|state| state.is_misdirected(command));
+        Some(if is_misdirected {
+            CommandError::NeedsDirectory
+        } else {
+            refusal
+        })
+    }
+
     /// Reads the state of this group, and that with the access keys.
     pub(crate) fn read_with_keys<T>(&self, read: impl FnOnce(States<'_>) -> T) -> T {
         self.group.read(|resources| match &self.cluster_group {
@@ -215,7 +210,7 @@ impl LeaderService {
     }
 
     /// The reply for the client, once the messages that its command has sent to other groups have arrived.
-    async fn after_arrival(&self, reply: Reply) -> Reply {
+    pub(super) async fn after_arrival(&self, reply: Reply) -> Reply {
         let Ok(Outcome::Sending(sending)) = reply else {
             return reply;
         };
@@ -235,18 +230,8 @@ impl LeaderService {
             }
             // Boxed, as below.
             Command::Publish { .. } => Box::pin(self.publish(request)).await,
-            Command::ReceiveMessages {
-                queue,
-                wait_time,
-                attempt_id,
-                ..
-            } => {
-                let queue = queue.clone();
-                let poll = self.poll(&queue, *wait_time);
-                let must_be_logged = attempt_id.is_some() || self.must_be_logged(&queue, poll);
-                // Boxed, so that the future of a send is smaller than that of a receive.
-                Box::pin(self.receive(&queue, poll, request, must_be_logged)).await
-            }
+            // Boxed, so that the future of a send is smaller than that of a receive.
+            Command::ReceiveMessages { .. } => Box::pin(self.receive(request)).await,
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
                 self.group.propose(request).await.map(LeaderReply::Done)
@@ -278,12 +263,13 @@ impl LeaderService {
         }
     }
 
-    /// Encrypts the messages in a command, and proposes it.
+    /// Encrypts the messages in a command, and proposes it together with the receives that wait for them.
     async fn propose_encrypted(&self, mut request: Box<Request>) -> Result<Reply, ProposeError> {
         if let Err(why) = self.encryption.encrypt(&mut request.command, &self.group) {
             return Ok(Err(why.into()));
         }
-        self.group.propose(request).await
+        let receives = self.waiting_receives(&request.command);
+        self.group.propose_with(request, receives).await
     }
 
     /// Contracts are checked here rather than by the state machine, since another release may interpret a schema
@@ -318,129 +304,8 @@ impl LeaderService {
         Ok(())
     }
 
-    /// Whether a receive must be decided by the log. All others would write an entry and find nothing. Retries with
-    /// an attempt id are decided there as well.
-    fn must_be_logged(&self, queue: &QueueKey, poll: Poll) -> bool {
-        match self.readiness(queue) {
-            // The log also decides on queues that do not exist,
-            Readiness::Now | Readiness::NoQueue => true,
-            // and on short polls above the in-flight limit.
-            Readiness::At(_) | Readiness::Empty => {
-                let is_at_limit = || self.group.read(|state| state.is_at_in_flight_limit(queue));
-                poll == Poll::Short && is_at_limit()
-            }
-        }
-    }
-
-    /// Proposes the receive if the log must decide; otherwise there is nothing to receive.
-    async fn receive(
-        &self,
-        queue: &QueueKey,
-        poll: Poll,
-        request: Box<Request>,
-        must_be_logged: bool,
-    ) -> Result<LeaderReply, ProposeError> {
-        match poll {
-            Poll::Long if !must_be_logged => return Ok(LeaderReply::NothingYet),
-            Poll::Short if !must_be_logged => {
-                self.confirm_leadership().await?;
-                // Only now has a new leader applied everything that its predecessor acknowledged.
-                if !self.must_be_logged(queue, poll) {
-                    return Ok(LeaderReply::nothing());
-                }
-            }
-            Poll::Long | Poll::Short => {}
-        }
-        let reply = self.group.propose(request).await;
-        self.wake_next(queue);
-        match self.after_arrival(reply?).await {
-            // Another receiver was faster.
-            Ok(Outcome::Received(messages)) if messages.is_empty() && poll == Poll::Long => {
-                Ok(LeaderReply::NothingYet)
-            }
-            reply => Ok(LeaderReply::Done(self.encryption.decrypt_reply(reply))),
-        }
-    }
-
-    fn poll(&self, queue: &QueueKey, wait_time: Option<Seconds>) -> Poll {
-        if self.wait_time(queue, wait_time).is_zero() {
-            Poll::Short
-        } else {
-            Poll::Long
-        }
-    }
-
-    fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Duration {
-        let wait = requested.or_else(|| self.group.read(|state| state.receive_wait_time(queue)));
-        Duration::from_secs(wait.unwrap_or(Seconds(0)).0.into())
-    }
-
-    /// Whether a receive would find a message, as far as this node has applied the log.
-    pub(crate) fn readiness(&self, queue: &QueueKey) -> Readiness {
-        let now = self.group.time().now();
-        self.group.read(|state| state.readiness(queue, now))
-    }
-
-    /// After a receive: wakes the next receiver if more messages are visible now or later.
-    fn wake_next(&self, queue: &QueueKey) {
-        match self.readiness(queue) {
-            Readiness::Now => self.waiters.wake(queue, 1),
-            Readiness::At(at) => self.waiters.wake_at(at, queue),
-            Readiness::Empty | Readiness::NoQueue => {}
-        }
-    }
-
-    /// Waits until a message may be visible, or the time is up.
-    async fn wait(&self, receiver: WaitingReceiver) -> Result<LeaderReply, ProposeError> {
-        let already = Duration::from_millis(receiver.waited_millis);
-        let wait = self.wait_time(&receiver.queue, receiver.wait_time);
-        let deadline = Instant::now() + wait.saturating_sub(already);
-        let queue = receiver.queue;
-        let mut leadership = self.group.leadership();
-        let known_leadership = *leadership.borrow_and_update();
-        let mut waiter = self.waiters.join(&queue);
-        loop {
-            // Checked after joining, so that messages from now on wake a receiver.
-            match self.readiness(&queue) {
-                Readiness::Now | Readiness::NoQueue => {
-                    self.wake_another_soon(&queue);
-                    return Ok(LeaderReply::Ready);
-                }
-                Readiness::At(at) => self.waiters.wake_at(at, &queue),
-                Readiness::Empty => {}
-            }
-            tokio::select! {
-                () = waiter.woken() => waiter.rejoin(),
-                () = sleep_until(deadline) => break,
-                changed = leadership.wait_for(|now| *now != known_leadership) => {
-                    return Err(ProposeError::NotLeader {
-                        leader: changed.ok().and_then(|now| now.leader),
-                    });
-                }
-            }
-        }
-        let now = self.group.time().now();
-        self.message_counters.note_receiver(&queue, now);
-        self.admission.admitted().await;
-        self.confirm_leadership().await?;
-        // As for a short poll, a message may have arrived since.
-        Ok(match self.readiness(&queue) {
-            Readiness::Now => LeaderReply::Ready,
-            Readiness::At(_) | Readiness::Empty | Readiness::NoQueue => LeaderReply::nothing(),
-        })
-    }
-
-    /// A receiver that was woken may disconnect, perhaps on another node, before it receives. Then the next one gets
-    /// the message.
-    fn wake_another_soon(&self, queue: &QueueKey) {
-        let (now, pause) = (self.group.time().now().0, WAKE_NEXT_MILLIS);
-        // Rounded, so that many receivers share one timer.
-        self.waiters
-            .wake_at(Millis((now / pause + 2) * pause), queue);
-    }
-
     /// An empty receive needs no log entry, but only a confirmed leader may report it.
-    async fn confirm_leadership(&self) -> Result<(), ProposeError> {
+    pub(super) async fn confirm_leadership(&self) -> Result<(), ProposeError> {
         // Boxed, since a waiting receiver does not need it yet.
         if Box::pin(self.group.confirm_leadership()).await {
             Ok(())

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
 
 use super::groups::Groups;
@@ -72,7 +73,7 @@ pub(crate) async fn serve(
             let answer = tokio::select! {
                 answer = answer(&groups, group, &request) => answer,
                 // The other node does not wait any more: a receiver leaves the queue of waiting receivers.
-                () = reply.closed() => return,
+                () = reply.closed(), if !is_injected(Bug::GoneReceiverWaitsOn) => return,
             };
             reply.send(codec::encode(&answer).into()).await;
         });

@@ -6,4 +6,5 @@ pub(crate) mod groups;
 mod recovery_orders;
 mod references;
 pub(crate) mod route;
+mod routed_request;
 pub(crate) mod router;

@@ -9,21 +9,21 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
-use zonemq_queue::ids::{GroupId, QueueKey};
-use zonemq_queue::state::{Readiness, State};
+use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::ids::GroupId;
+use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
 use zonemq_raft::{Continuation, LogThrottle, Peers};
 
 use super::groups::Groups;
 use super::route::Route;
+use super::routed_request::RoutedRequest;
 use super::{forwarding, recovery_orders};
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
-use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
-use crate::leader::request_ids::Ticket;
+use crate::leader::protocol::{LeaderReply, LeaderRequest};
 
-/// SQS's maximum wait time.
-const MAX_WAIT: Duration = Duration::from_secs(20);
+/// How long a node that shuts down asks for the messages that its waiting receivers may have been given.
+const LAST_ATTEMPT: Duration = Duration::from_millis(500);
 /// Pause between retries, unless leadership changes.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long the first queues of a new cluster wait for its queue groups. Then they are created in its own group.
@@ -66,68 +66,6 @@ pub(crate) struct Router {
     pub(crate) failures: LogThrottle,
 }
 
-/// A request to the leader, before it gets its form for one attempt.
-enum RoutedRequest<'c> {
-    Execute(&'c Command, Option<&'c Requester>, Ticket),
-    ExecutePart(&'c Command, Option<&'c Requester>, Ticket),
-    Check(&'c Command, Option<&'c Requester>),
-    CatchUp(u64),
-    Wait {
-        queue: &'c QueueKey,
-        wait_time: Option<Seconds>,
-        since: Instant,
-    },
-}
-
-impl RoutedRequest<'_> {
-    /// The request of one attempt. A command has the same id each time.
-    fn request(&self) -> LeaderRequest {
-        match self {
-            RoutedRequest::Execute(command, requester, ticket) => {
-                let request = ticket.request((*command).clone());
-                match requester {
-                    Some(by) => LeaderRequest::ExecuteFor(Box::new((*by).clone()), request),
-                    None => LeaderRequest::Execute(request),
-                }
-            }
-            RoutedRequest::ExecutePart(command, requester, ticket) => {
-                let request = ticket.request((*command).clone());
-                LeaderRequest::ExecutePart(requester.cloned().map(Box::new), request)
-            }
-            RoutedRequest::CatchUp(index) => LeaderRequest::CatchUp(*index),
-            RoutedRequest::Check(command, requester) => LeaderRequest::Check(
-                requester.cloned().map(Box::new),
-                Box::new((*command).clone()),
-            ),
-            RoutedRequest::Wait {
-                queue,
-                wait_time,
-                since,
-            } => LeaderRequest::Wait(Box::new(WaitingReceiver {
-                queue: (*queue).clone(),
-                wait_time: *wait_time,
-                waited_millis: u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX),
-            })),
-        }
-    }
-
-    /// Additional time beyond the request timeout.
-    fn extra_time(&self) -> Duration {
-        match self {
-            RoutedRequest::Execute(..)
-            | RoutedRequest::ExecutePart(..)
-            | RoutedRequest::Check(..)
-            | RoutedRequest::CatchUp(_) => Duration::ZERO,
-            RoutedRequest::Wait {
-                wait_time, since, ..
-            } => {
-                let wait = wait_time.map_or(MAX_WAIT, |wait| Duration::from_secs(wait.0.into()));
-                wait.saturating_sub(since.elapsed())
-            }
-        }
-    }
-}
-
 impl Router {
     /// Executes a command on the leader. A receive from an empty queue waits first, up to its wait time. The caller
     /// of a change of queues is recorded once the rules allow it.
@@ -146,7 +84,7 @@ impl Router {
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let requester = requester.filter(|by| {
-            (by.verified.is_some() || command.changes_queues()) && self.records_callers()
+            (by.verified.is_some() || command.changes_queues()) && self.rules().record_requesters()
         });
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
             && self.awaits_queue_groups()
@@ -218,6 +156,9 @@ impl Router {
             self.groups.of_cluster().admission.admitted().await;
         }
         loop {
+            if waits && self.rules().supports_whole_long_polls() {
+                return Box::pin(self.long_poll(route, command, requester, since)).await;
+            }
             let routed = match command {
                 Command::ReceiveMessages {
                     queue, wait_time, ..
@@ -233,6 +174,35 @@ impl Router {
                 LeaderReply::NothingYet => waits = true,
                 LeaderReply::Ready => waits = false,
                 other @ LeaderReply::Applied(_) => return Err(Unavailable::unexpected(&other)),
+            }
+        }
+    }
+
+    /// Hands a receive to the leader, which executes it once there is a message.
+    async fn long_poll(
+        &self,
+        route: &Route,
+        command: &Command,
+        requester: Option<&Requester>,
+        since: Instant,
+    ) -> Result<Reply, Unavailable> {
+        let ticket = route.session.begin_alone();
+        loop {
+            let routed = RoutedRequest::LongPoll {
+                command,
+                requester,
+                ticket: &ticket,
+                node: self.me,
+                since,
+                last_until: self
+                    .stopping
+                    .borrow()
+                    .then(|| Instant::now() + LAST_ATTEMPT),
+            };
+            match self.retry_until_reply(route, &routed).await? {
+                LeaderReply::Done(reply) => return Ok(reply),
+                LeaderReply::Ready => {}
+                other => return Err(Unavailable::unexpected(&other)),
             }
         }
     }
@@ -308,9 +278,8 @@ impl Router {
     }
 
     /// Every node supports the rules that are in force here.
-    fn records_callers(&self) -> bool {
-        let rules = |state: &State| state.cluster().rules;
-        self.groups.cluster().read(rules).record_requesters()
+    fn rules(&self) -> RulesVersion {
+        self.groups.cluster().read(|state| state.cluster().rules)
     }
 
     /// Retries until there is a reply.
@@ -337,9 +306,7 @@ impl Router {
                 // The attempt may hang on a failed leader; the next one has the same id. If the group has ended,
                 // leadership does not change any more, and only the deadline ends the loop.
                 Ok(()) = leadership.changed() => continue,
-                () = self.stopped(), if matches!(routed, RoutedRequest::Wait { .. }) => {
-                    return Ok(LeaderReply::Done(Ok(Outcome::Received(Vec::new()))));
-                }
+                reply = self.stopped(routed), if routed.waits() => return Ok(reply),
                 () = sleep_until(deadline) => return Err(self.unavailable(route, leader, last_error)),
             }
             tokio::select! {
@@ -350,10 +317,26 @@ impl Router {
         }
     }
 
-    /// Resolves when the node shuts down.
-    async fn stopped(&self) {
+    /// Ends the wait of a receiver when the node shuts down.
+    async fn stopped(&self, routed: &RoutedRequest<'_>) -> LeaderReply {
         // An error means that the node is gone.
-        let _ = self.stopping.clone().wait_for(|stopping| *stopping).await;
+        let is_gone = self
+            .stopping
+            .clone()
+            .wait_for(|stopping| *stopping)
+            .await
+            .is_err();
+        match routed {
+            RoutedRequest::LongPoll {
+                last_until: None, ..
+            } if !is_gone => return LeaderReply::Ready,
+            RoutedRequest::LongPoll {
+                last_until: Some(end),
+                ..
+            } => sleep_until(*end).await,
+            _ => {}
+        }
+        LeaderReply::nothing()
     }
 
     async fn attempt(
@@ -368,7 +351,13 @@ impl Router {
             }
             _ => None,
         };
-        let request = || with_new_id.as_ref().unwrap_or(routed).request();
+        let request = || match with_new_id.as_ref().unwrap_or(routed).request() {
+            LeaderRequest::LongPoll(mut poll) if is_injected(Bug::LongPollUnderANewId) => {
+                poll.request = route.session.begin_alone().request(poll.request.command);
+                LeaderRequest::LongPoll(poll)
+            }
+            request => request,
+        };
         match leader {
             // There is no leader to try. The caller waits for a change of leadership.
             None => std::future::pending().await,

@@ -3,7 +3,7 @@
 use super::State;
 use crate::channels::Item;
 use crate::cluster::legacy_policies::PolicyOf;
-use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, TopicKey, partition_of};
+use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, RequestId, TopicKey, partition_of};
 use crate::message::ContentLocation;
 use crate::queues::attributes::Tags;
 use crate::time::{Millis, Seconds};
@@ -100,6 +100,18 @@ impl State {
         let partitions = self.partitions.iter();
         let queued = partitions.map(|(_, partition)| partition.messages.len());
         queued.sum::<u64>() + self.channels.len()
+    }
+
+    /// Whether this request has taken effect, and a retry would get its reply.
+    pub fn has_reply(&self, id: RequestId) -> bool {
+        self.sessions.has_reply(id)
+    }
+
+    /// The queues that are subscribed to a topic, whatever their filters and groups.
+    pub fn subscribed_queues(&self, topic: &TopicKey) -> impl Iterator<Item = &QueueKey> {
+        self.topics
+            .subscriptions_to(topic)
+            .map(|(_, it)| &*it.queue)
     }
 
     /// The number of replies that are kept for retries.

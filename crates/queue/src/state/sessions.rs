@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
+use crate::cluster::rules::RulesVersion;
 use crate::command::{CommandError, Outcome, Reply, Request};
 use crate::ids::{RequestId, SessionId};
 use crate::message::ContentLocation;
@@ -17,6 +18,8 @@ use crate::time::Millis;
 const IDLE_LIMIT_MILLIS: u64 = 600_000;
 /// A node starts a session at each restart: far more than restarts within the idle limit.
 const SESSION_LIMIT: usize = 10_000;
+/// The limit where each long poll has a session: far more than the receivers that get messages from one group.
+const SESSION_LIMIT_WITH_LONG_POLLS: usize = 250_000;
 /// A session keeps the memory for this many replies.
 const KEPT_CAPACITY: usize = 4_096;
 
@@ -117,6 +120,13 @@ impl Sessions {
         Some(session.replies[at].1.clone())
     }
 
+    /// Whether the reply to this request is kept.
+    pub(crate) fn has_reply(&self, id: RequestId) -> bool {
+        self.by_id
+            .get(&id.session)
+            .is_some_and(|session| session.find(id.sequence).is_ok())
+    }
+
     /// Stores the reply to a request that was just executed.
     pub(crate) fn remember(&mut self, request: &Request, reply: Reply<ContentLocation>) {
         if let Some(session) = self.by_id.get_mut(&request.id.session)
@@ -145,10 +155,14 @@ impl Sessions {
     }
 
     /// Drops sessions that are no longer used.
-    pub(crate) fn expire(&mut self, wall: Millis) {
+    pub(crate) fn expire(&mut self, wall: Millis, rules: RulesVersion) {
+        let limit = if rules.supports_whole_long_polls() {
+            SESSION_LIMIT_WITH_LONG_POLLS
+        } else {
+            SESSION_LIMIT
+        };
         while let Some(&(last_used, id)) = self.by_last_use.first()
-            && (wall.millis_since(last_used) >= IDLE_LIMIT_MILLIS
-                || self.by_id.len() > SESSION_LIMIT)
+            && (wall.millis_since(last_used) >= IDLE_LIMIT_MILLIS || self.by_id.len() > limit)
         {
             self.by_last_use.pop_first();
             self.by_id.remove(&id);
@@ -255,7 +269,9 @@ mod tests {
         for session in 0..=SESSION_LIMIT as u64 {
             execute(&mut sessions, session, &request(session, 1, 0));
         }
-        sessions.expire(Millis(SESSION_LIMIT as u64));
+        sessions.expire(Millis(SESSION_LIMIT as u64), RulesVersion::NEWEST);
+        assert_eq!(sessions.by_id.len(), SESSION_LIMIT + 1);
+        sessions.expire(Millis(SESSION_LIMIT as u64), RulesVersion::FIRST);
         assert_eq!(sessions.by_id.len(), SESSION_LIMIT);
         let done = Some(Ok(Outcome::Done));
         assert_eq!(sessions.settled(Millis(0), &request(0, 1, 0)), None);

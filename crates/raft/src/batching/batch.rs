@@ -52,6 +52,37 @@ pub(crate) type ReplySender = oneshot::Sender<Result<Reply<ContentLocation>, Pro
 /// A request that waits for the next entry.
 pub(crate) type WaitingRequest = (Box<Request>, ReplySender);
 
+/// A request, and those that must be at the end of its entry.
+pub(crate) struct Proposal {
+    pub(crate) request: WaitingRequest,
+    pub(crate) attached: Vec<Attached>,
+}
+
+impl From<WaitingRequest> for Proposal {
+    fn from(request: WaitingRequest) -> Proposal {
+        Proposal {
+            request,
+            attached: Vec::new(),
+        }
+    }
+}
+
+/// A request that is proposed together with another one: see [`Group::propose_with`](crate::Group::propose_with).
+#[derive(Debug)]
+pub struct Attached(WaitingRequest);
+
+/// The reply to an [`Attached`] request: see [`Group::reply`](crate::Group::reply).
+#[derive(Debug)]
+pub struct PendingReply(pub(crate) oneshot::Receiver<Result<Reply<ContentLocation>, ProposeError>>);
+
+impl Attached {
+    /// If the request is dropped without being proposed, its reply is [`ProposeError::Unknown`].
+    pub fn new(request: Box<Request>) -> (Attached, PendingReply) {
+        let (reply, replied) = oneshot::channel();
+        (Attached((request, reply)), PendingReply(replied))
+    }
+}
+
 /// The size of one entry, or of several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Size {
@@ -62,16 +93,33 @@ pub(crate) struct Size {
 /// The requests that go into the next entry.
 #[derive(Default)]
 pub(crate) struct PendingBatch {
-    pub(crate) requests: Vec<Request>,
-    pub(crate) replies: Vec<ReplySender>,
+    requests: Vec<Request>,
+    replies: Vec<ReplySender>,
     bytes: usize,
     /// How many of the first requests were postponed by an entry for consumers.
     postponed: usize,
+    /// Receives for the messages of this entry. They come last, so that each finds as many as there are.
+    attached: Vec<Attached>,
 }
 
 impl PendingBatch {
-    pub(crate) fn add(&mut self, (request, reply): WaitingRequest) {
+    pub(crate) fn add(&mut self, proposal: impl Into<Proposal>) {
+        let Proposal {
+            request: (request, reply),
+            attached,
+        } = proposal.into();
         self.push(*request, reply);
+        if !attached.is_empty() {
+            self.attached.extend(attached);
+        }
+    }
+
+    /// All requests of the entry, and where their replies go.
+    pub(crate) fn into_entry(mut self) -> (Vec<Request>, Vec<ReplySender>) {
+        for Attached((request, reply)) in std::mem::take(&mut self.attached) {
+            self.push(*request, reply);
+        }
+        (self.requests, self.replies)
     }
 
     fn push(&mut self, request: Request, reply: ReplySender) {
@@ -92,7 +140,10 @@ impl PendingBatch {
         if 2 * consumers.count() < all.requests.len() - all.postponed {
             return all;
         }
-        let mut next_entry = PendingBatch::default();
+        let mut next_entry = PendingBatch {
+            attached: all.attached,
+            ..PendingBatch::default()
+        };
         let requests = all.requests.into_iter().zip(all.replies).enumerate();
         for (index, (request, reply)) in requests {
             let is_postponed = match &request.command {
@@ -115,7 +166,7 @@ impl PendingBatch {
     /// Adds waiting requests until the batch is full.
     pub(crate) fn add_waiting(
         &mut self,
-        waiting: &mut mpsc::Receiver<WaitingRequest>,
+        waiting: &mut mpsc::Receiver<impl Into<Proposal>>,
         beside: &InFlight,
     ) -> Added {
         let before = self.requests.len();
@@ -263,6 +314,21 @@ mod tests {
             messages: vec![message],
         };
         ask(sequence, command)
+    }
+
+    #[test]
+    fn attached_requests_come_last_in_the_entry_of_their_send_even_if_that_is_full() {
+        let mut next = PendingBatch::default();
+        let (attached, _reply) = Attached::new(delete(3).0);
+        next.add(Proposal {
+            request: send(1, 1),
+            attached: vec![attached],
+        });
+        next.add(send(2, 1 << 20));
+        assert!(next.is_full(&InFlight::default()));
+        let (requests, _) = next.take_next(|_| 0).into_entry();
+        let order: Vec<u64> = requests.iter().map(|it| it.id.sequence).collect();
+        assert_eq!(order, [1, 2, 3]);
     }
 
     fn delete(sequence: usize) -> WaitingRequest {

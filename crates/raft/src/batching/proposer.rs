@@ -9,7 +9,9 @@ use zonemq_queue::message::ContentLocation;
 use zonemq_queue::messages::identity::Identity;
 use zonemq_world::{Random, World};
 
-use crate::batching::batch::{InFlight, PendingBatch, ProposeError, ReplySender, WaitingRequest};
+use crate::batching::batch::{
+    Attached, InFlight, PendingBatch, Proposal, ProposeError, ReplySender,
+};
 use crate::batching::coalescing;
 use crate::clock::stamper::Stamper;
 use crate::raft::Raft;
@@ -23,7 +25,7 @@ const WAITING_REQUESTS: usize = 8192;
 /// Accepts requests for one group.
 #[derive(Clone, Debug)]
 pub(crate) struct Proposer {
-    waiting: mpsc::Sender<WaitingRequest>,
+    waiting: mpsc::Sender<Proposal>,
 }
 
 impl Proposer {
@@ -37,10 +39,14 @@ impl Proposer {
     pub(crate) async fn propose(
         &self,
         request: Box<Request>,
+        attached: Vec<Attached>,
     ) -> Result<Reply<ContentLocation>, ProposeError> {
         let (reply, replied) = oneshot::channel();
         self.waiting
-            .send((request, reply))
+            .send(Proposal {
+                request: (request, reply),
+                attached,
+            })
             .await
             .map_err(|_| ProposeError::Stopped)?;
         replied.await.map_err(|_| ProposeError::Unknown)?
@@ -52,7 +58,7 @@ async fn run(
     random: impl Random,
     mut stamper: Stamper,
     applied: Applied,
-    mut requests: mpsc::Receiver<WaitingRequest>,
+    mut requests: mpsc::Receiver<Proposal>,
 ) {
     let mut next = PendingBatch::default();
     let mut in_flight = InFlight::default();
@@ -74,9 +80,7 @@ async fn run(
                 next.take_next(|queue| state.visible_messages(queue))
             });
             let size = next_entry.size();
-            let PendingBatch {
-                requests, replies, ..
-            } = next_entry;
+            let (requests, replies) = next_entry.into_entry();
             let batch = Batch {
                 stamp: stamper.stamp().await,
                 nonce: random.next_u128(),

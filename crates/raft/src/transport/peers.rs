@@ -332,6 +332,16 @@ impl Peers {
         client.is_ok_and(|client| client.reach.answers_within(limit))
     }
 
+    /// The same for a peer to which this node forwards something regularly. A slow request is followed by a ping.
+    pub(crate) fn answers_requests(&self, node: NodeId) -> bool {
+        let client = self.client(node, Service::Forward);
+        client.is_ok_and(|client| {
+            client
+                .reach
+                .answers_within(2 * super::connection::PING_INTERVAL)
+        })
+    }
+
     /// All known nodes, including those that have only called.
     pub fn nodes(&self) -> Vec<NodeId> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);

@@ -83,8 +83,13 @@ impl DataFolder {
         let of_nodes = cluster.nodes.iter().map(|node| self.node_folder(node));
         for folder in of_nodes.chain([self.script_tools()]) {
             if folder.exists() {
-                fs::remove_dir_all(&folder)
-                    .with_context(|| format!("{} cannot be removed", folder.display()))?;
+                match fs::remove_dir_all(&folder) {
+                    // Its loss may be why the node is removed.
+                    Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+                    removed => {
+                        removed.with_context(|| format!("{} cannot be removed", folder.display()))
+                    }
+                }?;
             }
         }
         let beside_them = [

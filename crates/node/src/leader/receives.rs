@@ -1,0 +1,332 @@
+//! Receives at the leader. One that would find nothing costs no log entry. A long poll waits, and is proposed in the
+//! entry of the send for which it has waited, so that the message arrives after one commit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+use zonemq_queue::command::{Command, Outcome, Reply, Request};
+use zonemq_queue::ids::{QueueKey, RequestId};
+use zonemq_queue::state::Readiness;
+use zonemq_queue::time::{Millis, Seconds};
+use zonemq_raft::{Attached, ProposeError};
+
+use super::long_polling::{Offer, Waiter, Wakeup};
+use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
+use super::service::LeaderService;
+
+/// When a receiver was woken, the next one is woken this much later.
+const WAKE_NEXT_MILLIS: u64 = 100;
+/// The most receivers that one send or publish considers. Others are woken after its commit.
+const MAX_OFFERS: usize = 128;
+
+/// Why a receiver waits no longer.
+enum End {
+    /// There may be a message.
+    Message(Wakeup),
+    /// Its node does not respond, and would not get the message.
+    Unreachable,
+    Deadline,
+}
+
+impl LeaderService {
+    /// Proposes a receive if the log must decide; otherwise there is nothing to receive.
+    pub(super) async fn receive(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
+        let Command::ReceiveMessages {
+            queue,
+            wait_time,
+            attempt_id,
+            ..
+        } = &request.command
+        else {
+            return Ok(LeaderReply::nothing());
+        };
+        let (queue, is_long) = (queue.clone(), !self.wait_time(queue, *wait_time).is_zero());
+        // The log also decides on queues that do not exist, and on short polls above the in-flight limit.
+        let must_be_logged = || match self.readiness(&queue) {
+            Readiness::Now | Readiness::NoQueue => true,
+            Readiness::At(_) | Readiness::Empty => {
+                let is_at_limit = || self.group.read(|state| state.is_at_in_flight_limit(&queue));
+                self.has_reply(request.id) || (!is_long && is_at_limit())
+            }
+        };
+        if attempt_id.is_none() && !must_be_logged() {
+            // Only then has a new leader applied everything that its predecessor acknowledged.
+            if is_long {
+                self.ensure_current().await?;
+            } else {
+                self.confirm_leadership().await?;
+            }
+            if !must_be_logged() {
+                return Ok(if is_long {
+                    LeaderReply::NothingYet
+                } else {
+                    LeaderReply::nothing()
+                });
+            }
+        }
+        let reply = self.group.propose(request).await;
+        let reply = self.after_receive(&queue, reply).await?;
+        // Another receiver was faster.
+        Ok(if is_long && is_empty(&reply) {
+            LeaderReply::NothingYet
+        } else {
+            LeaderReply::Done(reply)
+        })
+    }
+
+    /// Waits for messages, and receives them.
+    pub(super) async fn long_poll(&self, poll: LongPoll) -> Result<LeaderReply, ProposeError> {
+        let Command::ReceiveMessages {
+            queue, wait_time, ..
+        } = &poll.request.command
+        else {
+            return Ok(LeaderReply::nothing());
+        };
+        // The previous leader may have committed this receive.
+        self.ensure_current().await?;
+        let (queue, deadline) = (
+            queue.clone(),
+            self.deadline(queue, *wait_time, poll.waited_millis),
+        );
+        let offer = Arc::new(Offer { poll, deadline });
+        let LongPoll {
+            request,
+            node,
+            is_last,
+            ..
+        } = &offer.poll;
+        let mut waiter = self.waiters.join(&queue, Some(offer.clone()));
+        loop {
+            let end = if *is_last || self.has_reply(request.id) {
+                End::Message(waiter.leave())
+            } else {
+                self.until_end(&mut waiter, &queue, deadline, Some(*node))
+                    .await?
+            };
+            let wakeup = match end {
+                End::Message(wakeup) => wakeup,
+                End::Unreachable => return Ok(LeaderReply::Ready),
+                End::Deadline => break,
+            };
+            // Boxed, since most of the time is spent waiting.
+            let reply = Box::pin(self.hand_out(&offer.poll, &queue, wakeup)).await?;
+            if *is_last || !is_empty(&reply) {
+                return Ok(LeaderReply::Done(reply));
+            }
+            if Instant::now() >= deadline {
+                break;
+            }
+            waiter.rejoin();
+        }
+        let reply = self.after_deadline(&queue).await?;
+        // An attempt whose connection broke may have been committed meanwhile.
+        Ok(if self.has_reply(request.id) {
+            LeaderReply::Ready
+        } else {
+            reply
+        })
+    }
+
+    /// Waits until a message may be visible, for a node that then sends its receive.
+    pub(super) async fn wait(
+        &self,
+        receiver: WaitingReceiver,
+    ) -> Result<LeaderReply, ProposeError> {
+        let WaitingReceiver {
+            queue,
+            wait_time,
+            waited_millis,
+        } = receiver;
+        let deadline = self.deadline(&queue, wait_time, waited_millis);
+        let mut waiter = self.waiters.join(&queue, None);
+        if let End::Deadline = self.until_end(&mut waiter, &queue, deadline, None).await? {
+            return self.after_deadline(&queue).await;
+        }
+        self.wake_another_soon(&queue);
+        Ok(LeaderReply::Ready)
+    }
+
+    /// Takes the receives of as many waiting receivers as the messages of this command need.
+    pub(super) fn waiting_receives(&self, command: &Command) -> Vec<Attached> {
+        let (mut receives, mut offers_left) = (Vec::new(), MAX_OFFERS);
+        let mut attach = |queue: &QueueKey, mut messages: usize| {
+            while messages > 0
+                && offers_left > 0
+                && let Some((offer, wake)) = self.waiters.take_first(queue)
+            {
+                offers_left -= 1;
+                let LongPoll {
+                    by, request, node, ..
+                } = &offer.poll;
+                let is_allowed = |by| self.allows(by, &request.command).is_ok();
+                if let Command::ReceiveMessages { max_messages, .. } = request.command
+                    && Instant::now() < offer.deadline
+                    && self.group.can_reach(*node)
+                    && by.as_deref().is_none_or(is_allowed)
+                {
+                    let (receive, reply) = Attached::new(request.clone());
+                    // This fails if the receiver has just left.
+                    if wake.send(Some(reply)).is_ok() {
+                        receives.push(receive);
+                        messages = messages.saturating_sub(max_messages.into());
+                    }
+                }
+            }
+        };
+        match command {
+            Command::SendMessages { queue, messages } => attach(queue, messages.len()),
+            Command::Publish { topic, messages } if !self.waiters.is_empty() => {
+                let queues: Vec<QueueKey> = self.group.read(|state| {
+                    let all = state.subscribed_queues(topic);
+                    all.filter(|queue| self.waiters.at(queue) > 0)
+                        .take(MAX_OFFERS)
+                        .cloned()
+                        .collect()
+                });
+                for queue in &queues {
+                    attach(queue, messages.len());
+                }
+            }
+            _ => {}
+        }
+        receives
+    }
+
+    /// Waits in the list. The receiver has left its position afterwards.
+    async fn until_end(
+        &self,
+        waiter: &mut Waiter,
+        queue: &QueueKey,
+        deadline: Instant,
+        node: Option<u64>,
+    ) -> Result<End, ProposeError> {
+        let mut leadership = self.group.leadership();
+        let known = *leadership.borrow_and_update();
+        if known.leader != Some(self.group.me()) {
+            return Err(ProposeError::NotLeader {
+                leader: known.leader,
+            });
+        }
+        loop {
+            // Checked after joining, so that messages from now on wake a receiver.
+            match self.readiness(queue) {
+                Readiness::Now | Readiness::NoQueue => return Ok(End::Message(waiter.leave())),
+                Readiness::At(at) => self.waiters.wake_at(at, queue),
+                Readiness::Empty => {}
+            }
+            tokio::select! {
+                wakeup = waiter.woken() => if wakeup.is_some() {
+                    return Ok(End::Message(wakeup));
+                },
+                () = sleep_until(deadline) => {
+                    return Ok(waiter.leave().map_or(End::Deadline, |reply| End::Message(Some(reply))));
+                }
+                changed = leadership.wait_for(|now| *now != known) => {
+                    return Err(ProposeError::NotLeader { leader: changed.ok().and_then(|now| now.leader) });
+                }
+            }
+            if node.is_some_and(|node| !self.group.can_reach(node)) {
+                self.waiters.wake(queue, 1);
+                return Ok(End::Unreachable);
+            }
+            waiter.rejoin();
+        }
+    }
+
+    /// The reply to the receive of a long poll, which is proposed now unless a send has done that.
+    async fn hand_out(
+        &self,
+        poll: &LongPoll,
+        queue: &QueueKey,
+        wakeup: Wakeup,
+    ) -> Result<Reply, ProposeError> {
+        let command = &poll.request.command;
+        let reply = if let Some(pending) = wakeup {
+            self.group.reply(pending).await
+        } else {
+            self.wake_another_soon(queue);
+            if let Some(cluster) = &self.cluster_group {
+                self.prepare_queue_group(cluster).await?;
+            }
+            match poll.by.as_ref().and_then(|by| self.refusal(by, command)) {
+                Some(refusal) => Ok(Err(refusal)),
+                None => self.group.propose(poll.request.clone()).await,
+            }
+        };
+        let reply = self.after_receive(queue, reply).await?;
+        if !is_empty(&reply)
+            && let Some(counted) = self.message_counters.request(command)
+        {
+            self.message_counters
+                .count(counted, &reply, self.group.time().now());
+        }
+        Ok(reply)
+    }
+
+    /// Wakes the next receiver if more messages are visible now or later, and completes the reply.
+    async fn after_receive(
+        &self,
+        queue: &QueueKey,
+        reply: Result<Reply, ProposeError>,
+    ) -> Result<Reply, ProposeError> {
+        match self.readiness(queue) {
+            Readiness::Now => self.waiters.wake(queue, 1),
+            Readiness::At(at) => self.waiters.wake_at(at, queue),
+            Readiness::Empty | Readiness::NoQueue => {}
+        }
+        Ok(self
+            .encryption
+            .decrypt_reply(self.after_arrival(reply?).await))
+    }
+
+    async fn after_deadline(&self, queue: &QueueKey) -> Result<LeaderReply, ProposeError> {
+        self.message_counters
+            .note_receiver(queue, self.group.time().now());
+        self.admission.admitted().await;
+        self.confirm_leadership().await?;
+        // As for a short poll, a message may have arrived since.
+        Ok(match self.readiness(queue) {
+            Readiness::Now => LeaderReply::Ready,
+            Readiness::At(_) | Readiness::Empty | Readiness::NoQueue => LeaderReply::nothing(),
+        })
+    }
+
+    fn has_reply(&self, id: RequestId) -> bool {
+        self.group.read(|state| state.has_reply(id))
+    }
+
+    fn deadline(
+        &self,
+        queue: &QueueKey,
+        wait_time: Option<Seconds>,
+        waited_millis: u64,
+    ) -> Instant {
+        let already = Duration::from_millis(waited_millis);
+        Instant::now() + self.wait_time(queue, wait_time).saturating_sub(already)
+    }
+
+    fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Duration {
+        let wait = requested.or_else(|| self.group.read(|state| state.receive_wait_time(queue)));
+        Duration::from_secs(wait.unwrap_or(Seconds(0)).0.into())
+    }
+
+    /// Whether a receive would find a message, as far as this node has applied the log.
+    pub(crate) fn readiness(&self, queue: &QueueKey) -> Readiness {
+        let now = self.group.time().now();
+        self.group.read(|state| state.readiness(queue, now))
+    }
+
+    /// A receiver that was woken may disconnect, perhaps on another node, before it receives. Then the next one gets
+    /// the message.
+    fn wake_another_soon(&self, queue: &QueueKey) {
+        let (now, pause) = (self.group.time().now().0, WAKE_NEXT_MILLIS);
+        // Rounded, so that many receivers share one timer.
+        self.waiters
+            .wake_at(Millis((now / pause + 2) * pause), queue);
+    }
+}
+
+fn is_empty(reply: &Reply) -> bool {
+    matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty())
+}

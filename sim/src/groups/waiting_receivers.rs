@@ -1,0 +1,126 @@
+//! Receivers wait, some of them leave, and the leader fails while messages are sent. Each receiver that stays must get
+//! one message. The judge cannot demand that, because a lost response may hide a message for a while.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::Context;
+use rand::Rng;
+use serde_json::json;
+use zonemq_queue::ids::QueueKey;
+use zonemq_world::faulty::{LinkRule, Passage};
+
+use super::operator::{Operator, Pending, Request, arn, sqs};
+use crate::cluster::HostIndex;
+use crate::script::Scripted;
+use crate::world::SimRandom;
+
+const ROUNDS: usize = 12;
+
+/// What happens to the leader while the messages are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Failure {
+    None,
+    Crash,
+    CutOff,
+}
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let random = SimRandom::new(seed, "waiting receivers");
+    let below = |end: usize| random.draw(|rng| rng.random_range(0..end));
+    let (nodes_per_zone, queue_groups) = [(1, 0), (1, 0), (1, 3), (2, 3)][below(4)];
+    let mut operator = Operator::in_three_zones(seed, nodes_per_zone, queue_groups)?;
+    let group = operator.groups()[0];
+    let queue = operator.name_in(group)?;
+    let key = QueueKey::of_arn(&arn("sqs", &queue)).context("the ARN is invalid")?;
+    operator.sqs(
+        "CreateQueue",
+        &queue,
+        json!({"Attributes": {"VisibilityTimeout": "3600"}}),
+    )?;
+    let publish = operator.subscribe(&queue, &queue)?;
+
+    for round in 0..ROUNDS {
+        operator.settle()?;
+        // Nodes that were gone connect again.
+        operator.pass(Duration::from_secs(2))?;
+        let leader = operator
+            .cluster
+            .leader_of(group)
+            .context("there is no leader")?;
+        let failure = [Failure::None, Failure::Crash, Failure::CutOff][below(3)];
+        let is_safe = |host: &HostIndex| failure == Failure::None || *host != leader;
+        let hosts: Vec<HostIndex> = operator.cluster.indexes().filter(is_safe).collect();
+        let any_host = || hosts[below(hosts.len())];
+
+        let receive = || sqs("ReceiveMessage", &queue, json!({"WaitTimeSeconds": 20}));
+        let mut receivers: Vec<Pending> = (0..6)
+            .map(|_| operator.begin(any_host(), receive()))
+            .collect();
+        operator.pass(Duration::from_millis(200))?;
+        for _ in 0..below(5) {
+            receivers.swap_remove(below(receivers.len()));
+        }
+        operator.pass(Duration::from_millis(200))?;
+
+        let bodies: BTreeSet<String> = (0..receivers.len())
+            .map(|it| format!("{round}-{it}"))
+            .collect();
+        let sends = bodies.iter().map(|body| {
+            let request = match below(2) {
+                0 => sqs("SendMessage", &queue, json!({"MessageBody": body})),
+                _ => Request::Sns(format!("{publish}&Message={body}")),
+            };
+            operator.begin(any_host(), request)
+        });
+        let sends: Vec<Pending> = sends.collect();
+        if failure != Failure::None {
+            // While the entry is in the log of a follower, and not yet answered.
+            let last_index = |it: &Operator| {
+                it.cluster
+                    .replica(leader, group)
+                    .map(|it| it.status().last_log_index)
+            };
+            let before = last_index(&operator);
+            operator.until(Duration::from_secs(1), |it| last_index(it) != before)?;
+            operator.pass(Duration::from_millis(below(8) as u64))?;
+        }
+        match failure {
+            Failure::None => {}
+            Failure::Crash => operator.restart(&[leader], Duration::from_secs(1))?,
+            Failure::CutOff => {
+                operator.set_links(&[leader], LinkRule::passing(Passage::Held));
+                operator.pass(Duration::from_secs(1))?;
+                operator.set_links(&[leader], LinkRule::default());
+            }
+        }
+        let mut violations = Vec::new();
+        for send in sends {
+            operator.finish(send)?.context("a send has failed")?;
+        }
+        let replica = operator.cluster.replica(leader, group);
+        if failure == Failure::None
+            && replica.is_some_and(|it| it.read(|state| state.visible_messages(&key)) > 0)
+        {
+            violations.push(
+                "second commit: a send is acknowledged, and its receiver still waits".to_owned(),
+            );
+        }
+        let mut received = BTreeSet::new();
+        for receiver in receivers {
+            let response = operator.finish(receiver)?.context("a receive has failed")?;
+            received.extend(response["Messages"][0]["Body"].as_str().map(str::to_owned));
+        }
+        if received != bodies {
+            violations.push(format!(
+                "hidden message: the receivers got {received:?} of {bodies:?} ({failure:?})"
+            ));
+        }
+        violations.append(&mut operator.invariants.violations);
+        if !violations.is_empty() {
+            return Ok(violations);
+        }
+    }
+    Ok(Vec::new())
+}
