@@ -38,7 +38,22 @@ async fn each_benchmark_workload_reports_results_and_deletes_its_queues() {
     mixed_workload_reports_rates_latencies_and_a_timeline(&cluster).await;
     receive_workload_drains_a_prefilled_queue(&cluster).await;
     publish_workload_measures_a_topic_with_subscribed_queues(&cluster).await;
+    rate_limits_the_sends_and_reports_the_time_to_the_receiver(&cluster);
     interrupted_benchmark_reports_partial_results(&cluster).await;
+}
+
+fn rate_limits_the_sends_and_reports_the_time_to_the_receiver(cluster: &TestCluster) {
+    let results =
+        results(&cluster.zonemq(&["bench", "--rate", "20", "--duration", "1s", "--json"]));
+    let planned = 1.0 + 20.0 * number(&results["seconds"]);
+    assert!(
+        (1.0..=planned + 1.0).contains(&number(&results["send"]["messages"])),
+        "{results}"
+    );
+    assert!(
+        number(&results["send_to_receive"]["p99_9_ms"]) > 0.0,
+        "{results}"
+    );
 }
 
 async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestCluster) {
@@ -74,6 +89,7 @@ async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestClu
         "messages",
         "messages_per_second",
         "queues",
+        "rate",
         "receive",
         "receive_up_to",
         "seconds",

@@ -10,11 +10,12 @@ use crate::connection::{Action, CallError, Connection};
 use crate::options::{Options, Workload};
 use crate::request_body::{RequestBodies, sent_at};
 use crate::response_body::{messages, start_of, successful};
+use crate::schedule::Schedule;
 use crate::tally::{Operation, Tally};
 
 /// Pause after a failed request.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(50);
-/// Pause after an empty response.
+/// How long a receive waits for messages.
 const WAIT_SECONDS: u32 = 2;
 /// Maximum of SQS.
 const MAX_WAIT_SECONDS: u32 = 20;
@@ -35,6 +36,7 @@ pub(crate) struct Shared {
     pub(crate) connecting: Semaphore,
     /// A permit for each message that was deleted and not replaced, if senders wait for receivers.
     pub(crate) deleted: Semaphore,
+    pub(crate) schedule: Option<Arc<Schedule>>,
 }
 
 /// One client.
@@ -174,8 +176,16 @@ struct Work<'c> {
 }
 
 impl Work<'_> {
+    /// Waits until the next send is due, and returns the time from which its latency counts.
+    async fn due(client: &Client, begun: Instant) -> Instant {
+        match &client.shared.schedule {
+            Some(schedule) => begun + schedule.next().await,
+            None => Instant::now(),
+        }
+    }
+
     async fn send(&mut self, batch: usize) -> Result<(), CallError> {
-        let asked = Instant::now();
+        let asked = Self::due(self.client, self.begun).await;
         let (action, body) = self.bodies.send(batch, asked - self.client.shared.epoch);
         let answer = self.connection.call(action, body).await?;
         let accepted = if batch == 1 { 1 } else { successful(&answer) };
@@ -184,7 +194,7 @@ impl Work<'_> {
     }
 
     async fn publish(&mut self) -> Result<(), CallError> {
-        let asked = Instant::now();
+        let asked = Self::due(self.client, self.begun).await;
         let body = self.bodies.publish(asked - self.client.shared.epoch);
         self.connection.call(Action::Topics, body).await?;
         self.count(Operation::Send, 1, 1, asked);

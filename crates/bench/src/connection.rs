@@ -14,7 +14,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use zonemq_keys::AccessKey;
-use zonemq_signature::{Signature, UnixSeconds};
+use zonemq_signature::{Scope, Signature, SigningKey, UnixSeconds};
 
 use crate::dial::{Trust, dial};
 use crate::endpoint::Endpoint;
@@ -106,6 +106,7 @@ pub(crate) struct Connection {
     headers_for_topics: HeaderMap,
     /// The signature's credentials and region.
     signs: Option<(AccessKey, String)>,
+    signing_key: Option<(Scope, SigningKey)>,
     open: Option<Open>,
 }
 
@@ -128,6 +129,7 @@ impl Connection {
         });
         Connection {
             signs: key.map(|key| (key, region.clone())),
+            signing_key: None,
             endpoints: options.endpoints.clone().into(),
             trust: options.trust.clone(),
             current: client % options.endpoints.len().max(1),
@@ -180,8 +182,8 @@ impl Connection {
 
     async fn ask(&mut self, action: Action, body: Bytes) -> Result<Bytes, CallError> {
         self.open().await?;
+        let request = self.request(action, body);
         let endpoint = &self.endpoints[self.current];
-        let request = self.request(endpoint, action, body);
         let broken_off = |source| CallError::BrokenOff {
             endpoint: endpoint.clone(),
             source,
@@ -220,7 +222,8 @@ impl Connection {
         })
     }
 
-    fn request(&self, endpoint: &Endpoint, action: Action, body: Bytes) -> Request<Full<Bytes>> {
+    fn request(&mut self, action: Action, body: Bytes) -> Request<Full<Bytes>> {
+        let endpoint = &self.endpoints[self.current];
         let mut request = Request::new(body);
         *request.method_mut() = Method::POST;
         // The value was parsed from a URI.
@@ -249,7 +252,7 @@ impl Connection {
                 region,
                 service,
             };
-            signature.add_to(&mut request, now);
+            signature.add_with(&mut self.signing_key, &mut request, now);
         }
         request.map(Full::new)
     }
@@ -323,6 +326,7 @@ mod tests {
             headers: HeaderMap::new(),
             headers_for_topics: HeaderMap::new(),
             signs: None,
+            signing_key: None,
             open: None,
         };
         let (first, stream) = tokio::join!(

@@ -19,6 +19,7 @@ mod queues;
 mod request_body;
 mod response_body;
 mod results;
+mod schedule;
 mod tally;
 
 pub use dial::{ServerStream, Trust, TrustError, dial};
@@ -27,3 +28,4 @@ pub use load::{BenchError, Progress, run};
 pub use options::{Credentials, Options, OptionsError, QueueKind, Workload};
 pub use processes::{ServerUse, cpu_seconds, resident_bytes};
 pub use results::{EndReason, Latency, OperationResults, Results, Timeline};
+pub use schedule::Schedule;

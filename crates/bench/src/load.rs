@@ -19,6 +19,7 @@ use crate::options::{Options, OptionsError, Workload};
 use crate::processes;
 use crate::queues::Queues;
 use crate::results::{EndReason, Measured, Results, counted, ms, quotient};
+use crate::schedule::Schedule;
 use crate::tally::{Operation, Tally, interval_of};
 
 /// Interval of progress updates.
@@ -162,7 +163,9 @@ async fn run_on<Stop: Future<Output = ()>>(
     let load_cpu = processes::cpu_seconds(&load);
     let started = SystemTime::now();
     let begun = client_set.begin();
-
+    if let Some(schedule) = &client_set.schedule {
+        schedule.start(begun)?;
+    }
     let mut meter = RateMeter::new(begun);
     let ended = loop {
         let elapsed = begun.elapsed();
@@ -259,6 +262,7 @@ struct ClientSet {
     connected: mpsc::Receiver<()>,
     start: watch::Sender<Option<Instant>>,
     interval: Duration,
+    schedule: Option<Arc<Schedule>>,
 }
 
 struct ClientThread {
@@ -286,6 +290,7 @@ impl ClientSet {
             begun,
             connecting: Semaphore::new(CONNECTING),
             deleted: Semaphore::new(0),
+            schedule: options.rate.map(|rate| Schedule::new(rate, options.batch)),
         });
         let threads = options.threads.min(options.clients);
         let threads = (0..threads).map(|thread| {
@@ -310,6 +315,7 @@ impl ClientSet {
             connected,
             start,
             interval,
+            schedule: shared.schedule.clone(),
         })
     }
 

@@ -33,6 +33,9 @@ pub struct Options {
     /// Maximum number of messages per receive request, which are then deleted together. 1 uses the operation for
     /// single messages.
     pub receive_up_to: usize,
+    /// Messages per second that all senders send on a [schedule](crate::Schedule). Without it, they send as fast as the
+    /// server responds.
+    pub rate: Option<u32>,
     /// Duration of the measurement.
     pub duration: Duration,
     /// Number of threads. With one thread, a server on the same machine has the most CPU time.
@@ -120,6 +123,9 @@ pub enum OptionsError {
         least: u64,
         most: u64,
     },
+    /// A rate is given, but no client sends freely.
+    #[error("a rate needs the workload send, publish, or mixed without --standing")]
+    RateWithoutSenders,
     /// No endpoint is given.
     #[error("no endpoint is given")]
     NoEndpoint,
@@ -152,6 +158,7 @@ const MAX_CLIENTS: usize = 20_000;
 const MAX_QUEUES: usize = 1_000;
 const MAX_THREADS: usize = 64;
 const MAX_GROUPS: u32 = 1_000_000;
+const MAX_RATE: u32 = 10_000_000;
 const MAX_FILL: u64 = 1_000_000_000;
 const MAX_SECONDS: u64 = 24 * 60 * 60;
 
@@ -185,6 +192,12 @@ impl Options {
         within("seconds", self.duration.as_secs().max(1), 1, MAX_SECONDS)?;
         if let QueueKind::Fifo { groups } = self.kind {
             within("message groups", groups, 1, MAX_GROUPS)?;
+        }
+        if let Some(rate) = self.rate {
+            within("messages per second", rate, 1, MAX_RATE)?;
+            if self.workload.fill().is_some() || self.workload == Workload::Wait {
+                return Err(OptionsError::RateWithoutSenders);
+            }
         }
         if let Some(fill) = self.workload.fill() {
             // A batch waits until so many messages are missing.
@@ -250,6 +263,7 @@ pub(crate) mod tests {
             body_bytes: 1024,
             batch: 1,
             receive_up_to: 1,
+            rate: None,
             duration: Duration::from_secs(1),
             threads: 1,
             server_pids: Vec::new(),
@@ -280,6 +294,12 @@ pub(crate) mod tests {
             refusal(&long),
             "10 bodies of 200000 bytes are more than a request may hold, 1048576 bytes"
         );
+        let no_sender = Options {
+            rate: Some(100),
+            workload: Workload::Wait,
+            ..options()
+        };
+        assert_eq!(no_sender.check(), Err(OptionsError::RateWithoutSenders));
         let no_group = Options {
             kind: QueueKind::Fifo { groups: 0 },
             ..options()

@@ -27,6 +27,8 @@ pub struct Results {
     pub batch: usize,
     /// Maximum number of messages per receive request. Results of earlier versions do not have it.
     pub receive_up_to: Option<usize>,
+    /// The planned number of messages per second, if there is a schedule. Latencies count from the planned times then.
+    pub rate: Option<u32>,
     /// Start of the measurement, in milliseconds since the Unix epoch.
     pub started_unix_ms: u64,
     /// Duration of the measurement.
@@ -138,6 +140,7 @@ impl Results {
             body_bytes: options.body_bytes,
             batch: options.batch,
             receive_up_to: Some(options.receive_up_to),
+            rate: options.rate,
             started_unix_ms: u64::try_from(started).unwrap_or(u64::MAX),
             seconds,
             ended: measured.ended,

@@ -1,14 +1,15 @@
-//! The load for all brokers: a number of clients, each with one message in flight.
+//! The load for all brokers: a number of clients, each with one message or batch in flight.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use bytes::Bytes;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
-use zonemq_bench::{Results, cpu_seconds, resident_bytes};
+use zonemq_bench::{Results, Schedule, cpu_seconds, resident_bytes};
 
 /// The parameters of a load.
 #[derive(Clone, Copy, Debug)]
@@ -19,6 +20,10 @@ pub(crate) struct Load {
     pub(crate) receive: bool,
     /// Queues among which the clients are distributed.
     pub(crate) queues: usize,
+    /// Messages that a sender sends before it waits for their acknowledgements.
+    pub(crate) batch: usize,
+    /// Messages per second, on a schedule.
+    pub(crate) rate: Option<u32>,
     pub(crate) warm_up: Duration,
     /// The measured time, after the warm-up.
     pub(crate) duration: Duration,
@@ -40,7 +45,7 @@ impl Load {
     }
 }
 
-/// The results of a load. Latencies are those of sends.
+/// The results of a load. Latencies are those of sends or, with a rate, from the planned time to the receiver.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Measured {
     pub(crate) seconds: f64,
@@ -49,6 +54,8 @@ pub(crate) struct Measured {
     pub(crate) messages_per_second: f64,
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
+    #[serde(default)]
+    pub(crate) p99_9_ms: f64,
     /// Of all servers together, user and kernel.
     pub(crate) server_cpu_seconds: f64,
     /// Of all servers together, at the end.
@@ -59,10 +66,36 @@ pub(crate) struct Measured {
     pub(crate) first_error: Option<String>,
 }
 
-/// A sender or a receiver.
-pub(crate) trait Client: Send + 'static {
-    /// Sends a message and waits for its acknowledgement, or receives a message and acknowledges it.
-    fn next_message(&mut self) -> impl Future<Output = anyhow::Result<()>> + Send;
+pub(crate) trait Sender: Send + 'static {
+    /// Sends so many messages, and waits for their acknowledgements.
+    fn send(
+        &mut self,
+        body: Bytes,
+        batch: usize,
+    ) -> impl Future<Output = anyhow::Result<()>> + Send;
+}
+
+pub(crate) trait Receiver: Send + 'static {
+    /// Receives a message, and acknowledges it.
+    fn receive(&mut self) -> impl Future<Output = anyhow::Result<Arrival>> + Send;
+}
+
+/// A message at its receiver.
+pub(crate) struct Arrival {
+    at: Instant,
+    /// When it was to be sent, since the start of the load.
+    planned: Duration,
+}
+
+impl Arrival {
+    /// A body begins with its planned time in microseconds.
+    pub(crate) fn of(body: &[u8]) -> Arrival {
+        let micros = body.first_chunk().copied().map_or(0, u64::from_le_bytes);
+        Arrival {
+            at: Instant::now(),
+            planned: Duration::from_micros(micros),
+        }
+    }
 }
 
 struct Tally {
@@ -82,9 +115,11 @@ impl Tally {
         })
     }
 
-    fn count(&mut self, sent: anyhow::Result<()>, micros: u64) {
-        match sent {
-            Ok(()) => self.latency_micros.saturating_record(micros),
+    fn count(&mut self, took: anyhow::Result<Duration>, messages: usize) {
+        match took {
+            Ok(took) => self
+                .latency_micros
+                .saturating_record_n(micros(took), messages as u64),
             Err(error) => {
                 self.errors += 1;
                 self.first_error.get_or_insert(format!("{error:#}"));
@@ -95,19 +130,32 @@ impl Tally {
 
 /// Runs the clients on the caller's thread, because `zonemq bench` also uses one thread.
 pub(crate) async fn run(
-    senders: Vec<impl Client>,
-    receivers: Vec<impl Client>,
+    senders: Vec<impl Sender>,
+    receivers: Vec<impl Receiver>,
     load: &Load,
+    body: &[u8],
     server_pids: &[u32],
 ) -> anyhow::Result<Measured> {
     let tally = Arc::new(Mutex::new(Tally::new()?));
     let receipts = Arc::new(Mutex::new(Tally::new()?));
     let mut clients = JoinSet::new();
+    let schedule = load.rate.map(|rate| Schedule::new(rate, load.batch));
+    let epoch = Instant::now();
     for sender in senders {
-        clients.spawn(work(sender, tally.clone()));
+        clients.spawn(send(
+            sender,
+            body.to_vec(),
+            load.batch,
+            schedule.clone(),
+            epoch,
+            tally.clone(),
+        ));
     }
     for receiver in receivers {
-        clients.spawn(work(receiver, receipts.clone()));
+        clients.spawn(receive(receiver, epoch, receipts.clone()));
+    }
+    if let Some(schedule) = &schedule {
+        schedule.start(epoch)?;
     }
     tokio::time::sleep(load.warm_up).await;
     let this = [std::process::id()];
@@ -122,6 +170,12 @@ pub(crate) async fn run(
     let tally = std::mem::replace(&mut *locked(&tally), Tally::new()?);
     let receipts = std::mem::replace(&mut *locked(&receipts), Tally::new()?);
     let counted = if load.receive { &receipts } else { &tally };
+    let timed = if load.rate.is_some() {
+        &receipts
+    } else {
+        &tally
+    };
+    let percentile = |quantile| float(timed.latency_micros.value_at_quantile(quantile)) / 1000.0;
     let servers_after = cpu_seconds(server_pids).context("a server is gone")?;
     let load_after = cpu_seconds(&this).context("this is Linux")?;
     let resident = resident_bytes(server_pids).context("a server is gone")?;
@@ -130,8 +184,9 @@ pub(crate) async fn run(
         seconds,
         messages: counted.latency_micros.len(),
         messages_per_second: float(counted.latency_micros.len()) / seconds,
-        p50_ms: float(tally.latency_micros.value_at_quantile(0.5)) / 1000.0,
-        p99_ms: float(tally.latency_micros.value_at_quantile(0.99)) / 1000.0,
+        p50_ms: percentile(0.5),
+        p99_ms: percentile(0.99),
+        p99_9_ms: percentile(0.999),
         server_cpu_seconds: servers_after - servers_before,
         server_resident_bytes: resident,
         load_cpu_seconds: load_after - load_before,
@@ -140,19 +195,44 @@ pub(crate) async fn run(
     })
 }
 
-async fn work(mut client: impl Client, tally: Arc<Mutex<Tally>>) {
+async fn send(
+    mut sender: impl Sender,
+    mut body: Vec<u8>,
+    batch: usize,
+    schedule: Option<Arc<Schedule>>,
+    epoch: Instant,
+    tally: Arc<Mutex<Tally>>,
+) {
+    loop {
+        let planned = match &schedule {
+            Some(schedule) => schedule.next().await,
+            None => epoch.elapsed(),
+        };
+        body[..8].copy_from_slice(&micros(planned).to_le_bytes());
+        let sent = sender.send(Bytes::copy_from_slice(&body), batch).await;
+        count(&tally, sent.map(|()| (epoch + planned).elapsed()), batch).await;
+    }
+}
+
+async fn receive(mut receiver: impl Receiver, epoch: Instant, tally: Arc<Mutex<Tally>>) {
+    loop {
+        let arrival = receiver.receive().await;
+        count(&tally, arrival.map(|it| it.at - (epoch + it.planned)), 1).await;
+    }
+}
+
+async fn count(tally: &Mutex<Tally>, took: anyhow::Result<Duration>, messages: usize) {
     /// An error invalidates the run, but the client continues.
     const AFTER_AN_ERROR: Duration = Duration::from_millis(100);
-    loop {
-        let began = Instant::now();
-        let sent = client.next_message().await;
-        let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let has_failed = sent.is_err();
-        locked(&tally).count(sent, micros);
-        if has_failed {
-            tokio::time::sleep(AFTER_AN_ERROR).await;
-        }
+    let has_failed = took.is_err();
+    locked(tally).count(took, messages);
+    if has_failed {
+        tokio::time::sleep(AFTER_AN_ERROR).await;
     }
+}
+
+fn micros(span: Duration) -> u64 {
+    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
 impl TryFrom<Results> for Measured {
@@ -160,7 +240,10 @@ impl TryFrom<Results> for Measured {
 
     fn try_from(results: Results) -> anyhow::Result<Measured> {
         let errors = results.error_count();
-        let latency = results.send.context("no send was answered")?.latency;
+        let latency = match results.rate {
+            Some(_) => results.send_to_receive.context("no message has arrived")?,
+            None => results.send.context("no send was answered")?.latency,
+        };
         let servers = results.servers.context("a server is gone")?;
         Ok(Measured {
             seconds: results.seconds,
@@ -168,6 +251,7 @@ impl TryFrom<Results> for Measured {
             messages_per_second: results.messages_per_second,
             p50_ms: latency.p50_ms,
             p99_ms: latency.p99_ms,
+            p99_9_ms: latency.p99_9_ms,
             server_cpu_seconds: servers.cpu_seconds,
             server_resident_bytes: servers.resident_bytes,
             load_cpu_seconds: results.load_cpu_seconds.context("this is Linux")?,
@@ -193,10 +277,16 @@ mod tests {
 
     struct SlowClient(Duration);
 
-    impl Client for SlowClient {
-        async fn next_message(&mut self) -> anyhow::Result<()> {
+    impl Sender for SlowClient {
+        async fn send(&mut self, _: Bytes, _: usize) -> anyhow::Result<()> {
             tokio::time::sleep(self.0).await;
             Ok(())
+        }
+    }
+
+    impl Receiver for SlowClient {
+        async fn receive(&mut self) -> anyhow::Result<Arrival> {
+            std::future::pending().await
         }
     }
 
@@ -206,6 +296,8 @@ mod tests {
             in_flight: 8,
             receive: false,
             queues: 1,
+            batch: 1,
+            rate: None,
             warm_up: Duration::from_millis(50),
             duration: Duration::from_millis(200),
         };
@@ -214,6 +306,7 @@ mod tests {
             senders.collect(),
             Vec::<SlowClient>::new(),
             &load,
+            &[0; 8],
             &[std::process::id()],
         )
         .await;

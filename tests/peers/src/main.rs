@@ -61,6 +61,12 @@ struct Cli {
     /// Let half of the clients receive and acknowledge, and count these messages
     #[arg(long)]
     receive: bool,
+    /// Send this many messages per second on a schedule, and compare the time from send to receiver. Implies --receive
+    #[arg(long, value_name = "MESSAGES", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    rate: Option<u32>,
+    /// Messages that a sender sends before it waits for their acknowledgements
+    #[arg(long, default_value_t = 1, conflicts_with_all = ["receive", "rate"], value_parser = clap::value_parser!(u8).range(1..=10))]
+    batch: u8,
     /// Queues among which the clients are distributed
     #[arg(long, default_value_t = 1, value_parser = some)]
     queues: usize,
@@ -96,7 +102,9 @@ impl Cli {
             warm_up,
             run,
             in_flight: self.in_flight.clone(),
-            receive: self.receive,
+            receive: self.receive || self.rate.is_some(),
+            batch: self.batch.into(),
+            rate: self.rate,
             queues: self.queues,
             body_bytes: BODY_BYTES,
             rabbitmq_connections: self.rabbitmq_connections,

@@ -16,7 +16,7 @@ use async_nats::jetstream::{self, Context as JetStream};
 use bytes::Bytes;
 use futures_util::StreamExt;
 
-use crate::load::{self, Client, Load, Measured};
+use crate::load::{self, Arrival, Load, Measured, Receiver, Sender};
 use crate::servers::{Server, free_port};
 
 /// The setting that gives NATS the same durability as the other brokers.
@@ -96,7 +96,6 @@ impl Nats {
                 publishers.push(Publisher {
                     jetstream: jetstream.clone(),
                     subject: stream.into(),
-                    body: Bytes::copy_from_slice(body),
                 });
             } else {
                 let config = pull::Config {
@@ -113,7 +112,7 @@ impl Nats {
                 );
             }
         }
-        let measured = load::run(publishers, receivers, load, &self.pids()).await;
+        let measured = load::run(publishers, receivers, load, body, &self.pids()).await;
         for queue in 0..load.queues {
             self.connect(leader)
                 .await?
@@ -168,27 +167,35 @@ impl Nats {
 struct Publisher {
     jetstream: JetStream,
     subject: Subject,
-    body: Bytes,
 }
 
-impl Client for Publisher {
-    async fn next_message(&mut self) -> anyhow::Result<()> {
-        let publish = self
-            .jetstream
-            .publish(self.subject.clone(), self.body.clone());
-        publish.await?.await?;
+impl Sender for Publisher {
+    async fn send(&mut self, body: Bytes, batch: usize) -> anyhow::Result<()> {
+        let mut acknowledgements = Vec::new();
+        for _ in 0..batch {
+            acknowledgements.push(
+                self.jetstream
+                    .publish(self.subject.clone(), body.clone())
+                    .await?,
+            );
+        }
+        for acknowledgement in acknowledgements {
+            acknowledgement.await?;
+        }
         Ok(())
     }
 }
 
-impl Client for pull::Stream {
-    async fn next_message(&mut self) -> anyhow::Result<()> {
+impl Receiver for pull::Stream {
+    async fn receive(&mut self) -> anyhow::Result<Arrival> {
         let message = self.next().await.context("the consumer has ended")??;
+        let arrival = Arrival::of(&message.payload);
         // Waits for the confirmation, as a client of SQS waits for that of a delete.
         message
             .double_ack()
             .await
-            .map_err(anyhow::Error::from_boxed)
+            .map_err(anyhow::Error::from_boxed)?;
+        Ok(arrival)
     }
 }
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
+use bytes::Bytes;
 use futures_util::StreamExt;
 use lapin::options::{
     BasicAckOptions, BasicConsumeOptions, BasicPublishOptions, BasicQosOptions,
@@ -15,7 +16,7 @@ use lapin::options::{
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties, Consumer};
 
-use crate::load::{self, Client, Load, Measured};
+use crate::load::{self, Arrival, Load, Measured, Receiver, Sender};
 use crate::servers::{Server, free_port};
 
 const QUEUE: &str = "bench";
@@ -110,7 +111,6 @@ impl RabbitMq {
                 publishers.push(Publisher {
                     channel: channel.clone(),
                     queue,
-                    body: body.to_vec(),
                 });
             } else {
                 let options = BasicConsumeOptions::default();
@@ -121,7 +121,7 @@ impl RabbitMq {
                 );
             }
         }
-        let measured = load::run(publishers, receivers, load, &self.pids()).await;
+        let measured = load::run(publishers, receivers, load, body, &self.pids()).await;
         // They close in the background, with their channels.
         drop(connections);
         for queue in 0..load.queues {
@@ -158,30 +158,40 @@ impl RabbitMq {
 struct Publisher {
     channel: Channel,
     queue: ShortString,
-    body: Vec<u8>,
 }
 
-impl Client for Publisher {
-    async fn next_message(&mut self) -> anyhow::Result<()> {
-        let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
-        let publish = self.channel.basic_publish(
-            "".into(),
-            self.queue.clone(),
-            BasicPublishOptions::default(),
-            &self.body,
-            properties,
-        );
-        let confirmation = publish.await?.await?;
-        ensure!(confirmation.is_ack(), "a publish was not confirmed");
-        Ok(())
+impl Sender for Publisher {
+    async fn send(&mut self, body: Bytes, batch: usize) -> anyhow::Result<()> {
+        let (this, body) = (&*self, &body);
+        let publishes = (0..batch).map(|_| async move {
+            let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
+            let options = BasicPublishOptions::default();
+            let publish = this.channel.basic_publish(
+                "".into(),
+                this.queue.clone(),
+                options,
+                body,
+                properties,
+            );
+            ensure!(
+                publish.await?.await?.is_ack(),
+                "a publish was not confirmed"
+            );
+            Ok(())
+        });
+        let publishes: Vec<_> = publishes.collect();
+        futures_util::future::try_join_all(publishes)
+            .await
+            .map(drop)
     }
 }
 
-impl Client for Consumer {
-    async fn next_message(&mut self) -> anyhow::Result<()> {
+impl Receiver for Consumer {
+    async fn receive(&mut self) -> anyhow::Result<Arrival> {
         let delivery = self.next().await.context("the consumer has ended")??;
+        let arrival = Arrival::of(&delivery.data);
         delivery.ack(BasicAckOptions::default()).await?;
-        Ok(())
+        Ok(arrival)
     }
 }
 

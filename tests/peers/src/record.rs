@@ -34,13 +34,15 @@ pub(crate) struct Row {
     pub(crate) messages_per_second: Option<f64>,
     pub(crate) p50_ms: Option<f64>,
     pub(crate) p99_ms: Option<f64>,
+    pub(crate) p99_9_ms: Option<f64>,
     /// Of all servers together.
     pub(crate) server_cpu_micros_per_message: Option<f64>,
     /// Of the load generator.
     pub(crate) load_cpu_micros_per_message: Option<f64>,
     /// Of all servers together.
     pub(crate) server_resident_mib: Option<f64>,
-    /// The rate of zonemq divided by that of this broker, for each round without errors.
+    /// The rate of zonemq divided by that of this broker, for each round without errors. With a schedule: the
+    /// latency of this broker divided by that of zonemq, at p50 or p99, whichever is less.
     pub(crate) ahead: Vec<f64>,
     pub(crate) median_ahead: Option<f64>,
 }
@@ -68,7 +70,10 @@ fn row(in_flight: usize, subject: usize, scale: &Scale, runs: &[Run]) -> Row {
     };
     let ratio = |round| {
         let (ours, theirs) = (measured(0, round)?, measured(subject, round)?);
-        let ratio = ours.messages_per_second / theirs.messages_per_second;
+        let ratio = match scale.rate {
+            Some(_) => (theirs.p50_ms / ours.p50_ms).min(theirs.p99_ms / ours.p99_ms),
+            None => ours.messages_per_second / theirs.messages_per_second,
+        };
         Some(ratio).filter(|it| it.is_finite())
     };
     let ahead: Vec<f64> = (0..scale.rounds).filter_map(ratio).collect();
@@ -78,6 +83,7 @@ fn row(in_flight: usize, subject: usize, scale: &Scale, runs: &[Run]) -> Row {
         messages_per_second: of(|it| it.messages_per_second),
         p50_ms: of(|it| it.p50_ms),
         p99_ms: of(|it| it.p99_ms),
+        p99_9_ms: of(|it| it.p99_9_ms),
         server_cpu_micros_per_message: of(|it| 1e6 * it.server_cpu_seconds / float(it.messages)),
         load_cpu_micros_per_message: of(|it| 1e6 * it.load_cpu_seconds / float(it.messages)),
         server_resident_mib: of(|it| float(it.server_resident_bytes >> 10) / 1024.0),
@@ -130,6 +136,8 @@ pub(crate) mod tests {
             in_flight: vec![64],
             receive: false,
             queues: 1,
+            batch: 1,
+            rate: None,
             body_bytes: 1024,
             rabbitmq_connections: 1,
             nats_connections: 1,
@@ -160,6 +168,7 @@ pub(crate) mod tests {
             messages_per_second: rate,
             p50_ms: 1.0,
             p99_ms: 2.0,
+            p99_9_ms: 3.0,
             server_cpu_seconds: 0.5,
             server_resident_bytes: 3 << 20,
             load_cpu_seconds: 0.25,
@@ -182,6 +191,16 @@ pub(crate) mod tests {
     fn verdict_considers_only_brokers_that_fsync_before_acknowledging() {
         assert!(record(&[[20.0, 10.0, 40.0]]).is_ahead());
         assert!(!record(&[[20.0, 30.0, 10.0]]).is_ahead());
+    }
+
+    #[test]
+    fn verdict_with_a_rate_needs_both_percentiles_to_be_lower() {
+        let mut record = record(&[[20.0, 10.0, 10.0]]);
+        record.scale.rate = Some(20);
+        record.runs[1].measured.p50_ms = 4.0;
+        record.runs[1].measured.p99_ms = 1.0;
+        record.rows = rows(record.subjects.len(), &record.scale, &record.runs);
+        assert_eq!(record.rows[1].median_ahead, Some(0.5));
     }
 
     #[test]

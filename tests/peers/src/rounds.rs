@@ -26,6 +26,10 @@ pub(crate) struct Scale {
     pub(crate) receive: bool,
     /// Queues among which the clients are distributed.
     pub(crate) queues: usize,
+    /// Messages that a sender sends before it waits for their acknowledgements.
+    pub(crate) batch: usize,
+    /// Messages per second, on a schedule. The time from send to receiver is compared then.
+    pub(crate) rate: Option<u32>,
     pub(crate) body_bytes: usize,
     /// Connections that the clients of RabbitMQ share. Each client has its own channel.
     pub(crate) rabbitmq_connections: usize,
@@ -144,6 +148,8 @@ impl Brokers {
                         in_flight: *in_flight,
                         receive: scale.receive,
                         queues: scale.queues,
+                        batch: scale.batch,
+                        rate: scale.rate,
                         warm_up: scale.warm_up,
                         duration: scale.run,
                     };

@@ -28,10 +28,11 @@ fn write_load(out: &mut String, record: &Record, in_flight: usize) -> std::fmt::
     writeln!(
         out,
         "{in_flight} in flight, {}, {} queues, bodies of {} bytes, medians of {} rounds of {} s",
-        if scale.receive {
-            "half of them receives"
-        } else {
-            "all sends"
+        match (scale.rate, scale.receive, scale.batch) {
+            (Some(rate), ..) => format!("{rate} messages/s, times from send to receiver"),
+            (None, true, _) => "half of them receives".to_owned(),
+            (None, false, 1) => "all sends".to_owned(),
+            (None, false, batch) => format!("all batches of {batch} sends"),
         },
         scale.queues,
         scale.body_bytes,
@@ -40,11 +41,12 @@ fn write_load(out: &mut String, record: &Record, in_flight: usize) -> std::fmt::
     )?;
     writeln!(
         out,
-        "{:<40} {:>10} {:>7} {:>7} {:>8} {:>14} {:>8} {:>8} {:>7}  acknowledged when",
+        "{:<40} {:>10} {:>7} {:>7} {:>8} {:>8} {:>14} {:>8} {:>8} {:>7}  acknowledged when",
         "",
         "messages/s",
         "p50 ms",
         "p99 ms",
+        "p99.9 ms",
         "zonemq/",
         "least to most",
         "CPU µs",
@@ -65,11 +67,12 @@ fn write_load(out: &mut String, record: &Record, in_flight: usize) -> std::fmt::
         };
         writeln!(
             out,
-            "{:<40} {:>10} {:>7} {:>7} {ahead:>8} {range:>14} {:>8} {:>8} {:>7}  {}",
+            "{:<40} {:>10} {:>7} {:>7} {:>8} {ahead:>8} {range:>14} {:>8} {:>8} {:>7}  {}",
             subject.name,
             shown(row.messages_per_second, 0),
             shown(row.p50_ms, 2),
             shown(row.p99_ms, 2),
+            shown(row.p99_9_ms, 2),
             shown(row.server_cpu_micros_per_message, 0),
             shown(row.load_cpu_micros_per_message, 0),
             shown(row.server_resident_mib, 0),

@@ -41,7 +41,7 @@ impl Zonemq {
                 Workload::Send
             },
             clients: load.in_flight,
-            batch: 1,
+            batch: load.batch,
             receive_up_to: 1,
             kind: QueueKind::Standard,
             duration: load.warm_up,
@@ -60,7 +60,7 @@ impl Zonemq {
 }
 
 async fn bench(load: &Load, mut options: Options) -> anyhow::Result<Results> {
-    options.queues = load.queues;
+    (options.queues, options.rate) = (load.queues, load.rate);
     let results = zonemq_bench::run(&options, pending(), |_| ()).await;
     results.context("zonemq could not be measured")
 }

@@ -124,6 +124,7 @@ fn options(
         body_bytes: BODY_BYTES,
         batch: case.batch,
         receive_up_to: case.receive_up_to,
+        rate: None,
         duration: case.duration,
         threads: (cores / 2).max(1),
         server_pids,

@@ -27,6 +27,10 @@ pub(crate) struct BenchArgs {
     /// Duration of the load, for example `10s`
     #[arg(long, default_value = "10s", value_name = "TIME")]
     duration: DurationArg,
+    /// Send this many messages per second, whatever the server does, and count latencies from the planned times
+    /// [default: as fast as the server responds]
+    #[arg(long, value_name = "MESSAGES")]
+    rate: Option<u32>,
     /// Size of each message body
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     body: usize,
@@ -146,6 +150,7 @@ impl BenchArgs {
             body_bytes: self.body,
             batch: self.batch,
             receive_up_to: self.receive_up_to.unwrap_or(self.batch),
+            rate: self.rate,
             duration: self.duration.0,
             threads: self.threads.unwrap_or((cores / 2).max(1)),
         }

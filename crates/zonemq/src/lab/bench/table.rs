@@ -58,6 +58,23 @@ fn write(out: &mut String, results: &Results) -> std::fmt::Result {
         results.empty_receives,
         results.error_count()
     )?;
+    if let Some(rate) = results.rate {
+        writeln!(
+            out,
+            "Latencies count from the planned times of {rate} messages/s."
+        )?;
+        let sent = results
+            .send
+            .as_ref()
+            .map_or(0.0, |it| it.messages_per_second);
+        if sent.min(results.messages_per_second) < 0.95 * f64::from(rate) {
+            writeln!(
+                out,
+                "This rate was not reached, and the messages that still wait are missing from the latencies. Lower \
+                 --rate, or raise --clients."
+            )?;
+        }
+    }
     if let Some(servers) = &results.servers {
         writeln!(
             out,

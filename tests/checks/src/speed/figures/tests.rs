@@ -17,6 +17,7 @@ pub(crate) fn run(round: u32, case: &str, messages_per_second: f64) -> Run {
         body_bytes: 1024,
         batch: 1,
         receive_up_to: Some(1),
+        rate: None,
         started_unix_ms: 0,
         seconds: 1.0,
         ended: EndReason::Time,
