@@ -56,10 +56,15 @@ impl<'r> Canonical<'r> {
         paths.map(|path| {
             let mut encoded = String::new();
             encode(path.as_bytes(), b"/", &mut encoded);
-            format!(
-                "{}\n{encoded}\n{}\n{}\n{}\n{}",
-                self.method, self.query, self.headers, self.signed_headers, self.body_hash
-            )
+            [
+                self.method,
+                &encoded,
+                &self.query,
+                &self.headers,
+                self.signed_headers,
+                self.body_hash,
+            ]
+            .join("\n")
         })
     }
 }
@@ -143,7 +148,8 @@ pub(crate) fn decode(text: &str) -> Vec<u8> {
 /// One line for each signed header, in the order of the client's list. `host` replaces the `Host` header of the
 /// request.
 fn headers(sent: &HeaderMap, signed: &str, host: Option<&str>) -> String {
-    let mut lines = String::new();
+    // Enough for the headers that SDKs sign.
+    let mut lines = String::with_capacity(512);
     for name in signed.split(';') {
         lines.push_str(name);
         lines.push(':');
@@ -164,6 +170,11 @@ fn headers(sent: &HeaderMap, signed: &str, host: Option<&str>) -> String {
 
 /// Appends a value without surrounding spaces. Several spaces in a row become one.
 fn add_value(value: &HeaderValue, lines: &mut String) {
+    if let Ok(text) = str::from_utf8(value.as_bytes())
+        && text.bytes().all(|byte| byte > b' ')
+    {
+        return lines.push_str(text);
+    }
     let text = String::from_utf8_lossy(value.as_bytes());
     let words = text.split([' ', '\t']).filter(|word| !word.is_empty());
     for (index, word) in words.enumerate() {

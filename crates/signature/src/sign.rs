@@ -6,7 +6,7 @@ use http::{HeaderValue, Request};
 use zonemq_keys::AccessKey;
 
 use crate::time::UnixSeconds;
-use crate::verification::{Claim, SIGNED_AT};
+use crate::verification::{Claim, SIGNED_AT, Scope, SigningKey};
 
 /// Signs the requests of a client.
 #[derive(Clone, Debug)]
@@ -22,6 +22,17 @@ pub struct Signature<'k> {
 impl Signature<'_> {
     /// Adds the signature to the headers of a request. All other headers must already be set.
     pub fn add_to(&self, request: &mut Request<Bytes>, now: UnixSeconds) {
+        self.add_with(&mut None, request, now);
+    }
+
+    /// The same for a client with many requests, which keeps its last signing key: deriving one takes longer than
+    /// signing.
+    pub fn add_with(
+        &self,
+        last: &mut Option<(Scope, SigningKey)>,
+        request: &mut Request<Bytes>,
+        now: UnixSeconds,
+    ) {
         let date = now.to_string();
         let day = date.split('T').next().unwrap_or_default().to_owned();
         if let Ok(date) = HeaderValue::from_str(&date) {
@@ -47,10 +58,12 @@ impl Signature<'_> {
             date,
             signed_at: now,
         };
+        let scope = claim.scope();
+        last.take_if(|(of, _)| *of != scope);
+        let (_, key) =
+            last.get_or_insert_with(|| (scope, claim.signing_key(self.key.secret.expose())));
         // An access key with characters that headers do not allow is not sent. The server then rejects the request.
-        if let Ok(authorization) =
-            HeaderValue::from_str(&claim.authorize(self.key.secret.expose(), request))
-        {
+        if let Ok(authorization) = HeaderValue::from_str(&claim.authorize(key, request)) {
             request.headers_mut().insert(AUTHORIZATION, authorization);
         }
     }

@@ -158,10 +158,7 @@ impl Claim {
             // Compares in constant time.
             let verified = hmac::verify(&key.0, string_to_sign.as_bytes(), &signature);
             if verified.is_ok() && has_valid_hash {
-                return Ok(Signer {
-                    access_key: self.access_key.clone(),
-                    region: self.region.clone(),
-                });
+                return Ok(());
             }
             Err(Refusal::Mismatch {
                 canonical_request,
@@ -170,25 +167,30 @@ impl Claim {
         };
         let mut refusal = None;
         let canonical = Canonical::of(request, &self.signed_headers, &body_hash);
-        for canonical_request in canonical.requests() {
-            match check(canonical_request) {
-                Ok(signer) => return Ok(signer),
-                Err(mismatch) => drop(refusal.get_or_insert(mismatch)),
+        let is_valid = canonical.requests().any(|it| match check(it) {
+            Ok(()) => true,
+            Err(mismatch) => {
+                refusal.get_or_insert(mismatch);
+                false
             }
-        }
-        for called in called(request, public_url) {
-            let canonical = canonical.called(request, &called);
-            let mut requests = canonical.requests();
-            if let Some(signer) = requests.find_map(|request| check(request).ok()) {
-                return Ok(signer);
-            }
+        }) || called(request, public_url).iter().any(|called| {
+            canonical
+                .called(request, called)
+                .requests()
+                .any(|it| check(it).is_ok())
+        });
+        if is_valid {
+            return Ok(Signer {
+                access_key: self.access_key,
+                region: self.region,
+            });
         }
         Err(refusal.unwrap_or_else(|| incomplete("The request has no path.")))
     }
 
-    /// The `Authorization` header for this request, signed with this secret. All signed headers, including `Host`,
+    /// The `Authorization` header for this request, signed with this key. All signed headers, including `Host`,
     /// must already be set.
-    pub(crate) fn authorize(&self, secret: &str, request: &Request<Bytes>) -> String {
+    pub(crate) fn authorize(&self, key: &SigningKey, request: &Request<Bytes>) -> String {
         let body_hash = to_hex(digest::digest(&digest::SHA256, request.body()).as_ref());
         let canonical = Canonical::of(request, &self.signed_headers, &body_hash);
         let string_to_sign = canonical
@@ -196,7 +198,7 @@ impl Claim {
             .next()
             .map(|it| self.string_to_sign(&it));
         let string_to_sign = string_to_sign.unwrap_or_default();
-        let signature = hmac::sign(&self.signing_key(secret).0, string_to_sign.as_bytes());
+        let signature = hmac::sign(&key.0, string_to_sign.as_bytes());
         let Claim {
             access_key,
             day,
@@ -251,10 +253,11 @@ impl Claim {
             service,
             ..
         } = self;
-        format!(
-            "{ALGORITHM}\n{date}\n{day}/{region}/{service}/{REQUEST}\n{}",
-            to_hex(hash.as_ref())
-        )
+        let hash = to_hex(hash.as_ref());
+        [
+            ALGORITHM, "\n", date, "\n", day, "/", region, "/", service, "/", REQUEST, "\n", &hash,
+        ]
+        .concat()
     }
 }
 
@@ -407,6 +410,9 @@ fn in_header(text: &str, headers: &HeaderMap) -> Result<Parts, Refusal> {
 
 /// Reads the signature of a presigned URI. It has the same lifetime as other signatures.
 fn in_uri(query: &str) -> Result<Option<Parts>, Refusal> {
+    if query.is_empty() {
+        return Ok(None);
+    }
     let mut found = Parts::nothing(Location::Uri);
     let mut is_signed = false;
     for pair in query.split('&') {
