@@ -18,6 +18,9 @@ use crate::fault_injection::fault::Fault;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Status {
     pub cluster: String,
+    /// Tells apart clusters with the same name, once the node knows which one it belongs to.
+    #[serde(default)]
+    pub cluster_fingerprint: Option<u32>,
     pub id: u64,
     pub zone: String,
     pub pid: u32,

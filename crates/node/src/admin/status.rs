@@ -47,6 +47,7 @@ impl Status {
         };
         Status {
             cluster: config.cluster.clone(),
+            cluster_fingerprint: node.router.peers.cluster_id().map(|id| (id >> 96) as u32),
             id: config.id,
             zone: config.zone.clone(),
             pid: config.pid,

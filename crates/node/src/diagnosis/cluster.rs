@@ -73,6 +73,11 @@ fn next_steps(
     groups: &[GroupDiagnosis],
     silent: &BTreeSet<u64>,
 ) -> Vec<NextStep> {
+    if !reports.strangers.is_empty() {
+        return vec![NextStep::Stop {
+            nodes: reports.strangers.clone(),
+        }];
+    }
     let needing = |need| {
         groups
             .iter()

@@ -29,6 +29,11 @@ pub enum NextStep {
         /// The queue groups of which no other node has data.
         without_data: BTreeSet<u32>,
     },
+    /// Stop nodes that have created a second cluster after the loss of their disks.
+    Stop {
+        /// They count as silent.
+        nodes: BTreeSet<u64>,
+    },
     /// No node that responds has any data: start those that have, restore a backup, or create the cluster.
     Restore,
 }
@@ -69,6 +74,12 @@ let groups = list("", without_data);
 write!(f, "{lead}, restore a backup with queue group {groups}, and run `zonemq status` again. If there is no \
                      backup, `{command} --abandon-group {groups}` gives up all queues and topics in there.")
 }
+            NextStep::Stop { nodes } => write!(
+                f,
+                "Stop {}, and run `zonemq status` again. They have created a second cluster on empty disks, and only \
+                 the other nodes have the earlier data.",
+                names(nodes)
+            ),
             NextStep::Restore => f.write_str(
                 "Start the nodes that have data, or restore a backup. To create a new cluster, start one node with \
                  --bootstrap.",

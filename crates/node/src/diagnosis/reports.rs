@@ -13,12 +13,23 @@ pub(super) struct Reports<'s> {
     replicas: BTreeMap<u32, BTreeMap<u64, Replica>>,
     /// The report with the latest members.
     latest: Option<&'s Status>,
+    /// Members that have created another cluster. They count as silent.
+    pub(super) strangers: BTreeSet<u64>,
 }
 
 impl<'s> Reports<'s> {
     pub(super) fn of(statuses: &'s [Status]) -> Reports<'s> {
+        // Nodes that have all lost their disks know neither the first cluster nor the nodes that have joined it.
+        let first = statuses
+            .iter()
+            .filter(|it| it.cluster_fingerprint.is_some());
+        let first = first.max_by_key(|it| (it.members.len(), it.last_log_index));
+        let first = first.and_then(|it| it.cluster_fingerprint);
+        let (strangers, statuses): (Vec<&Status>, Vec<&Status>) = statuses
+            .iter()
+            .partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != first);
         let mut replicas: BTreeMap<u32, BTreeMap<u64, Replica>> = BTreeMap::new();
-        for status in statuses {
+        for status in &statuses {
             for replica in status
                 .replicas
                 .clone()
@@ -38,9 +49,10 @@ impl<'s> Reports<'s> {
             )
         };
         Reports {
-            statuses: statuses.iter().map(|status| (status.id, status)).collect(),
+            statuses: statuses.iter().map(|status| (status.id, *status)).collect(),
             replicas,
-            latest: statuses.iter().max_by_key(age),
+            latest: statuses.into_iter().max_by_key(age),
+            strangers: strangers.iter().map(|it| it.id).collect(),
         }
     }
 

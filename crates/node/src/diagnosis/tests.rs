@@ -255,3 +255,21 @@ fn status_of_an_earlier_release_is_enough_for_a_diagnosis() {
     assert_eq!(states(&statuses[..2]), ["degraded"]);
     assert_eq!(states(&statuses[2..]), ["without_majority"]);
 }
+
+#[test]
+fn voters_that_have_created_a_second_cluster_do_not_hide_the_first() {
+    let mut statuses = after(&[1, 2, 3], &[], &[0, 1]);
+    let second = cluster(&[&[1, 2, 3]], 3);
+    statuses.extend(second);
+    for status in &mut statuses {
+        status.cluster_fingerprint = Some(u32::from(status.id <= 3));
+    }
+    let diagnosis = diagnose(&statuses);
+    assert_eq!(diagnosis.groups[0].state, GroupState::WithoutMajority);
+    assert_eq!(
+        diagnosis.next_steps,
+        [NextStep::Stop {
+            nodes: [1, 2, 3].into()
+        }]
+    );
+}

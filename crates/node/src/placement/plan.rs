@@ -56,7 +56,10 @@ pub(super) fn next_voters<'z>(
         return wanted.clone();
     };
     let mut next = now.clone();
-    next.remove(&leaving);
+    // After a recovery, a group first gets all its copies back.
+    if now.len() >= wanted.len() {
+        next.remove(&leaving);
+    }
     let voters_in_zone = |node: &u64| {
         next.iter()
             .filter(|it| zone_of(**it) == zone_of(*node))
@@ -269,6 +272,7 @@ mod tests {
         assert_eq!(next(&[1, 2, 3], &[4, 5, 6]), [1, 3, 5]);
         assert_eq!(next(&[1, 3, 5], &[4, 5, 6]), [3, 4, 5]);
         assert_eq!(next(&[1], &[1, 2, 3]), [1, 2, 3]);
+        assert_eq!(next(&[1], &[4, 5, 6]), [1, 5]);
         assert_eq!(next(&[1, 2, 3, 4, 5], &[1, 2, 3]), [1, 2, 3]);
     }
 }

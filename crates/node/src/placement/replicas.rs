@@ -225,8 +225,10 @@ impl<W: World> ReplicaSupervisor<W> {
         let me = self.node.config.id;
         let mut reports = self.route().report.subscribe();
         loop {
-            let report = reports.borrow_and_update().clone();
-            if let Some((_, report)) = report.filter(|(_, it)| it.members.standing(me).is_none()) {
+            reports.mark_unchanged();
+            // The last report of a group that is lost does not concern the replica with which it begins anew.
+            let report = self.route().current_report();
+            if let Some(report) = report.filter(|it| it.members.standing(me).is_none()) {
                 let (own, placed) = (group.status(), self.node.groups.placed.borrow().clone());
                 let is_later =
                     report.term >= own.term && report.committed_index >= own.last_log_index;

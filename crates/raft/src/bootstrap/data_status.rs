@@ -69,14 +69,15 @@ impl GroupService {
         if completeness != Completeness::Complete {
             return DataStatus::PartialLog(self.log.last());
         }
-        if !tracking::may_lead(&self.raft) {
-            return DataStatus::LearnerLog(self.log.last());
-        }
+
         let confirmed =
             self.heartbeat_replies
                 .confirm_leadership(&self.raft, Duration::ZERO, CONFIRMED_WITHIN);
         if confirmed.await {
             DataStatus::LeaderLog(self.log.last())
+        } else if !tracking::may_lead(&self.raft) {
+            // Only now: during a move, the leader may have given up its vote already.
+            DataStatus::LearnerLog(self.log.last())
         } else if self.voters() > 2 {
             DataStatus::PartialLog(self.log.last())
         } else {

@@ -147,16 +147,30 @@ fn table_of_groups(status: &ClusterStatus) -> Table {
             // The reason follows below the table.
             (other, _) => other.to_string(),
         };
-        let voters: Vec<String> = members(group).iter().map(|id| format!("n{id}")).collect();
+        // Without a report of a leader, only the diagnosis knows the group.
+        let is_reported = !group.voters.is_empty();
+        let mut voters = Vec::from_iter(found.members.all_voters());
+        if is_reported || voters.is_empty() {
+            voters = members(group);
+        }
+        let voters: Vec<String> = voters.iter().map(|id| format!("n{id}")).collect();
+        let reported = |number: u64| {
+            if is_reported {
+                number.to_string()
+            } else {
+                "-".to_owned()
+            }
+        };
+        let affected = found.affected.as_ref().map(|it| it.messages.to_string());
         table.add_row([
             group.group.to_string(),
             group
                 .leader
                 .map_or_else(|| "-".to_owned(), |id| format!("n{id}")),
             voters.join(" "),
-            group.term.to_string(),
-            group.committed_index.to_string(),
-            group.messages.to_string(),
+            reported(group.term),
+            reported(group.committed_index),
+            affected.unwrap_or_else(|| reported(group.messages)),
             state,
         ]);
     }

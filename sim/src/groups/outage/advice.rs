@@ -1,5 +1,6 @@
 //! Does what the diagnosis says, with the requests that the commands send.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
@@ -46,6 +47,7 @@ impl Outage {
         }
         match step {
             NextStep::Wait => {}
+            NextStep::Stop { nodes } => self.stop(&nodes),
             NextStep::Replace { node, add_in_zone } => {
                 self.ensure_destroyed(node)?;
                 if let Some(zone) = add_in_zone {
@@ -74,6 +76,17 @@ impl Outage {
             NextStep::FreeSpace | NextStep::Restore => bail!("the advice does not fit: {step}"),
         }
         Ok(true)
+    }
+
+    pub(super) fn stop(&mut self, nodes: &BTreeSet<u64>) {
+        for host in self
+            .operator
+            .cluster
+            .hosts_of(&nodes.iter().copied().collect::<Vec<_>>())
+        {
+            self.wipe(host);
+            self.operator.gone.insert(host);
+        }
     }
 
     fn ensure_destroyed(&self, node: u64) -> anyhow::Result<()> {
@@ -109,7 +122,8 @@ impl Outage {
                 },
             )?;
             for continued in &plan.continued {
-                self.ledger.note_recovery(GroupId(continued.group));
+                self.ledger
+                    .note_recovery(GroupId(continued.group), continued.how.is_empty);
             }
             self.operator.pass(Duration::from_millis(300))?;
         }

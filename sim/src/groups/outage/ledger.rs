@@ -28,6 +28,8 @@ pub(super) struct Ledger {
     queues: BTreeMap<GroupId, String>,
     /// The first group has a topic, to which the queue of the last one is subscribed.
     publish: String,
+    /// Whether that queue was abandoned with its group.
+    is_subscriber_gone: bool,
     sent: usize,
     pending: Vec<(Message, Pending)>,
     /// Each with an entry that is not before its own.
@@ -59,6 +61,7 @@ impl Ledger {
         Ok(Ledger {
             queues,
             publish,
+            is_subscriber_gone: false,
             sent: 0,
             pending: Vec::new(),
             acknowledged: Vec::new(),
@@ -145,7 +148,9 @@ impl Ledger {
     /// A majority has the message, so the longest log of a running node includes it.
     fn acknowledge(&mut self, operator: &Operator, message: Message) {
         let position = longest_log(operator, message.group);
-        self.acknowledged.push((message, position));
+        if !(message.is_published && self.is_subscriber_gone) {
+            self.acknowledged.push((message, position));
+        }
     }
 
     /// After a failure: gives up the messages of which no copy is left, and those that were under way.
@@ -156,8 +161,9 @@ impl Ledger {
     }
 
     /// A topic forgets a message once it has arrived, so a recovery of the queue's group may lose the only copy.
-    pub(super) fn note_recovery(&mut self, group: GroupId) {
+    pub(super) fn note_recovery(&mut self, group: GroupId, is_abandoned: bool) {
         if self.queues.keys().next_back() == Some(&group) {
+            self.is_subscriber_gone |= is_abandoned;
             self.acknowledged
                 .retain(|(message, _)| !message.is_published);
         }

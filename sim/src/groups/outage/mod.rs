@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::Context;
 use rand::Rng;
 use rand::seq::SliceRandom;
+use zonemq_node::diagnosis::NextStep;
 use zonemq_raft::GroupId;
 use zonemq_world::World;
 use zonemq_world::faulty::{LinkRule, Passage};
@@ -162,6 +163,12 @@ impl Outage {
 
     fn take_stock(&mut self) -> anyhow::Result<()> {
         self.operator.pass(NOTICED_WITHIN)?;
+        // The logs and tools of a second cluster say nothing about the first.
+        if let Some(step @ NextStep::Stop { nodes }) = self.diagnose()?.next_steps.first() {
+            self.note(&step.to_string());
+            self.stop(nodes);
+            self.operator.pass(NOTICED_WITHIN)?;
+        }
         self.ledger.forget_lost(&self.operator);
         self.check_tools()
     }
