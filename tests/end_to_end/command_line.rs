@@ -164,7 +164,10 @@ async fn status_json_has_the_documented_fields(cluster: &TestCluster) {
         keys.sort();
         keys
     };
-    assert_eq!(keys(&status), ["cluster", "nodes", "queue_groups"]);
+    assert_eq!(
+        keys(&status),
+        ["cluster", "diagnosis", "nodes", "queue_groups"]
+    );
     let nodes = status["nodes"].as_array().expect("nodes");
     assert_eq!(nodes.len(), 3);
     for (node, zone) in nodes.iter().zip(["a", "b", "c"]) {

@@ -3,11 +3,21 @@
 use std::time::{Duration, Instant};
 
 use aws_sdk_sqs::Client;
+use aws_sdk_sqs::error::ProvideErrorMetadata;
 use aws_sdk_sqs::operation::receive_message::ReceiveMessageOutput;
 use tokio::task::JoinHandle;
-use zonemq_tests::client::create_queue;
+use zonemq_tests::client::{connect_as, create_queue};
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::raw_http::{Api, JSON};
+
+async fn until_one_waits(cluster: &TestCluster) {
+    const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
+    let asked = Instant::now();
+    while cluster.metric("zonemq_waiting_receivers").await < 1.0 {
+        assert!(asked.elapsed() < ARRIVES_WITHIN, "it does not wait");
+    }
+}
 
 /// Starts the only long poll of the cluster, and returns once it is waiting.
 async fn waiting_receiver(
@@ -15,7 +25,6 @@ async fn waiting_receiver(
     client: &Client,
     queue_url: &str,
 ) -> JoinHandle<(ReceiveMessageOutput, Instant)> {
-    const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
     let receive = client
         .receive_message()
         .queue_url(queue_url)
@@ -24,10 +33,7 @@ async fn waiting_receiver(
         let received = receive.send().await.expect("a long poll never fails");
         (received, Instant::now())
     });
-    let asked = Instant::now();
-    while cluster.metric("zonemq_waiting_receivers").await < 1.0 {
-        assert!(asked.elapsed() < ARRIVES_WITHIN, "it does not wait");
-    }
+    until_one_waits(cluster).await;
     assert!(!receiver.is_finished(), "there is nothing to receive yet");
     receiver
 }
@@ -63,6 +69,64 @@ async fn long_polls_survive_traffic_clock_jumps_leader_loss_and_abandoned_polls(
     advancing_the_clock_past_a_delay_wakes_a_long_poll(&cluster).await;
     a_long_poll_survives_the_death_of_the_leader(&cluster).await;
     abandoned_long_polls_do_not_block_new_ones(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn message_for_a_waiting_receiver_costs_one_entry_and_its_deletion_another() {
+    let cluster = TestCluster::start();
+    let last_index = async || {
+        let status = cluster.caught_up().await;
+        status
+            .leader()
+            .and_then(|it| it.applied_index)
+            .expect("a leader")
+    };
+    for node in 1..=3 {
+        let queue = Queue::create(&cluster.client(node), "orders", &[]).await;
+        let waiting = waiting_receiver(&cluster, &queue.client, &queue.url).await;
+        // The receiver finds nothing in this entry, and waits on.
+        queue
+            .message("delayed")
+            .delay_seconds(900)
+            .send()
+            .await
+            .expect("sent");
+        until_one_waits(&cluster).await;
+        let before = last_index().await;
+        queue.send("now").await;
+        let (received, _) = waiting.await.expect("no panic");
+        assert_eq!(bodies(received.messages()), ["now"]);
+        queue.delete(&received.messages()[0]).await;
+        assert_eq!(last_index().await - before, 2);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receiver_whose_key_is_deleted_while_it_waits_gets_no_message() {
+    let cluster = TestCluster::start_with(&["--auth", "on"]);
+    let [user, root] =
+        [&["keys", "create", "user"][..], &["keys", "root"]].map(|words| cluster.access_key(words));
+    let [as_user, as_root] =
+        [&user, &root].map(|(id, secret)| connect_as(cluster.api(2), id, secret));
+    let queue = Queue::create(&as_root, "orders", &[]).await;
+    let waiting = tokio::spawn(
+        queue
+            .through(&as_user)
+            .receiver()
+            .wait_time_seconds(20)
+            .send(),
+    );
+    until_one_waits(&cluster).await;
+    cluster.stdout(&["keys", "delete", &user.0]);
+    queue.send("secret").await;
+    let refused = waiting.await.expect("no panic").expect_err("refused");
+    assert!(
+        refused
+            .code()
+            .is_some_and(|code| code.contains("AccessDenied")),
+        "{refused:?}"
+    );
+    assert_eq!(bodies(&queue.receive().await), ["secret"]);
 }
 
 async fn long_poll_does_not_keep_other_responses_in_memory(cluster: &TestCluster) {

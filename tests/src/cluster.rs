@@ -289,6 +289,16 @@ impl TestCluster {
         self.run(binary::path(), arguments)
     }
 
+    /// Runs a command that prints an access key, and returns its id and secret.
+    pub fn access_key(&self, words: &[&str]) -> (String, String) {
+        let printed = self.stdout(words);
+        let values: Vec<&str> = printed
+            .lines()
+            .filter_map(|line| line.split('=').nth(1))
+            .collect();
+        (values[0].to_owned(), values[1].to_owned())
+    }
+
     /// Runs a `zonemq` command that must succeed, and returns its standard output.
     pub fn stdout(&self, arguments: &[&str]) -> String {
         let output = self.zonemq(arguments);

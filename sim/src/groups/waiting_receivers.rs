@@ -8,6 +8,7 @@ use anyhow::Context;
 use rand::Rng;
 use serde_json::json;
 use zonemq_queue::ids::QueueKey;
+use zonemq_raft::GroupId;
 use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::operator::{Operator, Pending, Request, arn, sqs};
@@ -17,12 +18,14 @@ use crate::world::SimRandom;
 
 const ROUNDS: usize = 12;
 
-/// What happens to the leader while the messages are sent.
+/// What happens while the messages are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Failure {
     None,
-    Crash,
-    CutOff,
+    LeaderCrashes,
+    LeaderIsCutOff,
+    /// Another node, with the receiver that has waited longest, was cut off a moment ago.
+    ReceiverIsCutOff,
 }
 
 /// Returns the violations.
@@ -49,12 +52,29 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             .cluster
             .leader_of(group)
             .context("there is no leader")?;
-        let failure = [Failure::None, Failure::Crash, Failure::CutOff][below(3)];
-        let is_safe = |host: &HostIndex| failure == Failure::None || *host != leader;
+        let failure = [
+            Failure::None,
+            Failure::LeaderCrashes,
+            Failure::LeaderIsCutOff,
+            Failure::ReceiverIsCutOff,
+        ][below(4)];
+        let others: Vec<HostIndex> = operator
+            .cluster
+            .indexes()
+            .filter(|it| *it != leader)
+            .collect();
+        let victim = if failure == Failure::ReceiverIsCutOff {
+            others[below(others.len())]
+        } else {
+            leader
+        };
+        let is_safe = |host: &HostIndex| failure == Failure::None || *host != victim;
         let hosts: Vec<HostIndex> = operator.cluster.indexes().filter(is_safe).collect();
         let any_host = || hosts[below(hosts.len())];
 
         let receive = || sqs("ReceiveMessage", &queue, json!({"WaitTimeSeconds": 20}));
+        let cut_off = (victim != leader).then(|| operator.begin(victim, receive()));
+        operator.pass(Duration::from_millis(200))?;
         let mut receivers: Vec<Pending> = (0..6)
             .map(|_| operator.begin(any_host(), receive()))
             .collect();
@@ -63,6 +83,11 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             receivers.swap_remove(below(receivers.len()));
         }
         operator.pass(Duration::from_millis(200))?;
+        if cut_off.is_some() {
+            operator.set_links(&[victim], LinkRule::passing(Passage::Held));
+            operator.pass(Duration::from_millis(2_500))?;
+            drop(cut_off);
+        }
 
         let bodies: BTreeSet<String> = (0..receivers.len())
             .map(|it| format!("{round}-{it}"))
@@ -75,26 +100,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             operator.begin(any_host(), request)
         });
         let sends: Vec<Pending> = sends.collect();
-        if failure != Failure::None {
-            // While the entry is in the log of a follower, and not yet answered.
-            let last_index = |it: &Operator| {
-                it.cluster
-                    .replica(leader, group)
-                    .map(|it| it.status().last_log_index)
-            };
-            let before = last_index(&operator);
-            operator.until(Duration::from_secs(1), |it| last_index(it) != before)?;
-            operator.pass(Duration::from_millis(below(8) as u64))?;
-        }
-        match failure {
-            Failure::None => {}
-            Failure::Crash => operator.restart(&[leader], Duration::from_secs(1))?,
-            Failure::CutOff => {
-                operator.set_links(&[leader], LinkRule::passing(Passage::Held));
-                operator.pass(Duration::from_secs(1))?;
-                operator.set_links(&[leader], LinkRule::default());
-            }
-        }
+        let delay = Duration::from_millis(below(8) as u64);
+        fail_leader(&mut operator, (leader, group), failure, delay)?;
         let mut violations = Vec::new();
         for send in sends {
             operator.finish(send)?.context("a send has failed")?;
@@ -117,10 +124,41 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
                 "hidden message: the receivers got {received:?} of {bodies:?} ({failure:?})"
             ));
         }
+        operator.set_links(&[victim], LinkRule::default());
         violations.append(&mut operator.invariants.violations);
         if !violations.is_empty() {
             return Ok(violations);
         }
     }
     Ok(Vec::new())
+}
+
+/// Lets the leader fail for a second, so long after it has appended its next entry.
+fn fail_leader(
+    operator: &mut Operator,
+    (leader, group): (HostIndex, GroupId),
+    failure: Failure,
+    delay: Duration,
+) -> anyhow::Result<()> {
+    if matches!(failure, Failure::LeaderCrashes | Failure::LeaderIsCutOff) {
+        // While the entry is in the log of a follower, and not yet answered.
+        let last_index = |it: &Operator| {
+            it.cluster
+                .replica(leader, group)
+                .map(|it| it.status().last_log_index)
+        };
+        let before = last_index(operator);
+        operator.until(Duration::from_secs(1), |it| last_index(it) != before)?;
+        operator.pass(delay)?;
+    }
+    match failure {
+        Failure::None | Failure::ReceiverIsCutOff => {}
+        Failure::LeaderCrashes => operator.restart(&[leader], Duration::from_secs(1))?,
+        Failure::LeaderIsCutOff => {
+            operator.set_links(&[leader], LinkRule::passing(Passage::Held));
+            operator.pass(Duration::from_secs(1))?;
+            operator.set_links(&[leader], LinkRule::default());
+        }
+    }
+    Ok(())
 }

@@ -10,16 +10,6 @@ use super::{eventually, grow_to_six, metric, restart};
 const APPLIED: &str = "zonemq_raft_applied_index{group=\"0\"}";
 const SNAPSHOT: &str = "zonemq_raft_snapshot_index{group=\"0\"}";
 
-/// The id and the secret that `zonemq keys` prints.
-fn key(cluster: &TestCluster, words: &[&str]) -> (String, String) {
-    let printed = cluster.stdout(&[&["keys"], words].concat());
-    let values: Vec<&str> = printed
-        .lines()
-        .filter_map(|line| line.split('=').nth(1))
-        .collect();
-    (values[0].to_owned(), values[1].to_owned())
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn deleted_key_stays_deleted_while_queue_groups_serve_without_the_clusters_own_group() {
     let cluster = TestCluster::start_with(&[
@@ -30,7 +20,8 @@ async fn deleted_key_stays_deleted_while_queue_groups_serve_without_the_clusters
         "--request-timeout",
         "2s",
     ]);
-    let [user, root] = [&["create", "user"][..], &["root"]].map(|words| key(&cluster, words));
+    let [user, root] =
+        [&["keys", "create", "user"][..], &["keys", "root"]].map(|words| cluster.access_key(words));
     // Changes of the members put the key into the snapshots of all nodes.
     grow_to_six(&cluster).await;
     let [as_user, as_root] =
@@ -76,6 +67,6 @@ async fn new_key_is_shown_although_a_queue_group_is_down() {
     for node in ["n5", "n6"] {
         cluster.fault("kill", node);
     }
-    let (id, _) = key(&cluster, &["create", "billing"]);
+    let (id, _) = cluster.access_key(&["keys", "create", "billing"]);
     assert!(cluster.stdout(&["keys", "list"]).contains(&id));
 }

@@ -38,15 +38,17 @@ fn subcommands(help: &str) -> Vec<&str> {
 }
 
 fn flags_and_variables(help: &str) -> impl Iterator<Item = &str> {
-    help.lines().flat_map(|line| {
+    let flags = help.lines().filter_map(|line| {
         // Descriptions are indented further.
         let is_option = line.trim_start().starts_with('-') && !line.starts_with("        ");
         let mut words = line.split(|letter| !is_part_of_name(letter));
-        let flag = words.find(|word| word.starts_with("--") && is_option);
-        let variable = line.split_once("[env: ").map(|(_, rest)| rest);
-        let variable = variable.and_then(|rest| rest.split(|it| !is_part_of_name(it)).next());
-        flag.into_iter().chain(variable)
-    })
+        words.find(|word| word.starts_with("--") && is_option)
+    });
+    // The name may be on the next line.
+    let variables = help.split("[env:").skip(1);
+    flags.chain(
+        variables.filter_map(|rest| rest.trim_start().split(|it| !is_part_of_name(it)).next()),
+    )
 }
 
 /// The numbers in `Exit codes: 0 if …, 1 if …`, or at the beginnings of the lines that follow.

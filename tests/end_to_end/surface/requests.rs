@@ -40,6 +40,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
             "queue_account": "000000000000", "region": "us-east-1"}"#,
     ),
     ("GET", "/admin/members", ""),
+    ("GET", "/admin/diagnosis", ""),
+    ("POST", "/admin/recovery", "{}"),
     // Only a node that led knows of messages that broke a contract.
     ("GET", "/admin/topics?of=this-node", ""),
     (
