@@ -278,6 +278,15 @@ mod tests {
     }
 
     #[test]
+    fn destroyed_nodes_leave_an_odd_number_of_voters_in_as_many_zones_as_possible() {
+        let voter = Some(NodeRole::Voter);
+        let after = without_destroyed(&nodes("1a 2b! 3c! 4a? 5b? 6c?"), &[2, 3].into());
+        assert_eq!(after, [(5, voter), (6, voter), (2, None), (3, None)]);
+        let after = without_destroyed(&nodes("1a 2b! 3c! 4a?"), &[2, 3].into());
+        assert_eq!(after, [(2, None), (3, None)]);
+    }
+
+    #[test]
     fn dead_voter_is_preferably_replaced_by_a_learner_in_its_zone() {
         for change in [Change::Replace(2), Change::Remove(2)] {
             assert_eq!(voters("1a 2b! 3c 4a? 5b?", change), Ok(vec![1, 3, 5]));
