@@ -245,9 +245,13 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             if self.peers.are_entries_paused(self.target, self.group) {
                 let answer = self.probe(first, &option).await?;
                 if answer.is_ok() {
-                    // openraft tries again, and decides whether a snapshot is needed by then.
                     let resumed = self.peers.until_entries_resume(self.target, self.group);
-                    let _ = timeout(PAUSE_CHECK, resumed).await;
+                    if timeout(PAUSE_CHECK, resumed).await.is_err() {
+                        // Only after an error does openraft decide again whether a snapshot is needed, and purge the
+                        // entries that it has meant to send.
+                        let paused = failed(&has_no_space(self.target));
+                        return Ok(stream::iter([Ok(answer), Err(paused)]).boxed());
+                    }
                 }
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
