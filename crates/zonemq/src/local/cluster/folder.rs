@@ -83,13 +83,8 @@ impl DataFolder {
         let of_nodes = cluster.nodes.iter().map(|node| self.node_folder(node));
         for folder in of_nodes.chain([self.script_tools()]) {
             if folder.exists() {
-                match fs::remove_dir_all(&folder) {
-                    // Its loss may be why the node is removed.
-                    Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
-                    removed => {
-                        removed.with_context(|| format!("{} cannot be removed", folder.display()))
-                    }
-                }?;
+                fs::remove_dir_all(&folder)
+                    .with_context(|| format!("{} cannot be removed", folder.display()))?;
             }
         }
         let beside_them = [
@@ -197,8 +192,11 @@ impl DataFolder {
     /// Deletes the data of a node that was removed from the cluster.
     pub(crate) fn remove_node(&self, node: &LocalNode) -> anyhow::Result<()> {
         let folder = self.node_folder(node);
-        fs::remove_dir_all(&folder)
-            .with_context(|| format!("{} cannot be removed", folder.display()))
+        match fs::remove_dir_all(&folder) {
+            // Its loss may be why the node is removed.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.with_context(|| format!("{} cannot be removed", folder.display())),
+        }
     }
 
     /// The lock of `up`. Supervised nodes stop when it is released.
