@@ -10,6 +10,16 @@ pub struct Message {
     pub(crate) is_bare: bool,
 }
 
+impl Message {
+    /// Whether it has the top level of this path.
+    pub(crate) fn has(&self, path: &str) -> bool {
+        self.values.keys().any(|name| {
+            path.strip_prefix(name.as_str())
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        })
+    }
+}
+
 /// The body, if it is a JSON object. Other bodies never match a policy.
 pub fn of_body(body: &str) -> Option<Message> {
     match serde_json::from_str(body) {

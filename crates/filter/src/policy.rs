@@ -41,6 +41,15 @@ pub struct FilterPolicy {
     combinations: Vec<Vec<Key>>,
 }
 
+/// A key of a policy that a message fails.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mismatch {
+    /// Its path from the top level, separated by dots.
+    pub key: String,
+    /// Whether the message lacks its top level. Otherwise, no rule holds for the value.
+    pub is_missing: bool,
+}
+
 /// A key and its rules.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Key {
@@ -87,6 +96,28 @@ impl FilterPolicy {
             return self.combinations.iter().any(Vec::is_empty);
         }
         self.is_met(message, Missing::NullAndEmpty)
+    }
+
+    /// Why the message does not match: the keys that it fails, in the combination with the fewest of them. Empty if
+    /// it matches, or if all keys match only in different elements of a list.
+    pub fn mismatches(&self, message: &Message) -> Vec<Mismatch> {
+        let fails = |key: &&Key| {
+            message.is_bare
+                || !search::all_match(
+                    std::slice::from_ref(key),
+                    &message.values,
+                    Missing::NullAndEmpty,
+                )
+        };
+        let describe = |key: &Key| Mismatch {
+            key: key.path.clone(),
+            is_missing: !message.has(&key.path),
+        };
+        let all = self
+            .combinations
+            .iter()
+            .map(|keys| keys.iter().filter(fails).map(describe).collect());
+        all.min_by_key(Vec::len).unwrap_or_default()
     }
 
     /// Matches as earlier releases did, for policies that they stored: `exists: true` also matched null and empty

@@ -4,10 +4,9 @@
 //! go at the end of these enums (golden-byte tests in `crates/raft`).
 
 pub(crate) mod error;
+mod event;
 pub(crate) mod outcome;
 mod pages;
-
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,11 +21,12 @@ use crate::message::{ContentLocation, LoggedMessage, NewMessage};
 use crate::messages::identity::Identity;
 use crate::messages::receipt_handle::ReceiptHandle;
 use crate::queues::attributes::{AttributeChanges, Tags};
-use crate::state::garbage::Garbage;
+
 use crate::time::{Millis, Seconds};
 use crate::topics::command::{Publication, SubscriptionsOf, TopicCommand};
 
 pub use error::{CommandError, MasterKeyError};
+pub use event::{Applied, Event, Moved};
 pub use outcome::{Notified, Outcome, Reply, Sending};
 
 /// The payload of one Raft entry: many requests under one time stamp of the leader.
@@ -225,6 +225,12 @@ pub enum Command {
     Group(Box<GroupCommand>),
     /// Takes items of a channel from another group. Only in clusters with queue groups.
     Deliver(Box<Delivery>),
+    /// Deletes messages that an operator has chosen, whatever their state. Since rules 11.
+    DeleteMessagesById {
+        queue: QueueKey,
+        /// At most 100. The id is compared, since another queue of the same name has other messages.
+        messages: Vec<(MessageKey, MessageId)>,
+    },
 }
 
 /// Whether the 60-second waiting times of AWS apply.
@@ -257,6 +263,7 @@ impl Command {
             | Command::AddPermission { queue, .. }
             | Command::RemovePermission { queue, .. }
             | Command::ListDeadLetterSourceQueues { queue, .. }
+            | Command::DeleteMessagesById { queue, .. }
             | Command::ReturnDeadLetters { queue, .. } => Some(queue),
             Command::StartMessageMoveTask { source, .. }
             | Command::ListMessageMoveTasks { source, .. }
@@ -336,6 +343,7 @@ impl Command {
             Command::AccessKey(command) => command.name(),
             Command::Member(command) => command.name(),
             Command::ReturnDeadLetters { .. } => "ReturnDeadLetters",
+            Command::DeleteMessagesById { .. } => "DeleteMessagesById",
             Command::Group(command) => command.name(),
             Command::Deliver(_) => "Deliver",
         }
@@ -379,6 +387,7 @@ impl Command {
             | Command::StartMessageMoveTask { .. }
             | Command::CancelMessageMoveTask { .. }
             | Command::MoveMessages { .. }
+            | Command::DeleteMessagesById { .. }
             | Command::ReturnDeadLetters { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
@@ -402,6 +411,7 @@ impl Command {
             | Command::RemovePermission { .. }
             | Command::StartMessageMoveTask { .. }
             | Command::CancelMessageMoveTask { .. }
+            | Command::DeleteMessagesById { .. }
             | Command::ReturnDeadLetters { .. } => true,
             Command::AccessKey(command) => command.changes_state(),
             Command::Topic(command) => command.changes_state(),
@@ -425,61 +435,6 @@ impl Command {
             | Command::Member(_) => false,
         }
     }
-}
-
-/// What the node needs to know about an applied batch, for long polls and for the history of messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "plain data")]
-pub enum Event {
-    /// Messages became visible.
-    Visible { queue: Arc<QueueKey>, count: u64 },
-    /// A message will become visible at this time, which may be earlier than the time known before.
-    VisibleAt {
-        queue: QueueKey,
-        /// On the clock of the leader's stamps (see [`crate::state::State::readiness`]).
-        stamp: Millis,
-    },
-    /// A message of a topic was delivered to the queue.
-    Published {
-        queue: Arc<QueueKey>,
-        message: MessageId,
-    },
-    /// A message was moved to another queue.
-    Moved(Moved),
-    /// The queue was deleted, which ends all long polls on it.
-    QueueDeleted { queue: QueueKey },
-    /// The clock was advanced, so any queue may have new visible messages.
-    ClockAdvanced,
-    /// An item was appended to the channel to another group.
-    Appended {
-        to: GroupId,
-        /// The number after it.
-        end: u64,
-    },
-}
-
-/// A message that was moved as a dead letter, or back from a dead-letter queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Moved {
-    /// Its id before.
-    pub message: MessageId,
-    /// Its id since then. Dead letters keep theirs.
-    pub now: MessageId,
-    /// The queue that held it.
-    pub from: Arc<QueueKey>,
-    /// The queue that holds it now.
-    pub to: Arc<QueueKey>,
-}
-
-/// The result of applying a [`Batch`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Applied {
-    /// One for each request, in order.
-    pub replies: Vec<Reply<ContentLocation>>,
-    /// In order of occurrence.
-    pub events: Vec<Event>,
-    /// Data of purged and deleted queues, to be dropped elsewhere.
-    pub garbage: Garbage,
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::channels::Channels;
-use crate::cluster::access_keys::AccessKeys;
+use crate::cluster::access_keys::{AccessKeyCommand, AccessKeys};
 use crate::cluster::legacy_policies::{LegacyPolicies, PolicyOf};
 use crate::cluster::members::Members;
 use crate::cluster::rules::{Cluster, RulesVersion};
@@ -197,6 +197,13 @@ impl State {
         }
     }
 
+    fn apply_to_access_keys(&mut self, command: &AccessKeyCommand) -> Reply<ContentLocation> {
+        let outcome = self.access_keys.apply(command, self.clock.now())?;
+        let counts = command.changes_state() && self.cluster.rules.count_key_changes();
+        self.access_keys.revision += u64::from(counts);
+        Ok(outcome)
+    }
+
     fn execute(&mut self, command: &Command, mut context: Context<'_>) -> Reply<ContentLocation> {
         let context = &mut context;
         let now = self.clock.now();
@@ -285,15 +292,13 @@ impl State {
             Command::RaiseRules { to } => Ok(self.raise_rules(*to)),
             Command::Topic(command) => self.apply_to_topics(command, context),
             Command::Publish { topic, messages } => self.publish(topic, messages, context),
-            Command::AccessKey(command) => {
-                let outcome = self.access_keys.apply(command, now)?;
-                let counts = command.changes_state() && self.cluster.rules.count_key_changes();
-                self.access_keys.revision += u64::from(counts);
-                Ok(outcome)
-            }
+            Command::AccessKey(command) => self.apply_to_access_keys(command),
             Command::Member(command) => Ok(self.members.apply(command)?),
             Command::ReturnDeadLetters { queue, messages } => {
                 self.return_dead_letters(queue, messages, context)
+            }
+            Command::DeleteMessagesById { queue, messages } => {
+                self.delete_by_id(queue, messages, context)
             }
             Command::Group(command) => Ok(self.apply_to_group(command, context)),
             Command::Deliver(delivery) => Ok(self.take_delivery(delivery, context)),

@@ -5,6 +5,7 @@ pub mod contract;
 pub mod endpoint;
 pub(crate) mod fan_out;
 mod fifo_topic;
+pub mod omission;
 mod publish;
 pub(crate) mod published;
 mod requests;

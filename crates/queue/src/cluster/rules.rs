@@ -17,7 +17,7 @@
 //! | 8 | content-based deduplication uses the SHA-256 of the plaintext body, whether or not the body is encrypted, and clusters of releases without encryption begin to encrypt bodies; a new delay of a FIFO queue applies to messages that are already delayed; filter policies treat missing and empty values as SNS does; links that are sent to HTTP endpoints use the URL at which the client reached the service, and an ended subscription gets a new token; ConfirmSubscription checks the topic and supports `AuthenticateOnUnsubscribe`; contracts may add optional properties to their definitions; CancelMessageMoveTask distinguishes a deleted queue from an unknown task; policies have more condition keys, and existing policies are marked, since they are evaluated with the old keys as well; single dead letters can be returned | the same |
 //! | 9 | a cluster can get queue groups | the same |
 //! | 10 | filter policies can have wildcards and nested match types; access policies can have all condition keys of AWS, default values of variables, and ARNs in the partition of their region, which AddPermission writes as well, and existing policies are marked, since they keep their decisions; ConfirmSubscription only checks the region of its topic | the release after that |
-//! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy; each long poll has a session of its own, so far more sessions are kept | the same |
+//! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy; each long poll has a session of its own, so far more sessions are kept; operators can delete messages by their ids | the same |
 //! | 12, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
@@ -158,6 +158,11 @@ impl RulesVersion {
 
     /// Whether a node hands a long poll to the leader as a whole, in a session of its own.
     pub fn supports_whole_long_polls(self) -> bool {
+        self.0 >= 11
+    }
+
+    /// Whether messages can be deleted by their ids.
+    pub fn supports_deletes_by_id(self) -> bool {
         self.0 >= 11
     }
 

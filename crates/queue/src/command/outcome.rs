@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::channels::Acknowledgement;
 use crate::cluster::access_keys::StoredKey;
 use crate::command::error::CommandError;
+use crate::ids::MessageId;
 use crate::ids::{GroupId, MoveTaskId, QueueKey};
 use crate::message::{Content, ContentLocation, ReceivedMessage, SentMessage};
 use crate::messages::redrive::move_task::MoveTask;
@@ -70,6 +71,8 @@ pub enum Outcome<C = Content> {
     Delivered(Box<Acknowledgement>),
     /// Publish, ReceiveMessages and ReturnDeadLetters, if messages have left for other groups. Clients never see it.
     Sending(Box<Sending<C>>),
+    /// DeleteMessagesById: those that the queue held.
+    DeletedById(Vec<MessageId>),
 }
 
 /// The result of a client's command that has appended items to channels. The leader holds it back until they have
@@ -112,6 +115,7 @@ impl Outcome<ContentLocation> {
             | Outcome::MoveTasks(_)
             | Outcome::MoveTaskCancelled { .. }
             | Outcome::MessagesMoved { .. }
+            | Outcome::DeletedById(_)
             | Outcome::Topic(_)
             | Outcome::AccessKey(_)
             | Outcome::WrappedKeys(_)
@@ -173,6 +177,7 @@ impl Outcome<ContentLocation> {
             Outcome::MoveTasks(tasks) => Outcome::MoveTasks(tasks),
             Outcome::MoveTaskCancelled { moved } => Outcome::MoveTaskCancelled { moved },
             Outcome::MessagesMoved { count } => Outcome::MessagesMoved { count },
+            Outcome::DeletedById(ids) => Outcome::DeletedById(ids),
         }
     }
 }

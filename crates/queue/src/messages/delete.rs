@@ -1,4 +1,4 @@
-//! DeleteMessage, and how a receipt handle identifies a message.
+//! DeleteMessage, deletes by id, and how a receipt handle identifies a message.
 
 use zonemq_bug_injection::{Bug, is_injected};
 
@@ -6,9 +6,10 @@ use super::stored_message::StoredMessage;
 use super::{LONGEST_VISIBILITY, Messages, Order};
 use crate::cluster::rules::RulesVersion;
 use crate::command::CommandError;
-use crate::ids::QueueId;
+use crate::ids::{MessageId, MessageKey, QueueId, QueueKey};
 use crate::messages::identity;
 use crate::messages::receipt_handle::ReceiptHandle;
+use crate::state::Context;
 use crate::time::{Millis, Seconds};
 
 /// Why a receipt handle does not identify a message.
@@ -67,6 +68,24 @@ impl Messages {
             // Deleting a message twice is not an error.
             Err(Lookup::Gone) => Ok(()),
             Err(lookup @ (Lookup::Forged | Lookup::Elsewhere)) => Err(lookup.refusal(rules)),
+        }
+    }
+
+    /// Deletes the message at this place if it has this id, whatever its state. Returns whether it was there.
+    pub(crate) fn delete_by_id(&mut self, key: MessageKey, id: MessageId) -> bool {
+        self.by_key.get(key).is_some_and(|it| it.id() == id) && self.remove(key).is_some()
+    }
+
+    /// Reports what deletes have made receivable: by unlocking message groups, or by ending the in-flight limit.
+    pub(crate) fn report_deletes(
+        &mut self,
+        queue: &QueueKey,
+        was_at_limit: bool,
+        context: &mut Context<'_>,
+    ) {
+        context.report_visible(queue, self.take_became_receivable());
+        if was_at_limit && self.can_receive() {
+            context.report_visible(queue, self.counts().visible);
         }
     }
 

@@ -45,6 +45,7 @@ impl Messages {
             key,
             id: message.id(),
             content: message.content,
+            topic: message.notification().map(|it| it.topic.clone()),
             sent_at: message.sent_at,
             receive_count: message.receive_count,
             state: match message.visibility {

@@ -5,6 +5,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::cluster::rules::RulesVersion;
 use crate::command::{CommandError, Outcome, Reply};
 use crate::ids::QueueKey;
+use crate::ids::{MessageId, MessageKey};
 use crate::message::{ContentLocation, LoggedMessage, NewMessage, SentMessage};
 use crate::messages::deduplication::{self, Deduplication, DeduplicationKey};
 use crate::messages::partition::Partition;
@@ -142,11 +143,26 @@ impl State {
         if is_injected(Bug::DeduplicationForgottenOnDelete) {
             partition.deduplication = Deduplication::default();
         }
-        context.report_visible(key, partition.messages.take_became_receivable());
-        if could_not_receive && partition.messages.can_receive() {
-            context.report_visible(key, partition.messages.counts().visible);
-        }
+        partition
+            .messages
+            .report_deletes(key, could_not_receive, context);
         Ok(Outcome::Each(each))
+    }
+
+    pub(crate) fn delete_by_id(
+        &mut self,
+        key: &QueueKey,
+        chosen: &[(MessageKey, MessageId)],
+        context: &mut Context<'_>,
+    ) -> Reply<ContentLocation> {
+        let messages = &mut self.touch(key, context)?.messages;
+        let could_not_receive = messages.is_at_in_flight_limit();
+        let deleted = chosen
+            .iter()
+            .filter(|(key, id)| messages.delete_by_id(*key, *id));
+        let deleted = deleted.map(|(_, id)| *id).collect();
+        messages.report_deletes(key, could_not_receive, context);
+        Ok(Outcome::DeletedById(deleted))
     }
 
     pub(crate) fn change_visibilities(

@@ -1,10 +1,12 @@
 //! Read-only views of queues and messages, for the console and for metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::command::Notified;
+use crate::ids::TopicKey;
 use crate::ids::{MessageId, MessageKey, QueueKey};
 use crate::message::{ContentLocation, SequenceNumber};
 use crate::messages::partition::Partition;
@@ -31,6 +33,8 @@ pub struct InspectedMessage {
     pub sequence_number: Option<SequenceNumber>,
     /// For a dead letter: the queue from which it was moved.
     pub dead_letter_source: Option<QueueKey>,
+    /// The topic in whose envelope it is received.
+    pub topic: Option<Arc<TopicKey>>,
 }
 
 /// The state of a message. Delays and timeouts that have ended are still shown until the next command on the queue.

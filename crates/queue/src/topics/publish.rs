@@ -16,6 +16,7 @@ use crate::queues::attributes::FifoAttributes;
 use crate::state::{Context, State};
 use crate::topics::command::{Part, Publication, TopicError};
 use crate::topics::fan_out::FanOut;
+use crate::topics::omission::Omission;
 use crate::topics::published::{Published, Recipient};
 use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, Subscription};
 use crate::topics::{Admission, Topic};
@@ -165,6 +166,38 @@ impl State {
         Some(recipients.into_iter().map(|(id, _)| id).collect())
     }
 
+    /// The subscriptions of a topic that would not receive a message, each with the reason.
+    pub fn omissions_of(
+        &self,
+        topic: &TopicKey,
+        content: &Content,
+    ) -> Vec<(SubscriptionId, Omission)> {
+        let view = View::of(content, self.cluster.rules);
+        let omission = |id, it: &Subscription| {
+            if it.queue.is_outbox() && self.topics.is_pending(topic, id) {
+                return Some(Omission::NotConfirmed);
+            }
+            if let Some(filter) = it
+                .filter
+                .as_ref()
+                .filter(|filter| !view.is_wanted_by(Some(filter)))
+            {
+                let keys = view
+                    .message(filter.scope())
+                    .map(|message| filter.mismatches(message));
+                return Some(keys.map_or(Omission::NoJson, |keys| {
+                    Omission::Filtered(filter.scope(), keys)
+                }));
+            }
+            let is_raw = it.form == DeliveryFormat::Raw && !it.queue.is_outbox();
+            (is_raw && content.attributes.len() > MAX_ATTRIBUTES)
+                .then_some(Omission::TooManyAttributes)
+        };
+        let all = self.topics.subscriptions_to(topic);
+        all.filter_map(|(id, it)| Some((id, omission(id, it)?)))
+            .collect()
+    }
+
     /// All confirmed subscriptions.
     fn recipients(&self, key: &TopicKey) -> Vec<(SubscriptionId, Arc<Subscription>)> {
         let subscriptions = self.topics.subscriptions_to(key);
@@ -226,10 +259,15 @@ impl View<'_> {
     }
 
     fn is_wanted_by(&self, filter: Option<&Filter>) -> bool {
-        let Some(filter) = filter else {
-            return true;
-        };
-        match filter.scope() {
+        filter.is_none_or(|filter| {
+            self.message(filter.scope())
+                .is_some_and(|message| filter.matches(message, self.rules))
+        })
+    }
+
+    /// `None` for a body that is no JSON object.
+    fn message(&self, scope: FilterScope) -> Option<&Message> {
+        match scope {
             FilterScope::MessageAttributes => {
                 let attributes = self.content.attributes.iter().map(|(name, attribute)| {
                     let text = match &attribute.value {
@@ -239,14 +277,11 @@ impl View<'_> {
                     };
                     (name.as_str(), attribute.data_type.as_str(), text)
                 });
-                let attributes = self.attributes.get_or_init(|| of_attributes(attributes));
-                filter.matches(attributes, self.rules)
+                Some(self.attributes.get_or_init(|| of_attributes(attributes)))
             }
             FilterScope::MessageBody => {
                 let text = || std::str::from_utf8(&self.content.body).ok();
-                let body = self.body.get_or_init(|| of_body(text()?));
-                body.as_ref()
-                    .is_some_and(|body| filter.matches(body, self.rules))
+                self.body.get_or_init(|| of_body(text()?)).as_ref()
             }
         }
     }

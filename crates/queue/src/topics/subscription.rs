@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use zonemq_filter::{FilterPolicy, Message, PolicyError, Scope};
+use zonemq_filter::{FilterPolicy, Message, Mismatch, PolicyError, Scope};
 
 use crate::cluster::rules::RulesVersion;
 use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
@@ -156,6 +156,10 @@ impl Filter {
     /// Whether only nodes that [know extended filters](RulesVersion::supports_extended_filters) can parse it.
     pub fn is_extended(&self) -> bool {
         self.policy.is_extended()
+    }
+
+    pub(crate) fn mismatches(&self, message: &Message) -> Vec<Mismatch> {
+        self.policy.mismatches(message)
     }
 
     pub(crate) fn scope(&self) -> FilterScope {

@@ -18,6 +18,7 @@ use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Event, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, MoveTaskId, QueueKey};
+use zonemq_queue::ids::{MessageId, MessageKey};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::testing::queue_key;
@@ -253,7 +254,19 @@ impl Script {
                 source: queue,
                 task: self.task,
             },
-            "return-dead-letters" => self.return_dead_letters(queue, &step.input),
+            "return-dead-letters" => Command::ReturnDeadLetters {
+                messages: self.chosen(&queue, &step.input),
+                queue,
+            },
+            "delete-by-id" => Command::DeleteMessagesById {
+                messages: self.chosen(&queue, &step.input),
+                queue,
+            },
+            "delete-by-other-id" => {
+                let messages = self.chosen(&queue, &step.input).into_iter();
+                let messages = messages.map(|(key, id)| (key, MessageId(!id.0))).collect();
+                Command::DeleteMessagesById { queue, messages }
+            }
             "cancel-move" => Command::CancelMessageMoveTask {
                 source: queue,
                 task: self.task,
@@ -275,15 +288,14 @@ impl Script {
     }
 
     /// Names messages by their positions in the queue, a line for each: the first is 1.
-    fn return_dead_letters(&self, queue: QueueKey, positions: &str) -> Command {
+    fn chosen(&self, queue: &QueueKey, positions: &str) -> Vec<(MessageKey, MessageId)> {
         let seen = self
-            .state_of(&queue)
-            .peek(&queue, None, 100)
+            .state_of(queue)
+            .peek(queue, None, 100)
             .expect("a queue");
         let positions = positions.lines().map(str::parse::<usize>);
         let messages = positions.map(|position| &seen[position.expect("a place") - 1]);
-        let messages = messages.map(|message| (message.key, message.id)).collect();
-        Command::ReturnDeadLetters { queue, messages }
+        messages.map(|message| (message.key, message.id)).collect()
     }
 
     fn handle(&self, name: &str) -> ReceiptHandle {
@@ -366,6 +378,7 @@ impl Script {
             }
             Ok(Outcome::MoveTaskCancelled { moved }) => format!("cancelled after {moved}"),
             Ok(Outcome::MessagesMoved { count }) => format!("{count} moved"),
+            Ok(Outcome::DeletedById(ids)) => format!("{} deleted", ids.len()),
             Ok(Outcome::Sending(sending)) => {
                 let reply = self.print_reply(Ok(sending.outcome));
                 format!(

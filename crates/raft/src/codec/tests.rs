@@ -336,10 +336,12 @@ fn command_variant_numbers_are_stable() {
     for (number, command) in commands.iter().enumerate() {
         assert_eq!(usize::from(encode(command)[0]), number, "{command:?}");
     }
-    let messages = vec![(MessageKey(1), MessageId(2))];
-    let queue = queue();
-    let last = Command::ReturnDeadLetters { queue, messages };
-    assert_eq!(encode(&last)[0], 28);
+    let chosen = || (queue(), vec![(MessageKey(1), MessageId(2))]);
+    let (queue, messages) = chosen();
+    let returned = Command::ReturnDeadLetters { queue, messages };
+    let (queue, messages) = chosen();
+    let deleted = Command::DeleteMessagesById { queue, messages };
+    assert_eq!([encode(&returned)[0], encode(&deleted)[0]], [28, 31]);
 }
 
 #[test]
