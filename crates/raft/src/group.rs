@@ -152,7 +152,7 @@ impl Group {
 
         let mut tasks = JoinSet::new();
         let (leadership_sender, leadership) = watch::channel(Leadership::default());
-        let recorder = peers.me.recorder_of(config.group).clone();
+        let recorder = peers.me.recorder_of(config.group);
         tasks.spawn(publish_leadership(
             raft.clone(),
             config.group,

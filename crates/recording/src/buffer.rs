@@ -1,6 +1,6 @@
 //! The buffer that holds the recent events of a node.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,9 +16,13 @@ const MAX_BYTES: usize = 8 << 20;
 /// The most events in one answer, the latest ones.
 const MAX_RETURNED_EVENTS: usize = 50_000;
 
-/// Records the events of a node. Clones share the buffer. The default records nothing.
+/// Records the events of a node. Clones share the buffer, and so do the recorders of all Raft groups. The default
+/// records nothing.
 #[derive(Clone, Default)]
-pub struct Recorder(Option<Arc<Shared>>);
+pub struct Recorder {
+    shared: Option<Arc<Shared>>,
+    group: u32,
+}
 
 struct Shared {
     clock: Box<dyn Fn() -> Duration + Send + Sync>,
@@ -27,12 +31,29 @@ struct Shared {
 
 #[derive(Default)]
 struct Buffer {
-    events: VecDeque<Event>,
+    /// Each with its group.
+    events: VecDeque<(u32, Event)>,
     bytes: usize,
-    /// The state before the first event.
-    before: NodeState,
+    /// The state of each group before the first event.
+    before: BTreeMap<u32, NodeState>,
+    /// The faults that were active then.
+    faults_before: ActiveFaults,
     /// When the first event that is not in the buffer any more happened, or the recording began.
     complete_from: u64,
+}
+
+/// The events with which faults began that have not ended, by their numbers.
+#[derive(Clone, Default)]
+struct ActiveFaults(BTreeMap<u64, EventKind>);
+
+impl ActiveFaults {
+    fn update(&mut self, what: &EventKind) {
+        match what {
+            EventKind::FaultBegan { number, .. } => drop(self.0.insert(*number, what.clone())),
+            EventKind::FaultEnded(number) => drop(self.0.remove(number)),
+            _ => {}
+        }
+    }
 }
 
 /// The state of a node at one moment.
@@ -73,12 +94,15 @@ pub struct Recorded {
     /// From this time on, no event is missing.
     pub complete_from: u64,
     pub(crate) before: NodeState,
+    /// How the faults began that were active at `complete_from`.
+    #[serde(default)]
+    pub(crate) faults_before: Vec<EventKind>,
     /// The events, ordered by time.
     pub events: Vec<Event>,
 }
 
 fn event_bytes(event: &Event) -> usize {
-    size_of::<Event>() + event.1.heap_bytes()
+    size_of::<(u32, Event)>() + event.1.heap_bytes()
 }
 
 /// A time in microseconds, as events have it.
@@ -87,15 +111,16 @@ pub fn micros(at: Duration) -> u64 {
 }
 
 impl Buffer {
-    fn push(&mut self, event: Event) {
+    fn push(&mut self, group: u32, event: Event) {
         let oldest = event.0.saturating_sub(micros(KEPT));
         self.bytes += event_bytes(&event);
-        self.events.push_back(event);
-        while let Some(first) = self.events.front()
+        self.events.push_back((group, event));
+        while let Some((group, first)) = self.events.front()
             && (first.0 < oldest || self.bytes > MAX_BYTES)
         {
             self.bytes -= event_bytes(first);
-            self.before.update(&first.1);
+            self.before.entry(*group).or_default().update(&first.1);
+            self.faults_before.update(&first.1);
             self.complete_from = first.0 + 1;
             self.events.pop_front();
         }
@@ -103,49 +128,73 @@ impl Buffer {
 }
 
 impl Recorder {
-    /// Records nothing.
-    pub const OFF: Recorder = Recorder(None);
-
     /// Creates an empty buffer. `clock` is the monotonic clock of the node.
     pub fn new(clock: impl Fn() -> Duration + Send + Sync + 'static) -> Recorder {
         let buffer = Buffer {
             complete_from: micros(clock()),
             ..Buffer::default()
         };
-        Recorder(Some(Arc::new(Shared {
+        let shared = Shared {
             clock: Box::new(clock),
             buffer: Mutex::new(buffer),
-        })))
+        };
+        Recorder {
+            shared: Some(Arc::new(shared)),
+            group: 0,
+        }
+    }
+
+    /// The recorder for a Raft group. A new recorder is that of group 0.
+    #[must_use]
+    pub fn of_group(&self, group: u32) -> Recorder {
+        Recorder {
+            shared: self.shared.clone(),
+            group,
+        }
     }
 
     /// Records an event that happens now.
     pub fn record(&self, what: EventKind) {
-        if let Some(shared) = &self.0 {
+        if let Some(shared) = &self.shared {
             let at = micros((shared.clock)());
-            shared.locked().push(Event(at, what));
+            shared.locked().push(self.group, Event(at, what));
         }
     }
 
-    /// The events of the last time, at most [`KEPT`].
+    /// The events of this group and of the whole node during the last time, at most [`KEPT`].
     pub fn last(&self, time: Duration) -> Recorded {
-        let Some(shared) = &self.0 else {
+        let Some(shared) = &self.shared else {
             return Recorded::default();
         };
         let now = micros((shared.clock)());
         let buffer = shared.locked();
         let from = now.saturating_sub(micros(time));
-        let first = buffer.events.partition_point(|event| event.0 < from);
-        let first = first.max(buffer.events.len().saturating_sub(MAX_RETURNED_EVENTS));
-        let mut before = buffer.before;
-        for event in buffer.events.range(..first) {
+        let is_mine =
+            |(group, event): &&(u32, Event)| *group == self.group || event.1.is_of_whole_node();
+        let mine: Vec<&Event> = buffer
+            .events
+            .iter()
+            .filter(is_mine)
+            .map(|(_, event)| event)
+            .collect();
+        let first = mine.partition_point(|event| event.0 < from);
+        let (omitted, events) =
+            mine.split_at(first.max(mine.len().saturating_sub(MAX_RETURNED_EVENTS)));
+        let mut before = buffer.before.get(&self.group).copied().unwrap_or_default();
+        let mut faults = buffer.faults_before.clone();
+        for event in omitted {
             before.update(&event.1);
+            faults.update(&event.1);
         }
-        let omitted = first.checked_sub(1).map(|last| buffer.events[last].0 + 1);
         Recorded {
             now,
-            complete_from: buffer.complete_from.max(from).max(omitted.unwrap_or(0)),
+            complete_from: buffer
+                .complete_from
+                .max(from)
+                .max(omitted.last().map_or(0, |last| last.0 + 1)),
             before,
-            events: buffer.events.range(first..).cloned().collect(),
+            faults_before: faults.0.into_values().collect(),
+            events: events.iter().copied().cloned().collect(),
         }
     }
 }
@@ -193,6 +242,45 @@ mod tests {
 
         let few = recorder.last(Duration::from_secs(1));
         assert_eq!((few.events.len(), few.before.durable), (1, 5));
+    }
+
+    #[test]
+    fn recording_has_the_faults_that_began_before_it_and_have_not_ended() {
+        let (recorder, clock) = recorder();
+        let began = |number| EventKind::FaultBegan {
+            number,
+            words: "isolate n1".into(),
+            cut: vec![(1, 2)],
+        };
+        for event in [began(1), began(2), EventKind::FaultEnded(1)] {
+            recorder.record(event);
+        }
+        // The second time, the buffer has dropped these events.
+        for now in [5_000_000, 90_000_000] {
+            clock.store(now, Ordering::Relaxed);
+            recorder.record(EventKind::Applied(1));
+            assert_eq!(
+                recorder
+                    .of_group(3)
+                    .last(Duration::from_secs(1))
+                    .faults_before,
+                [began(2)]
+            );
+        }
+    }
+
+    #[test]
+    fn each_group_has_a_recording_of_its_own() {
+        let (recorder, clock) = recorder();
+        recorder.record(EventKind::Role(Role::Leader, 7));
+        recorder
+            .of_group(2)
+            .record(EventKind::Role(Role::Candidate, 3));
+        clock.store(90_000_000, Ordering::Relaxed);
+        recorder.of_group(2).record(EventKind::Durable(5));
+        let (own, second) = (recorder.last(KEPT), recorder.of_group(2).last(KEPT));
+        assert_eq!((own.before.term, own.events.len()), (7, 0));
+        assert_eq!((second.before.term, second.events.len()), (3, 1));
     }
 
     #[test]

@@ -85,6 +85,14 @@ pub enum EventKind {
 }
 
 impl EventKind {
+    /// Whether it concerns the node, and not one of its Raft groups.
+    pub(crate) fn is_of_whole_node(&self) -> bool {
+        matches!(
+            self,
+            EventKind::Call { .. } | EventKind::FaultBegan { .. } | EventKind::FaultEnded(_)
+        )
+    }
+
     /// The memory that the event takes besides its own size.
     pub(crate) fn heap_bytes(&self) -> usize {
         match self {

@@ -259,7 +259,13 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
 
 /// Every node is notified of a fault. It begins and ends at slightly different times on them.
 fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
-    let mut events: Vec<(u64, &EventKind)> = tracks.iter().flat_map(Track::events).collect();
+    let earlier = tracks
+        .iter()
+        .flat_map(|track| &track.recorded.faults_before)
+        .map(|began| (0, began));
+    let mut events: Vec<(u64, &EventKind)> = earlier
+        .chain(tracks.iter().flat_map(Track::events))
+        .collect();
     events.sort_by_key(|(at, _)| *at);
     let mut faults: Vec<Fault> = Vec::new();
     let mut active: BTreeMap<u64, usize> = BTreeMap::new();

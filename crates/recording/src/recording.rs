@@ -125,7 +125,7 @@ pub struct Fault {
     pub words: String,
     /// The links that it cuts, from one node to another.
     pub cut: Vec<(usize, usize)>,
-    /// The time when the first node has applied it.
+    /// The time when the first node has applied it; 0 if that was before the recording.
     pub from: u64,
     /// The time when the last node has ended it; `None` if it is still active.
     pub to: Option<u64>,

@@ -230,7 +230,7 @@ impl Candidate {
         request: &VoteRequest,
     ) -> (NodeId, Option<VoteResponse>) {
         message_trace::about_vote(
-            self.peers.me.recorder_of(self.group),
+            &self.peers.me.recorder_of(self.group),
             node,
             service,
             request,

@@ -191,12 +191,12 @@ impl PeerClient {
     }
 
     fn describe_append(&self, service: Service, request: &AppendRequest) {
-        let recorder = self.peers.me.recorder_of(self.group);
+        let recorder = &self.peers.me.recorder_of(self.group);
         message_trace::about_append(recorder, self.target, service, request);
     }
 
     fn describe_vote(&self, service: Service, request: &VoteRequest) {
-        let recorder = self.peers.me.recorder_of(self.group);
+        let recorder = &self.peers.me.recorder_of(self.group);
         message_trace::about_vote(recorder, self.target, service, request);
     }
 

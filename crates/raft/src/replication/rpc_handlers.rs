@@ -139,7 +139,7 @@ impl GroupService {
 
     /// Encodes the reply to a candidate.
     fn voted(&self, peer: NodeId, service: Service, response: &VoteResponse) -> Vec<u8> {
-        let recorder = self.voter.peers.me.recorder_of(self.guard.group);
+        let recorder = &self.voter.peers.me.recorder_of(self.guard.group);
         message_trace::about_vote_reply(recorder, peer, service, response);
         codec::encode(response)
     }

@@ -90,12 +90,7 @@ impl GroupStore {
             progress,
         } = owner;
         let (wal, peers, background) = (&host.wal, &host.peers, &host.background);
-        let log = LogStore::new(
-            group,
-            wal.clone(),
-            &recovered,
-            peers.me.recorder_of(group).clone(),
-        )?;
+        let log = LogStore::new(group, wal.clone(), &recovered, peers.me.recorder_of(group))?;
         let disk_times = peers.me.disk_times.clone();
         let guard = VoteGuard::find(group, wal.clone(), &recovered, log.last(), disk_times).await?;
         let snapshot_store = SnapshotStore::open(world, group, snapshots, background);
@@ -149,7 +144,7 @@ impl GroupStore {
                 consistency_check: consistency_check.clone(),
                 applied_bytes: applied_bytes.clone(),
                 time: time.clone(),
-                recorder: peers.me.recorder_of(group).clone(),
+                recorder: peers.me.recorder_of(group),
             },
             events,
             background.drop.clone(),

@@ -7,7 +7,7 @@ use zonemq_world::Address;
 use crate::bootstrap::cluster_id::OwnClusterId;
 use crate::repair::rollback_detection::DiskTimes;
 use crate::transport::link_security::{LinkKey, LinkKeyError, LinkSecurity};
-use crate::transport::message_trace;
+
 use crate::types::NodeId;
 
 /// Identifies one process of a node. Random.
@@ -33,8 +33,8 @@ pub struct NodeIdentity {
 
 impl NodeIdentity {
     /// Where the events of a group are recorded.
-    pub(crate) fn recorder_of(&self, group: GroupId) -> &Recorder {
-        message_trace::recorder_of(group, &self.recorder)
+    pub(crate) fn recorder_of(&self, group: GroupId) -> Recorder {
+        self.recorder.of_group(group.0)
     }
 
     /// Creates the identity of a node, with the keys for connections to its peers, the preferred one first.

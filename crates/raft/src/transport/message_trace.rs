@@ -4,23 +4,12 @@
 //! A message is identified by its two nodes, service, RPC id, direction, and its number within the RPC.
 
 use zonemq_recording::{EventKind, MessageStep, Recorder, RpcSummary};
-use zonemq_wal::GroupId;
 
 use crate::transport::frame::Service;
 use crate::types::{AppendRequest, NodeId, VoteRequest, VoteResponse};
 
 /// The target of these events. Tools rely on it and on the names of the fields.
 pub const TARGET: &str = "zonemq_raft::message_trace";
-
-/// Recordings show the cluster's own group. The terms and indexes of several groups would make no sense in one picture.
-pub(crate) fn recorder_of(group: GroupId, recorder: &Recorder) -> &Recorder {
-    static OFF: Recorder = Recorder::OFF;
-    if group == GroupId::CLUSTER {
-        recorder
-    } else {
-        &OFF
-    }
-}
 
 /// Records that a message is being sent, or has arrived. `part` is its number within the RPC and direction.
 pub(crate) fn note(

@@ -122,7 +122,7 @@ impl RpcClient {
     }
 
     fn note(&self, step: MessageStep, service: Service, group: GroupId, number: (u64, u32)) {
-        let recorder = message_trace::recorder_of(group, &self.recorder);
+        let recorder = &self.recorder.of_group(group.0);
         message_trace::note(recorder, step, self.node, service, number);
     }
 

@@ -221,7 +221,7 @@ impl RunningRpcs {
 
     fn note_request(&self, service: Service, group: GroupId, number: (u64, u32)) {
         let step = MessageStep::Asked;
-        let recorder = message_trace::recorder_of(group, &self.recorder);
+        let recorder = &self.recorder.of_group(group.0);
         message_trace::note(recorder, step, self.peer, service, number);
     }
 
@@ -231,7 +231,7 @@ impl RunningRpcs {
             service,
             rpc_id,
             sent: AtomicU32::new(0),
-            recorder: message_trace::recorder_of(group, &self.recorder).clone(),
+            recorder: self.recorder.of_group(group.0),
             frames: self.frames.clone(),
         }
     }
