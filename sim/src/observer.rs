@@ -15,7 +15,7 @@ use tracing_subscriber::layer::Context;
 use tracing_subscriber::registry::LookupSpan;
 use zonemq_raft::message_trace;
 use zonemq_recording::{MessageStep, Messages, Transfer};
-use zonemq_report::{LogLine, Progress, Role, RoleChange, Rpc};
+use zonemq_report::{GroupLeaders, LogLine, Progress, Role, RoleChange, Rpc};
 
 use crate::cluster::{Cluster, HostIndex};
 use crate::world;
@@ -34,6 +34,7 @@ pub(crate) struct Seen {
     pub(crate) roles: Vec<RoleChange>,
     pub(crate) progress: Vec<Progress>,
     pub(crate) logs: Vec<LogLine>,
+    pub(crate) group_leaders: GroupLeaders,
     /// The last known role and term of a node.
     last_roles: BTreeMap<usize, (Role, u64)>,
     last_progress: BTreeMap<usize, Progress>,
@@ -89,7 +90,16 @@ impl Observer {
     pub(crate) fn look(&self, cluster: &Cluster) {
         let at = micros(cluster.now());
         let mut seen = self.locked();
+        let replicas = cluster.replicas();
         for HostIndex(node) in cluster.indexes() {
+            let own = replicas
+                .iter()
+                .filter(|(host, it)| host.0 == node && it.id().0 > 0)
+                .map(|(_, it)| (it.id().0, it.status()));
+            let led = own
+                .filter(|(_, it)| it.hears_majority == Some(true))
+                .map(|(group, it)| (group, it.term));
+            seen.group_leaders.note(at, node, &led.collect());
             let status = cluster.status(HostIndex(node));
             let known = seen.last_roles.get(&node).copied();
             let (role, term) = match status {

@@ -54,6 +54,8 @@ pub(crate) fn timeline(
         healed,
         nodes: finished.nodes.clone(),
         roles: seen.roles,
+        group_leaders: seen.group_leaders.into_changes(),
+        warnings: Vec::new(),
         faults: finished.faults.clone(),
         progress: seen.progress,
         rpcs,

@@ -152,20 +152,19 @@ function tools() {
     ),
     zoomed,
     diagram.pointer,
-    ...(rpcKinds.length === 0 ? [] : [element("span", { class: "kinds" }, "RPCs:", ...rpcKinds.map(kindBox))]),
+    ...(rpcKinds.length === 0 ? [] : [element("span", { class: "kinds" }, "RPCs:", ...PURPOSES.flatMap(purposeBox))]),
   );
 }
 
-function kindBox(kind) {
+function purposeBox(look) {
+  const kinds = rpcKinds.filter((kind) => purposeOf(kind) === look);
   const change = (on) => {
-    if (on) shownKinds.add(kind);
-    else shownKinds.delete(kind);
+    for (const kind of kinds) shownKinds[on ? "add" : "delete"](kind);
     view.changed();
   };
-  return checkbox(kind, true, change, sample(26, 12, (pen) => {
-    const look = rpcLook(kind);
+  return kinds.length === 0 ? [] : checkbox(look.words, true, change, sample(26, 12, (pen) => {
     pen.strokeStyle = paint[look.colour];
-    pen.lineWidth = look.width + 0.6;
+    pen.lineWidth = 2;
     pen.setLineDash(look.dash);
     pen.beginPath();
     pen.moveTo(1, 6);

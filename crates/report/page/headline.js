@@ -17,6 +17,7 @@ function headline() {
     element("h1", {}, run.scenario),
     element("p", { class: `verdict ${run.verdict.kind}` }, drawn(mark), element("strong", {}, words())),
     element("p", { class: "summary" }, run.verdict.kind === "unknown" ? `${run.verdict.reason} ` : "", run.summary),
+    ...run.warnings.map((warning) => element("p", { class: "notice degraded" }, warning)),
     facts(),
     ...(run.replay === null ? [] : [replay()]),
   );

@@ -56,12 +56,21 @@ const OUTCOMES = {
   unknown: { words: "unknown", colour: "unknown" },
 };
 
-// By how the kind begins: an answer looks like what it answers, but thinner.
+// What RPCs are for, by how their kinds begin.
+const PURPOSES = [
+  { words: "replication", kinds: /^append/, colour: "append", dash: [] },
+  { words: "heartbeats", kinds: /^heartbeat/, colour: "append", dash: [1, 4] },
+  { words: "elections", kinds: /^(vote|prevote|transfer)/, colour: "vote", dash: [7, 3] },
+  { words: "snapshots", kinds: /^snapshot/, colour: "snapshot", dash: [10, 3, 2, 3] },
+  { words: "forwarded requests", kinds: /^forward/, colour: "forward", dash: [2, 3] },
+  { words: "other", kinds: /^/, colour: "other", dash: [4, 4] },
+];
+
+const purposeOf = (kind) => PURPOSES.find(({ kinds }) => kinds.test(kind));
+
+// An answer looks like what it answers, but thinner.
 function rpcLook(kind) {
-  const known = ["append", "vote", "snapshot", "forward"].find((name) => kind.startsWith(name));
-  const dash = { append: [], vote: [7, 3], snapshot: [10, 3, 2, 3], forward: [2, 3] }[known] ?? [4, 4];
-  const answer = kind !== known && known !== undefined;
-  return { colour: known ?? "other", dash, width: answer ? 0.8 : 1.4 };
+  return { ...purposeOf(kind), width: kind.includes(" ") ? 0.8 : 1.4 };
 }
 
 const dark = window.matchMedia("(prefers-color-scheme: dark)");

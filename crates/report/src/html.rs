@@ -5,8 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 use zonemq_plot::escaped;
 
-const STYLES: [&str; 5] = [
+const STYLES: [&str; 6] = [
     include_str!("../page/colours.css"),
+    include_str!("../page/controls.css"),
     include_str!("../page/text.css"),
     include_str!("../page/figures.css"),
     include_str!("../page/plots.css"),

@@ -22,7 +22,8 @@
 //! | `diagram.js`, `overview.js` | the diagram, and the overview above it |
 //! | `availability.js`, `progress.js` | charts: acknowledged sends, and the log of each node |
 //! | `table.js`, `tables.js` | tables with filters and pages |
-//! | `main.js` | starts everything |
+//! | `main.js` | starts all of these |
+//! | `groups.js` | the leaders of queue groups |
 //!
 //! Message bodies and log lines are untrusted. The page contains them only as JSON without `<`, and displays them as
 //! text, never as HTML. Its Content-Security-Policy allows this script and this style by their hashes, and no
@@ -33,6 +34,7 @@
 
 mod comparison;
 mod figures;
+mod group_leaders;
 mod html;
 mod measurements;
 mod page;
@@ -40,6 +42,7 @@ mod sweep;
 mod timeline;
 
 pub use comparison::Comparison;
+pub use group_leaders::{GroupLeaders, LeaderChange};
 pub use html::Table;
 pub use measurements::Measurements;
 pub use page::{read, render};

@@ -24,6 +24,9 @@ pub struct Measurements {
     pub(crate) gaps: BTreeMap<String, Gap>,
     /// Elections that a node won, without the first one.
     pub(crate) elections: u64,
+    /// The most by which a fault began or ended later than planned. Simulated faults are never late.
+    #[serde(default)]
+    pub fault_delay: u64,
 }
 
 /// The sends that were acknowledged in a period. A batch counts once.
@@ -65,6 +68,7 @@ impl Measurements {
             unacknowledged: (sends.len() - all.acknowledged.len()) as u64,
             gaps: gaps.collect(),
             elections: terms.len().saturating_sub(1) as u64,
+            fault_delay: 0,
         }
     }
 }

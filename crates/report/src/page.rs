@@ -14,7 +14,7 @@ const FRAME: &str = include_str!("../page/page.html");
 const DATA: &str = r#"<script type="application/json" id="run">"#;
 
 /// The scripts, in this order: a file can use definitions of earlier ones.
-const SCRIPTS: [&str; 20] = [
+const SCRIPTS: [&str; 21] = [
     include_str!("../page/run.js"),
     include_str!("../page/elements.js"),
     include_str!("../page/view.js"),
@@ -35,6 +35,7 @@ const SCRIPTS: [&str; 20] = [
     include_str!("../page/table.js"),
     include_str!("../page/tables.js"),
     include_str!("../page/main.js"),
+    include_str!("../page/groups.js"),
 ];
 
 /// Creates the page of a run: a self-contained HTML file.

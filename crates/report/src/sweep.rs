@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use zonemq_plot::{Axis, Chart, Curve, Spread, escaped, picture};
 
-use crate::figures::{FIGURES, Figure, float, rounded};
+use crate::figures::{FIGURES, Figure, float, millis, rounded};
 use crate::html::{self, Table};
 use crate::measurements::{Gap, Measurements};
 use crate::timeline::Verdict;
@@ -95,12 +95,16 @@ impl Sweep {
                 .iter()
                 .map(|zone| format!("longest_gap_millis_{zone}")),
         );
+        header.push("fault_delay_millis".to_owned());
         let rows = self.runs.iter().map(|run| {
             let figures = FIGURES.map(|figure| (figure.value)(&run.measurements));
             let gaps = zones
                 .iter()
                 .map(|zone| run.measurements.gaps.get(*zone).map(Gap::millis));
-            let numbers = figures.into_iter().chain(gaps);
+            let numbers = figures
+                .into_iter()
+                .chain(gaps)
+                .chain([Some(millis(run.measurements.fault_delay))]);
             let mut cells = run.values.clone();
             cells.extend([run.seed.to_string(), run.verdict.name().to_owned()]);
             cells

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 use zonemq_recording::{Node, Progress, RoleChange, Rpc};
 
+use crate::group_leaders::LeaderChange;
 use crate::measurements::Measurements;
 
 /// More messages make the page slow.
@@ -33,6 +34,12 @@ pub struct Timeline {
     pub nodes: Vec<Node>,
     /// Changes of roles, ordered by time.
     pub roles: Vec<RoleChange>,
+    /// Changes of the leaders of queue groups. Roles and log positions are those of the cluster's own group.
+    #[serde(default)]
+    pub group_leaders: Vec<LeaderChange>,
+    /// Where the run differed from its scenario, in sentences.
+    #[serde(default)]
+    pub warnings: Vec<String>,
     /// Faults, ordered by start time.
     pub faults: Vec<Fault>,
     /// Samples of log positions, ordered by time.

@@ -1,6 +1,7 @@
 //! A sample run with three zones, a leader that loses power, an election, a slow link and a lost message. Every text
 //! field contains characters that must be escaped.
 
+use zonemq_report::LeaderChange;
 use zonemq_report::{
     Call, CallEnd, Fault, LogLine, Measurements, Node, Progress, Role, RoleChange, Rpc, Timeline,
     Verdict, Violation,
@@ -84,6 +85,20 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
         healed: Some(24 * SECOND),
         nodes: nodes(),
         roles: roles(),
+        group_leaders: [
+            (0, Some((1, 0))),
+            (5 * SECOND, None),
+            (6 * SECOND, Some((2, 1))),
+        ]
+        .map(|(at, leader)| LeaderChange {
+            at,
+            group: 1,
+            leader,
+        })
+        .into(),
+        warnings: vec![format!(
+            "[1] {HOSTILE} began 1.2 s late. The charts show the real times."
+        )],
         faults: faults(),
         progress: progress(),
         rpcs: rpcs_of(rpcs),

@@ -126,9 +126,9 @@ fn sweep_values_are_escaped_in_csv_and_html() {
     assert_eq!(
         sweep.csv(),
         "key,seed,verdict,sends_per_second,p50_millis,p99_millis,longest_gap_millis,unacknowledged_sends,elections,\
-         longest_gap_millis_a\n\
-         \"'=1,\"\"<b>\",1,pass,250,4,4,4,0,0,4\n\
-         -5,2,pass,500,2,2,2,0,0,2\n"
+         longest_gap_millis_a,fault_delay_millis\n\
+         \"'=1,\"\"<b>\",1,pass,250,4,4,4,0,0,4,0\n\
+         -5,2,pass,500,2,2,2,0,0,2,0\n"
     );
     assert!(!sweep.page().contains("<b>"));
     assert!(sweep.page().contains("href=\"./try %231/run.html\""));

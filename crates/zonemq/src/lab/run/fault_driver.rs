@@ -26,6 +26,9 @@ pub(super) struct ExecutedStep {
     pub(super) number: usize,
     pub(super) kind: Kind,
     pub(super) origin: Origin,
+    /// When it should have begun.
+    pub(super) planned_at: Duration,
+    /// When it was done.
     pub(super) at: Duration,
     pub(super) lasts: Duration,
     /// The injected fault, or the reason why there is none.
@@ -47,13 +50,14 @@ pub(super) async fn run_steps(
         .filter(|scheduled| scheduled.step.at < end)
     {
         tokio::time::sleep(scheduled.step.at.saturating_sub(recorder.elapsed())).await;
-        let at = recorder.elapsed();
+
         let done = fault::inject(&scheduled.step.command, &test_cluster.data).await;
         let step = ExecutedStep {
             number: scheduled.number,
             kind: scheduled.kind,
             origin: scheduled.origin,
-            at,
+            planned_at: scheduled.step.at,
+            at: recorder.elapsed(),
             lasts: scheduled.step.lasts,
             // This is no error: without a leader, `kill leader` has no target.
             done: done.map_err(|failure| failure.to_string()),
@@ -103,6 +107,7 @@ mod tests {
             number,
             kind: Kind::Kill,
             origin,
+            planned_at: Duration::ZERO,
             at: Duration::ZERO,
             lasts: Duration::ZERO,
             done: done.map(|()| set).map_err(str::to_owned),

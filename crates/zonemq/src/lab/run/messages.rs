@@ -15,10 +15,30 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Asks the nodes for all messages of the last minute. Times are those of the run, and nodes are indexes of `nodes`.
 pub(super) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow::Result<Vec<Rpc>> {
     let asked = nodes.first().context("there is no node")?;
+    let groups = Client::default()
+        .with_timeout(TIMEOUT)
+        .status(asked.api)
+        .await?
+        .queue_groups
+        .len();
+    let mut all = Vec::new();
+    for group in 0..=groups {
+        all.extend(of_group(asked, group, nodes, recorder).await?);
+    }
+    all.sort_by_key(|rpc| rpc.sent);
+    Ok(all)
+}
+
+async fn of_group(
+    asked: &LocalNode,
+    group: usize,
+    nodes: &[LocalNode],
+    recorder: &Recorder,
+) -> anyhow::Result<Vec<Rpc>> {
     let now = micros(recorder.elapsed());
     let (client, url) = (
         Client::default().with_timeout(TIMEOUT),
-        http::url(asked.api, "/console/recording"),
+        http::url(asked.api, &format!("/console/recording?group={group}")),
     );
     let recording: Recording = client.get(&url).await?.json()?;
     let indexes: Vec<Option<usize>> = recording
@@ -34,6 +54,11 @@ pub(super) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow
             to: indexes[rpc.to]?,
             sent: time(rpc.sent)?,
             received: rpc.received.and_then(time),
+            words: if group == 0 {
+                rpc.words
+            } else {
+                format!("queue group {group}: {}", rpc.words)
+            },
             ..rpc
         })
     });

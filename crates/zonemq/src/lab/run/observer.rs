@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use zonemq_history::event::EventKind;
 use zonemq_node::responses::Status;
-use zonemq_report::{Progress, Role, RoleChange};
+use zonemq_recording::micros;
+use zonemq_report::{GroupLeaders, Progress, Role, RoleChange};
 use zonemq_workload::Recorder;
 
 use crate::http;
@@ -23,6 +24,7 @@ pub(super) struct Observations {
     pub(super) roles: Vec<RoleChange>,
     /// By time.
     pub(super) progress: Vec<Progress>,
+    pub(super) group_leaders: GroupLeaders,
     /// Number of points that exceeded the limit.
     pub(super) left_out: usize,
     /// The highest active rules version.
@@ -87,8 +89,17 @@ impl Poller {
     async fn poll(mut self) {
         let client = http::Client::default();
         loop {
-            let at = u64::try_from(self.recorder.elapsed().as_micros()).unwrap_or(u64::MAX);
-            match client.status(self.node.api).await {
+            let at = micros(self.recorder.elapsed());
+            let status = client.status(self.node.api).await;
+            let replicas = status.iter().flat_map(|it| it.replicas.iter().flatten());
+            let led = replicas
+                .filter(|it| it.group > 0 && it.leader == Some(self.node.id))
+                .map(|it| (it.group, it.term));
+            let now = micros(self.recorder.elapsed());
+            locked(&self.observations)
+                .group_leaders
+                .note(now, self.index, &led.collect());
+            match status {
                 Ok(status) => self.note(at, &status),
                 Err(_) if self.is_gone() => {
                     let term = self.last.map_or(0, |(_, term)| term);

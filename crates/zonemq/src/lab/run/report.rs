@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zonemq_history::event::{Event, EventKind};
-use zonemq_report::{Fault, Measurements, Node, Rpc, Timeline, Verdict};
-use zonemq_scenario::Scenario;
+use zonemq_recording::micros;
+use zonemq_report::{Fault, Measurements, Node, Progress, Rpc, Timeline, Verdict};
+use zonemq_scenario::{Kind, Scenario};
 use zonemq_workload::calls;
 
 use super::fault_driver::ExecutedStep;
@@ -14,6 +15,8 @@ use super::test_cluster::TestCluster;
 
 /// More requests make the page slow.
 const MAX_CALLS: usize = 30_000;
+/// A process needs some time to start.
+const TOLERATED_DELAY_MICROS: u64 = 1_000_000;
 
 /// The results of a run.
 pub(super) struct FinishedRun {
@@ -48,7 +51,7 @@ pub(super) fn timeline(
     let mut calls = calls(&ended.events, &ended.zones);
     // Senders go on while the faults are undone, which can take seconds and is not part of the experiment.
     let in_time = calls.partition_point(|call| call.from < micros(scenario.run.seconds));
-    let measurements = Measurements::of(&calls[..in_time], &ended.seen.roles);
+    let mut measurements = Measurements::of(&calls[..in_time], &ended.seen.roles);
     if calls.len() > MAX_CALLS {
         left_out.push(format!(
             "{} calls of clients, the last ones",
@@ -69,6 +72,20 @@ pub(super) fn timeline(
     let end = micros(ended.took);
     let nodes = test_cluster.cluster.nodes.iter();
     let ids: Vec<u64> = nodes.clone().map(|node| node.id).collect();
+    let shown = all
+        .iter()
+        .filter_map(|step| shown(step, &ids, &ended.seen.progress, healed.unwrap_or(end)));
+    let (faults, delays): (Vec<Fault>, Vec<Delay>) = shown.unzip();
+    measurements.fault_delay = delays
+        .iter()
+        .map(|it| it.start.max(it.end))
+        .max()
+        .unwrap_or(0);
+    let warnings = faults
+        .iter()
+        .zip(delays)
+        .filter_map(|(fault, delay)| delay.warning(fault));
+    let (warnings, group_leaders) = (warnings.collect(), ended.seen.group_leaders.into_changes());
     let mut timeline = Timeline {
         scenario: title,
         teaches: scenario.teaches.trim().to_owned(),
@@ -83,10 +100,9 @@ pub(super) fn timeline(
             })
             .collect(),
         roles: ended.seen.roles,
-        faults: all
-            .iter()
-            .filter_map(|step| shown(step, &ids, healed.unwrap_or(end)))
-            .collect(),
+        group_leaders,
+        warnings,
+        faults,
         progress: ended.seen.progress,
         rpcs,
         calls,
@@ -99,19 +115,84 @@ pub(super) fn timeline(
     timeline
 }
 
-/// An executed command as a time span in the report.
-fn shown(step: &ExecutedStep, ids: &[u64], healed: u64) -> Option<Fault> {
+/// By how much a fault has missed its plan, in microseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Delay {
+    start: u64,
+    /// In addition to that of the start.
+    end: u64,
+}
+
+impl Delay {
+    fn warning(self, fault: &Fault) -> Option<String> {
+        let parts = [
+            (self.start, "began", "late"),
+            (self.end, "lasted", "longer than planned"),
+        ];
+        let parts = parts
+            .iter()
+            .filter(|(delay, ..)| *delay > TOLERATED_DELAY_MICROS);
+        let parts: Vec<String> = parts
+            .map(|(delay, verb, how)| {
+                format!(
+                    "{verb} {:.1} s {how}",
+                    Duration::from_micros(*delay).as_secs_f64()
+                )
+            })
+            .collect();
+        (!parts.is_empty()).then(|| {
+            format!(
+                "[{}] {} {}. The charts show the real times.",
+                fault.number,
+                fault.kind,
+                parts.join(" and ")
+            )
+        })
+    }
+}
+
+/// An executed command as the time span in which it really had an effect.
+fn shown(
+    step: &ExecutedStep,
+    ids: &[u64],
+    responses: &[Progress],
+    healed: u64,
+) -> Option<(Fault, Delay)> {
     let set = step.done.as_ref().ok()?;
-    let indexes = set.nodes.iter();
-    let indexes = indexes.filter_map(|id| ids.iter().position(|known| known == id));
-    Some(Fault {
+    let nodes: Vec<usize> = set
+        .nodes
+        .iter()
+        .filter_map(|id| ids.iter().position(|known| known == id))
+        .collect();
+    let due = micros(step.at + step.lasts);
+    let stops_process = matches!(
+        step.kind,
+        Kind::Kill | Kind::Pause | Kind::RestartStorm | Kind::RollingRestart
+    );
+    let stopped = if stops_process { &nodes[..] } else { &[] };
+    let to = all_respond_after(due, stopped, responses).min(healed);
+    let delay = Delay {
+        start: micros(step.at.saturating_sub(step.planned_at)),
+        end: to.saturating_sub(due),
+    };
+    let fault = Fault {
         number: step.number,
         kind: step.kind.to_string(),
         words: format!("{} for {:.2} s", set.words, step.lasts.as_secs_f64()),
-        nodes: indexes.collect(),
+        nodes,
         from: micros(step.at),
-        to: micros(step.at + step.lasts).min(healed),
-    })
+        to,
+    };
+    Some((fault, delay))
+}
+
+/// The time, not before `due`, by which all of these nodes are known to have responded again.
+fn all_respond_after(due: u64, nodes: &[usize], responses: &[Progress]) -> u64 {
+    let later = &responses[responses.partition_point(|it| it.at < due)..];
+    let first = nodes
+        .iter()
+        .filter_map(|node| later.iter().find(|it| it.node == *node));
+    first.map(|it| it.at).max().unwrap_or(due)
 }
 
 /// Counts how often each kind of fault was injected, and how often that was not possible.
@@ -127,6 +208,46 @@ fn coverage(all: &[ExecutedStep]) -> Vec<(String, u64)> {
     counts.into_iter().collect()
 }
 
-fn micros(at: Duration) -> u64 {
-    u64::try_from(at.as_micros()).unwrap_or(u64::MAX)
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fault_lasts_until_its_nodes_respond_again_and_a_missed_plan_is_reported() {
+        let responses = [(1, 0), (9, 1), (11, 0), (12, 0)].map(|(seconds, node)| Progress {
+            at: seconds * 1_000_000,
+            node,
+            ..Progress::default()
+        });
+        assert_eq!(
+            all_respond_after(8_000_000, &[0, 1], &responses),
+            11_000_000
+        );
+        assert_eq!(all_respond_after(8_000_000, &[], &responses), 8_000_000);
+
+        let fault = Fault {
+            number: 1,
+            kind: "kill".to_owned(),
+            ..Fault::default()
+        };
+        assert_eq!(
+            Delay {
+                start: 40_000,
+                end: 300_000
+            }
+            .warning(&fault),
+            None
+        );
+        assert_eq!(
+            Delay {
+                start: 4_180_000,
+                end: 3_000_000
+            }
+            .warning(&fault)
+            .as_deref(),
+            Some(
+                "[1] kill began 4.2 s late and lasted 3.0 s longer than planned. The charts show the real times."
+            )
+        );
+    }
 }

@@ -29,6 +29,7 @@ struct RunOutput<'t> {
     reason: Option<&'t str>,
     violations: &'t [Violation],
     summary: &'t str,
+    warnings: &'t [String],
     figures: serde_json::Value,
     faults: Vec<Fault<'t>>,
     report: Option<&'t Path>,
@@ -38,6 +39,7 @@ struct RunOutput<'t> {
 struct Fault<'t> {
     number: usize,
     kind: String,
+    planned_at_millis: u64,
     at_millis: u64,
     for_millis: u64,
     /// Description of the injected fault, if there is one.
@@ -86,6 +88,9 @@ pub(crate) fn exit_code(verdict: &Verdict) -> ExitCode {
 
 fn print_text(args: &RunArgs, timeline: &Timeline) {
     print_line!("{}", timeline.measurements.summary());
+    for warning in &timeline.warnings {
+        print_line!("warning: {warning}");
+    }
     let summary = &timeline.summary;
     match &timeline.verdict {
         Verdict::Pass => print_line!("pass: {summary}"),
@@ -111,6 +116,7 @@ fn print_json(args: &RunArgs, timeline: &Timeline, all: &[ExecutedStep]) -> anyh
     let faults = all.iter().map(|step| Fault {
         number: step.number,
         kind: step.kind.to_string(),
+        planned_at_millis: millis(step.planned_at),
         at_millis: millis(step.at),
         for_millis: millis(step.lasts),
         words: step.done.as_ref().ok().map(|set| set.words.as_str()),
@@ -124,6 +130,7 @@ fn print_json(args: &RunArgs, timeline: &Timeline, all: &[ExecutedStep]) -> anyh
         reason,
         violations,
         summary: &timeline.summary,
+        warnings: &timeline.warnings,
         figures: timeline.measurements.figures(),
         faults: faults.collect(),
         report: args.report.as_deref(),
