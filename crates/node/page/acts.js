@@ -77,7 +77,7 @@ async function ask(queue, most, seconds, room) {
     AttributeNames: ["All"],
   };
   const within = WITHIN_MILLIS + seconds * 1000;
-  const asked = { through: room.node("other"), began: performance.now() };
+  const asked = { through: room.node("other"), began: performance.now(), requests: 1 };
   const { Messages } = await room.call("other", "ReceiveMessage", input, within);
   asked.ended = performance.now();
   asked.bodies = (Messages ?? []).map(({ Body }) => Body);
@@ -93,7 +93,12 @@ function joinReceives(room, first) {
   const joined = room.receives.splice(first);
   const some = joined.filter(({ bodies }) => bodies.length > 0);
   const { ended } = some.at(-1) ?? joined.at(-1);
-  room.receives.push({ ...joined[0], ended, bodies: some.flatMap(({ bodies }) => bodies) });
+  room.receives.push({
+    ...joined[0],
+    requests: joined.length,
+    ended,
+    bodies: some.flatMap(({ bodies }) => bodies),
+  });
 }
 
 async function remove({ queue, body }, room) {

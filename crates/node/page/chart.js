@@ -24,22 +24,6 @@ function parts(values) {
 
 const line = (points) => points.map(([x, y]) => `${x.toFixed(1)},${y.toFixed(1)}`).join(" ");
 
-// A small curve without axes.
-export function spark(values) {
-  const [width, height] = [84, 24];
-  const highest = Math.max(1, ...values);
-  const points = values.map((value, at) => [
-    (at * width) / Math.max(1, values.length - 1),
-    value === null ? null : height - 2 - (value / highest) * (height - 4),
-  ]);
-  const curves = parts(points).map((part) => drawn("polyline", { points: line(part) }));
-  return drawn(
-    "svg",
-    { class: "spark", viewBox: `0 0 ${width} ${height}`, "aria-hidden": "true" },
-    ...curves,
-  );
-}
-
 // Times are milliseconds. A curve is { class, values: [[time, value or null]] }; a shade is { from, to }.
 export function drawChart(svg, { from, to, curves, shades = [], time }) {
   const width = Math.max(200, svg.clientWidth || 420);

@@ -1,7 +1,7 @@
 // What is known of the cluster: the latest picture, and what followed from those before it.
 
 export const cluster = {
-  // As /console/events tells it: { from, nodes: [{ id, zone, api, why, seen }] }.
+  // As /console/events tells it: { from, nodes: [{ id, zone, api, why, seen }], diagnosis, description }.
   picture: null,
   connected: false,
 };
@@ -29,21 +29,43 @@ export function until(isSo, millis) {
   });
 }
 
-export const seen = () => (cluster.picture?.nodes ?? []).filter((node) => node.seen !== null).map((node) => node.seen);
+export const seen = () =>
+  (cluster.picture?.nodes ?? []).filter((node) => node.seen !== null).map((node) => node.seen);
 
 // Of those who say that they lead, the one in the latest term.
-export const leader = () => seen().filter((node) => node.role === "leader").sort((a, b) => b.term - a.term)[0];
+export const leaderAmong = (nodes) =>
+  nodes
+    .map((node) => node.seen)
+    .filter((node) => node?.role === "leader")
+    .sort((a, b) => b.term - a.term)[0];
 
-// Whoever knows most: the leader, or who has applied most.
-export const best = () => leader() ?? seen().sort((a, b) => b.applied_index - a.applied_index)[0];
+// That of the cluster's own group.
+export const leader = () => leaderAmong(cluster.picture?.nodes ?? []);
 
-export const own = () => cluster.picture?.nodes.find((node) => node.id === cluster.picture.from)?.seen ?? null;
+// The diagnosis of each Raft group, by its number.
+export const groups = () => cluster.picture.diagnosis.groups;
+
+export const isSharded = () => groups().length > 1;
+
+// What a node of the picture reports of its replica of a group.
+export const replicaOf = (node, group) =>
+  node?.seen?.replicas?.find((replica) => replica.group === group);
+
+// The latest term of a group.
+export const termOf = (group) =>
+  Math.max(0, ...cluster.picture.nodes.map((node) => replicaOf(node, group)?.term ?? 0));
+
+export const names = (ids) => ids.map((id) => `n${id}`).join(", ");
+
+export const own = () =>
+  cluster.picture?.nodes.find((node) => node.id === cluster.picture.from)?.seen ?? null;
 
 // How far anybody knows the log to be committed.
 export const committed = () => Math.max(0, ...seen().map((node) => node.committed_index));
 
 // What the leader has a node for: "voter", "incoming", "outgoing" or "learner".
-export const standing = (id) => (leader()?.members ?? []).find((member) => member.id === id)?.standing ?? "voter";
+export const standing = (id) =>
+  (leader()?.members ?? []).find((member) => member.id === id)?.standing ?? "voter";
 
 export const votes = (id) => standing(id) !== "learner";
 
@@ -73,7 +95,9 @@ export function faults() {
   return [...known.values()].sort((a, b) => a.number - b.number);
 }
 
-const isSlow = (rule) => (rule.latency_millis ?? 0) + (rule.jitter_millis ?? 0) + (rule.loss ?? 0) > 0 || rule.bytes_per_second !== undefined;
+const isSlow = (rule) =>
+  (rule.latency_millis ?? 0) + (rule.jitter_millis ?? 0) + (rule.loss ?? 0) > 0 ||
+  rule.bytes_per_second !== undefined;
 
 // What faults do to the link between two nodes: "open", "slow" or "cut", and in which directions.
 export function link(a, b) {
@@ -85,7 +109,8 @@ export function link(a, b) {
       const cut = (rule.passage ?? "open") !== "open";
       if (cut) broken.state = "cut";
       else if (isSlow(rule) && broken.state === "open") broken.state = "slow";
-      if (cut || isSlow(rule)) broken.words.push(`n${from} → n${to} ${cut ? `cut (${rule.passage})` : "slow"}`);
+      if (cut || isSlow(rule))
+        broken.words.push(`n${from} → n${to} ${cut ? `cut (${rule.passage})` : "slow"}`);
     }
   }
   return broken;

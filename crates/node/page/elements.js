@@ -56,30 +56,6 @@ export function cells(row, texts) {
   });
 }
 
-// A button that asks once more before it does what cannot be undone.
-export function sureButton(name, sure, act) {
-  let asked = 0;
-  const reset = () => {
-    clearTimeout(asked);
-    asked = 0;
-    say(button, name, "");
-  };
-  const button = element("button", {
-    type: "button",
-    click: () => {
-      if (asked === 0) {
-        say(button, sure(), "sure");
-        asked = setTimeout(reset, 4000);
-      } else {
-        reset();
-        act();
-      }
-    },
-    blur: reset,
-  }, name);
-  return button;
-}
-
 // Characters that a reader could not see, or that would turn the text around, by their names.
 export function visible(text) {
   return text.replace(/[\u0000-\u0008\u000b-\u001f\u007f]/g, (character) => {

@@ -1,153 +1,151 @@
-// Breaks things on purpose, on all nodes at once, and mends them. What is clicked in the picture tells what can be done to
-// it, and what would follow.
+// Injects faults on all nodes at once, and undoes them. Beside each fault stands what would follow from it.
 
 import { breakIt, healAll, undo } from "./breaking.js";
-import { cluster, faults, leader, own } from "./cluster.js";
+import { cluster, faults, isSharded, leader, own } from "./cluster.js";
 import { byId, element, keep, say } from "./elements.js";
-import { commandsFor, faultsFor, nameOf, targetsAmong } from "./lab_faults.js";
+import { targets } from "./lab_faults.js";
 import { drawLoad } from "./load.js";
-import { led, predict, showPrediction, watchOutcome } from "./outlook.js";
+import { contentsOf, drawMap } from "./map.js";
+import { difference, leaders, outcome, predict } from "./outlook.js";
 import { drawPresent } from "./present.js";
 
 const form = byId("lab-options").elements;
 
-// The node or link that is chosen, and what was foretold of it.
-let target = null;
-let foretold = "";
+// What the shown predictions depend on.
+let predictedFor = "";
+// The leaders before the last fault.
+let before = null;
 
-function said(text, isBad = false) {
-  say(byId("lab-said"), text, isBad ? "bad" : "");
-}
-
-async function tell(telling) {
+async function tell(request, done) {
   try {
-    const { number, missed } = await telling;
-    said(missed.length === 0 ? "Told to all nodes." : missed.join("; "), missed.length > 0);
-    return number;
+    const { missed } = await request;
+    say(
+      byId("lab-said"),
+      missed.length === 0 ? done : missed.join("; "),
+      missed.length === 0 ? "quiet" : "bad",
+    );
   } catch (error) {
-    said(error.message, true);
-    return undefined;
+    say(byId("lab-said"), error.message, "bad");
   }
 }
 
-async function breakNow(fault) {
+async function inject({ words, effects }) {
   const left = form.left.value === "" ? null : Number(form.left.value);
-  try {
-    await showPrediction(fault.effects);
-  } catch (error) {
-    return said(error.message, true);
-  }
-  const before = led();
-  const number = await tell(breakIt({ words: fault.words, effects: fault.effects }, left));
-  if (number !== undefined) watchOutcome(number, before);
-}
-
-// What a fault changes in a prediction. Its first sentence is about the majority, which matters most.
-function difference(before, after) {
-  if (after[0] !== before[0]) return after[0];
-  return after.filter((line) => !before.includes(line)).join(" ") || "Nothing changes for clients.";
+  const predicted = await Promise.all([predict([]), predict(effects)]).then(
+    ([now, after]) => difference(now, after),
+    (error) => error.message,
+  );
+  say(byId("predicted"), predicted);
+  before = leaders();
+  await tell(breakIt({ words, effects }, left), "Fault applied.");
+  byId("outlook").scrollIntoView({ block: "nearest" });
 }
 
 const makeAct = () =>
   element("li", {}, element("button", { type: "button" }), element("span", { class: "quiet" }));
 
-// What can be done to the target, each with the main thing that would follow. That changes with the cluster.
-async function drawMenu() {
-  byId("lab-menu").hidden = target === null;
-  if (target === null) return;
-  const possible = faultsFor(target, Number(form.millis.value));
-  const known = JSON.stringify([possible, leader()?.id, faults().map(({ number }) => number)]);
-  if (known === foretold) return;
-  foretold = known;
-  say(
-    byId("lab-chosen"),
-    target.length === 1 ? `Node ${nameOf(target)}` : `Link ${nameOf(target)}`,
-  );
+async function drawActs(target) {
+  const possible = target.faults(Number(form.millis.value));
+  const queues = leaders().map((_, group) => contentsOf(group)?.queue_names);
+  const basis = JSON.stringify([
+    possible,
+    leaders(),
+    queues,
+    cluster.picture.diagnosis.silent,
+    faults().map(({ number }) => number),
+  ]);
+  if (basis === predictedFor) return;
+  predictedFor = basis;
   keep(
     byId("lab-acts"),
     possible,
-    (fault) => fault.name,
+    (fault) => `${target.name} ${fault.name}`,
     makeAct,
     (item, fault) => {
-      const [button] = item.children;
-      say(button, fault.name);
-      button.onclick = () => breakNow(fault);
+      say(item.firstElementChild, fault.name);
+      item.firstElementChild.onclick = () => inject(fault);
     },
   );
-  const commands = commandsFor(target);
-  byId("lab-commands").hidden = commands.length === 0;
+  const texts = await Promise.all(
+    [[], ...possible.map(({ effects }) => effects)].map(predict),
+  ).then(
+    ([now, ...all]) => all.map((after) => difference(now, after)),
+    (error) => [error.message],
+  );
+  if (predictedFor !== basis) return;
+  for (const [place, text] of texts.entries())
+    say(byId("lab-acts").children[place].lastElementChild, text);
+}
+
+function drawTarget() {
+  const all = targets();
+  const isFirst = form.target.value === "";
   keep(
-    byId("lab-commands-list"),
-    commands,
-    (line) => line,
-    (line) => element("li", {}, element("code", { class: "id" }, line)),
+    form.target,
+    all,
+    ({ name }) => name,
+    ({ name }) => element("option", {}, name),
     () => {},
   );
-  const before = await predict([]).catch(() => []);
-  for (const [place, fault] of possible.entries()) {
-    const words = await predict(fault.effects).then(
-      (after) => difference(before, after),
-      (error) => error.message,
-    );
-    if (foretold !== known) return;
-    say(byId("lab-acts").children[place].children[1], words);
-  }
+  if (isFirst && !isSharded() && leader() !== undefined) form.target.value = `n${leader().id}`;
+  const target = all.find(({ name }) => name === form.target.value);
+  byId("lab-command").hidden = target.processes === undefined;
+  say(byId("lab-command").lastElementChild, `zonemq fault kill ${target.processes} --for 20s`);
+  drawActs(target);
 }
 
-function choose(wanted) {
-  target = wanted;
-  foretold = "";
-  drawLab();
-}
-
-function drawTargets() {
-  const targets = targetsAmong(cluster.picture.nodes);
-  const make = (one) =>
-    element("button", { type: "button", click: () => choose(one) }, nameOf(one));
-  keep(byId("lab-targets"), targets, nameOf, make, (button, one) => {
-    button.setAttribute("aria-pressed", String(target !== null && nameOf(one) === nameOf(target)));
-  });
-}
-
-export function drawLab() {
-  drawPresent(byId("lab-stage"));
-  const isOn = own()?.faults_enabled ?? false;
-  byId("lab-off").hidden = isOn;
-  byId("lab-on").hidden = !isOn;
-  if (!isOn) return;
-  drawLoad();
-  drawTargets();
-  drawMenu();
+function drawFaults() {
   const active = faults();
   byId("no-faults").hidden = active.length > 0;
+  const make = ({ number }) =>
+    element(
+      "li",
+      { class: "row" },
+      element("span"),
+      element("span", { class: "quiet" }),
+      element(
+        "button",
+        { type: "button", class: "plain end", click: () => tell(undo(number), "Fault undone.") },
+        "Undo",
+      ),
+    );
   keep(
     byId("faults"),
     active,
     (fault) => fault.number,
-    (fault) =>
-      element(
-        "li",
-        {},
-        element("strong"),
-        element("span"),
-        element("button", { type: "button", click: () => tell(undo(fault.number)) }, "Undo"),
-      ),
-    (item, fault) => {
-      const [words, facts] = item.children;
-      const left =
-        fault.left_millis === null || fault.left_millis === undefined
-          ? "until it is undone"
-          : `${Math.ceil(fault.left_millis / 1000)} s left`;
-      say(words, `#${fault.number} ${fault.words}`);
-      say(facts, `${left} · on ${fault.on.map((id) => `n${id}`).join(", ")}`);
+    make,
+    (item, { words, left_millis: left, on }) => {
+      say(item.children[0], words);
+      say(
+        item.children[1],
+        `${left ? `${Math.ceil(left / 1000)} s left` : "until undone"}, on ${on.length} of ${cluster.picture.nodes.length} nodes`,
+      );
     },
   );
+  byId("outcome").hidden = before === null;
+  if (before !== null) say(byId("observed"), outcome(before));
 }
 
-byId("heal").addEventListener("click", () => tell(healAll()));
-byId("lab-options").addEventListener("change", drawMenu);
-byId("lab-stage").addEventListener("click", (event) => {
-  const { node, link } = event.target.dataset;
-  const names = node ?? link;
-  if (names !== undefined) choose(names.split("-").map((name) => Number(name.slice(1))));
+function draw() {
+  byId("lab-off").hidden = own()?.faults_enabled;
+  if (!own()?.faults_enabled) return;
+  drawTarget();
+  byId("lab-stage").toggleAttribute("hidden", isSharded());
+  if (isSharded()) drawMap(byId("lab-map"), Number(/^group (\d+)$/.exec(form.target.value)?.[1]));
+  else drawPresent(byId("lab-stage"), cluster.picture.nodes);
+  drawFaults();
+  drawLoad();
+}
+
+byId("heal").addEventListener("click", () => tell(healAll(), "All faults undone."));
+byId("lab-options").addEventListener("change", draw);
+byId("lab-on").firstElementChild.addEventListener("click", (event) => {
+  const { node, link, zone, group } =
+    event.target.closest("[data-node], [data-link], [data-zone], [data-group]")?.dataset ?? {};
+  const name = node ?? link ?? (zone === undefined ? `group ${group}` : `zone ${zone}`);
+  event.preventDefault();
+  if (targets().some((target) => target.name === name)) form.target.value = name;
+  draw();
 });
+
+export const labView = { open() {}, draw };

@@ -1,43 +1,85 @@
-// What can be done to a node or to a link, from this page and beside it.
+// What can be done to a zone, a node, a link or a queue group.
 
 import { both, HELD, isolated } from "./breaking.js";
+import { cluster, groups, names } from "./cluster.js";
+import { votersOf } from "./map.js";
 
-const oneWay = (from, to) => [{ on: "link", from, to, rule: HELD }];
+// Cuts the links between these nodes and all others.
+function cutOff(ids) {
+  const others = cluster.picture.nodes.map(({ id }) => id).filter((id) => !ids.includes(id));
+  return ids.flatMap((id) => others.flatMap((other) => both(id, other, HELD)));
+}
 
-function ofNode(node, millis) {
-  const disk = [{ on: "disk", node, rule: { fsync_millis: millis } }];
-  const clients = [{ on: "clients", node, rule: { requests: "held", answers: "held" } }];
+function ofNodes(name, ids, millis) {
+  const disks = ids.map((node) => ({ on: "disk", node, rule: { fsync_millis: millis } }));
+  const clients = ids.map((node) => ({
+    on: "clients",
+    node,
+    rule: { requests: "held", answers: "held" },
+  }));
   return [
-    { name: "Cut it off", words: `isolate n${node}`, effects: isolated(node) },
-    { name: "Slow its disk", words: `slow-disk n${node} by ${millis} ms`, effects: disk },
-    { name: "Hold its clients", words: `clients-only n${node}`, effects: clients },
+    { name: "Cut it off", words: `isolate ${name}`, effects: cutOff(ids) },
+    {
+      name: ids.length === 1 ? "Slow its disk" : "Slow its disks",
+      words: `slow-disk ${name} by ${millis} ms`,
+      effects: disks,
+    },
+    { name: "Disconnect its clients", words: `clients-only ${name}`, effects: clients },
   ];
 }
 
-function ofLink(a, b, millis) {
-  const slow = both(a, b, { latency_millis: millis });
+const ofLink = (a, b, millis) => [
+  { name: "Cut it", words: `cut n${a}-n${b}`, effects: both(a, b, HELD) },
+  {
+    name: `Cut n${a} → n${b} only`,
+    words: `cut n${a}-n${b} one way`,
+    effects: both(a, b, HELD).slice(0, 1),
+  },
+  {
+    name: "Slow it",
+    words: `slow n${a}-n${b} by ${millis} ms`,
+    effects: both(a, b, { latency_millis: millis }),
+  },
+];
+
+function ofGroup(group) {
+  // The node that serves this page is spared if possible.
+  const voters = votersOf(group).sort(
+    (a, b) => (a === cluster.picture.from) - (b === cluster.picture.from),
+  );
+  const isolate = (name, ids) => ({
+    name,
+    words: `isolate ${names(ids)}`,
+    effects: ids.flatMap(isolated),
+  });
   return [
-    { name: "Cut it", words: `cut n${a}-n${b}`, effects: both(a, b, HELD) },
-    { name: `Cut n${a} → n${b} only`, words: `cut n${a}-n${b} one way`, effects: oneWay(a, b) },
-    { name: "Slow it", words: `slow n${a}-n${b} by ${millis} ms`, effects: slow },
+    ...(group.leader === null ? [] : [isolate("Cut off its leader", [group.leader])]),
+    isolate("Cut off its majority", voters.slice(0, Math.ceil(voters.length / 2))),
   ];
 }
 
-// A target is a node, [1], or a link, [1, 2].
-export const nameOf = (target) => target.map((id) => `n${id}`).join("–");
-
-export const faultsFor = (target, millis) =>
-  target.length === 1 ? ofNode(target[0], millis) : ofLink(...target, millis);
-
-// A page cannot end a process. Links have none.
-export const commandsFor = (target) =>
-  target.length === 1
-    ? [`zonemq fault kill n${target[0]} --for 20s`, `zonemq fault pause n${target[0]} --for 20s`]
-    : [];
-
-// All nodes, and then the links between them.
-export function targetsAmong(nodes) {
+// Each has a name, its faults for a delay in milliseconds, and its name for `zonemq fault kill` if it has processes.
+export function targets() {
+  const { nodes } = cluster.picture;
   const ids = nodes.map(({ id }) => id);
-  const links = ids.flatMap((a, at) => ids.slice(at + 1).map((b) => [a, b]));
-  return [...ids.map((id) => [id]), ...links];
+  const inZone = (zone) => nodes.filter((node) => node.zone === zone).map(({ id }) => id);
+  const processes = (name, own) => ({
+    name,
+    faults: (millis) => ofNodes(name, own, millis),
+    processes: own.map((id) => `n${id}`).join(","),
+  });
+  return [
+    ...[...new Set(nodes.map(({ zone }) => zone))].map((zone) =>
+      processes(`zone ${zone}`, inZone(zone)),
+    ),
+    ...groups()
+      .slice(1)
+      .map((group) => ({ name: `group ${group.group}`, faults: () => ofGroup(group) })),
+    ...ids.map((id) => processes(`n${id}`, [id])),
+    ...ids.flatMap((a, at) =>
+      ids
+        .slice(at + 1)
+        .map((b) => ({ name: `n${a}-n${b}`, faults: (millis) => ofLink(a, b, millis) })),
+    ),
+  ];
 }

@@ -1,10 +1,11 @@
 // The lessons: on this cluster if faults can be injected, or else as the simulator has recorded them.
 
-import { own } from "./cluster.js";
+import { cluster, isSharded, own } from "./cluster.js";
 import { byId, element, say } from "./elements.js";
 import { LessonView } from "./lesson.js";
 import { LiveLesson } from "./live_lesson.js";
 import { RecordedLesson } from "./recorded_lesson.js";
+import { get } from "./requests.js";
 
 const ASK_AGAIN_MILLIS = 2000;
 
@@ -19,23 +20,16 @@ let wanted = "";
 let shown = null;
 let giver = null;
 
-async function fetched(path) {
-  const answer = await fetch(path);
-  if (!answer.ok) throw new Error(await answer.text());
-  return answer.json();
-}
-
 async function load() {
   isAsking = true;
   try {
-    course = await fetched("/console/lessons");
+    course = await get("/console/lessons");
     say(byId("learn-said"), "");
     byId("lessons").append(
       ...course.lessons.map(({ name, title, goal }) =>
         element("li", {}, element("a", { href: `#learn=${name}` }, title), element("p", {}, goal)),
       ),
     );
-    drawLearn();
   } catch (error) {
     say(byId("learn-said"), error.message, "bad");
     setTimeout(() => {
@@ -44,11 +38,12 @@ async function load() {
   }
 }
 
-const canBreak = () => own()?.faults_enabled ?? false;
+// Lessons are about one log, which holds their queues.
+const canBreak = () => own()?.faults_enabled && !isSharded();
 
 async function recordingOf(name) {
   if (!recorded.has(name))
-    recorded.set(name, new RecordedLesson(await fetched(`/console/${name}.json`)));
+    recorded.set(name, new RecordedLesson(await get(`/console/${name}.json`)));
   return recorded.get(name);
 }
 
@@ -91,7 +86,10 @@ async function open() {
     );
   else if (canBreak() && !lesson.is_simulated)
     other.push(" · Recorded. ", element("a", { href: `#learn=${name}` }, "Do it on your cluster"));
-  else other.push(" · Recorded by the simulator");
+  else
+    other.push(
+      ` · Recorded by the simulator${isSharded() ? ", because this cluster has queue groups" : ""}`,
+    );
   try {
     const given = isLive ? new LiveLesson(course, lesson) : await recordingOf(name);
     if (opened !== wanted) return;
@@ -104,15 +102,10 @@ async function open() {
   }
 }
 
-export function chooseLesson(name) {
-  wanted = name ?? "";
-  drawLearn();
-}
-
-export function drawLearn() {
+function drawLearn() {
   if (course === null && !isAsking) load();
   // Until the first picture has come, nobody knows whether faults can be injected.
-  if (course === null || own() === null || shown === wanted) return;
+  if (course === null || cluster.picture === null || shown === wanted) return;
   shown = wanted;
   open();
 }
@@ -121,3 +114,10 @@ addEventListener("pagehide", () => {
   giver?.leaveAtOnce?.();
   giver = null;
 });
+
+export const learnView = {
+  open(address) {
+    wanted = address.get("learn");
+  },
+  draw: drawLearn,
+};

@@ -11,6 +11,19 @@ const BEFORE_MILLIS = 50;
 const STILL_MILLIS = 500;
 const TYPED_MILLIS = 15_000;
 
+// Under load, the times of the page are so late that a receive would begin after its log entry. The nodes have recorded
+// the same requests, in the same order, on the clock of the entries.
+function onNodesClock(receives, { answered }, room) {
+  const left = answered.filter(
+    ({ operation, queue }) => operation === "ReceiveMessage" && queue?.startsWith(room?.prefix),
+  );
+  const moved = receives.toReversed().map((receive) => {
+    const own = receive.ended < 0 ? [] : left.splice(-receive.requests);
+    return own.length === 0 ? receive : { ...receive, began: Math.min(receive.began, own[0].from) };
+  });
+  return moved.reverse();
+}
+
 export class LiveLesson {
   constructor(course, lesson) {
     this.course = course;
@@ -80,7 +93,11 @@ export class LiveLesson {
           ended: call.ended < since ? -1 : at(call.ended),
         }));
     const { sends, receives, names } = this.room ?? { sends: [], receives: [], names: new Map() };
-    addCalls(recording, { sends: told(sends), receives: told(receives) }, names);
+    addCalls(
+      recording,
+      { sends: told(sends), receives: onNodesClock(told(receives), recording, this.room) },
+      names,
+    );
     return recording;
   }
 

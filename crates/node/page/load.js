@@ -4,6 +4,7 @@
 import { cluster, faults, leader, seen } from "./cluster.js";
 import { byId, say } from "./elements.js";
 import { drawLoadChart } from "./load_chart.js";
+import { get } from "./requests.js";
 import { removeAbandoned, scratchPrefix } from "./scratch_queues.js";
 import { NoAnswer, deleteAtOnce, sqs, sqsAt } from "./sqs.js";
 
@@ -94,6 +95,7 @@ class Load {
         return (await sqs("CreateQueue", { QueueName: this.queue, Attributes })).QueueUrl;
       });
     }
+    get(`/admin/queues/${this.queue}`).then(({ group }) => (this.group = group), () => {});
     if (this.url !== null) await this.work(this.url);
     this.hasEnded = true;
   }
@@ -164,7 +166,7 @@ class Load {
 
 const state = () => {
   if (load.hasEnded) return load.lost === null ? "The load has ended before the queue could be drained." : "The load has ended, and the queue was drained.";
-  return load.sends ? `A client of n${load.through} uses the queue ${load.queue}. If n${load.through} is cut off, it waits.` : "Drains what is left.";
+  return load.sends ? `A client of n${load.through} uses the queue ${load.queue}${load.group > 0 ? `, which is in group ${load.group}` : ""}. If n${load.through} is cut off, it waits.` : "Drains what is left.";
 };
 
 function start() {
@@ -191,7 +193,8 @@ export function drawLoad() {
   const numbers = {
     acknowledged: load.acknowledged,
     received: load.received.size,
-    lost: load.lost ?? `${load.onTheWay.size} on the way`,
+    waiting: load.lost === null ? load.onTheWay.size : 0,
+    lost: load.lost ?? "–",
     duplicates: load.duplicates,
     back: load.cameBack,
     disorder: load.outOfOrder,

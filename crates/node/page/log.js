@@ -1,7 +1,7 @@
 // The latest entries of all nodes, the same entry in the same row.
 
 import { byId, cells, element, keep } from "./elements.js";
-import { cluster, leader, roleOf } from "./cluster.js";
+import { leaderAmong, roleOf } from "./cluster.js";
 
 const ROWS = 24;
 
@@ -49,10 +49,9 @@ function behind(log, first) {
   return ` · ${entries} behind: ${over}${bytes} B, ${over}${millis} ms`;
 }
 
-export function drawLog() {
-  const { nodes } = cluster.picture;
+export function drawLog(nodes) {
   const logs = nodes.map((node) => node.seen?.log ?? null);
-  const first = leader()?.log;
+  const first = leaderAmong(nodes)?.log;
   const head = byId("entries").tHead;
   keep(head, [nodes], () => "head", () => element("tr"), (row) => {
     keep(row, [null, ...nodes], (node) => node?.id ?? 0, () => element("th", { scope: "col" }), (column, node) => {

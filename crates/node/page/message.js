@@ -1,24 +1,27 @@
-// One message: its content, and its life from the send to the delete.
+// One message, at the side of its queue: its content, what can be done with it, and its history.
 
-import { byId, cells, element, keep, say, visible } from "./elements.js";
-import { clock, duration } from "./times.js";
+import { attempt, button, copyButton, drawFacts, sureButton } from "./controls.js";
+import { sentence } from "./diagnosis.js";
+import { byId, element, keep, say, visible } from "./elements.js";
+import { askToEdit, deleteMessages, redriveMessages } from "./message_actions.js";
+import { lookAgain, stateOf } from "./messages.js";
+import { get, Poll } from "./requests.js";
+import { clock } from "./times.js";
 
 const LOOK_MILLIS = 1000;
 // How far back the nodes have recorded what they did.
 const REPLAY_MILLIS = 55_000;
 
-let id = "";
-let asks = false;
-let askedAt = 0;
-
-export function showMessage(wanted) {
-  id = wanted;
-  askedAt = 0;
-  byId("find").elements.id.value = wanted;
-}
+let id = null;
+// The address of the queue beside it, and what the node has reported of that queue.
+let address = null;
+let queue = null;
+// The message with its content, and the name of the queue that holds it.
+let message = null;
+let holder = null;
 
 // JSON with a line for each member, and otherwise sign for sign as it was sent.
-export function indented(text) {
+function indented(text) {
   try {
     if (typeof JSON.parse(text) !== "object") return text;
   } catch {
@@ -43,131 +46,186 @@ export function indented(text) {
     .join("");
 }
 
-function drawContent(message) {
+function drawContent(now) {
   byId("message-content").hidden = message === null;
   if (message === null) return;
-  const { body, body_is_truncated: isCut, body_bytes: bytes } = message;
+  const { body, body_is_truncated: isCut, body_bytes: bytes, topic_arn: topic } = message;
   say(byId("message-body"), body === null ? message.body_problem : visible(indented(body)));
-  const attributes = Object.entries(message.message_attributes);
-  const told = attributes.map(([name, it]) => `${name}: ${visible(it.value)} (${it.data_type})`);
-  say(byId("message-attributes"), told.join("\n"));
-  const link = byId("message-whole");
-  link.hidden = bytes === null;
-  link.href = `/admin/messages/${id}/body`;
-  say(link, `Save the body (${bytes} bytes)${isCut ? ", of which this is the beginning" : ""}`);
-}
-
-function drawEvent(item, event, now) {
-  const [time, words, ...links] = item.children;
-  say(time, clock(event.at_millis));
-  say(words, event.says);
-  const [replay, other] = links;
-  replay.hidden = now - event.at_millis > REPLAY_MILLIS;
-  replay.href = `#replay=${event.at_millis}`;
-  other.hidden = event.other_id === undefined;
-  other.href = `#message=${event.other_id}`;
-  say(other, event.other_id ?? "");
-}
-
-const makeEvent = () =>
-  element(
-    "li",
-    {},
-    element("time"),
-    element("span"),
-    element("a", {}, "Watch the nodes"),
-    element("a", { class: "id" }),
-  );
-
-// Where nodes differ, it is said.
-function nodeRow(row, { id: node, zone, why, trace }) {
-  const place = trace?.entry ?? null;
-  const steps = [
-    ["durable", "on disk"],
-    ["committed", "committed"],
-    ["applied", "applied"],
+  const attributes = Object.entries(message.message_attributes).map(([name, it]) => [
+    name,
+    `${visible(it.value)}${it.data_type === "String" ? "" : ` (${it.data_type})`}`,
+  ]);
+  const facts = [
+    ["Message group", visible(message.message_group ?? "")],
+    ["State", stateOf(message, now)],
+    ["Source queue", message.dead_letter_source],
+    ["Topic", topic?.split(":").at(-1)],
   ];
-  const entry =
-    place === null
-      ? "unknown"
-      : `${place.index}: ${
-          steps
-            .filter(([step]) => place[step])
-            .map(([, words]) => words)
-            .join(", ") || "not on disk yet"
-        }`;
-  const holds = trace?.message === null ? "no" : `in ${trace?.queue}`;
-  cells(row, [`n${node}`, zone, trace === null ? why : entry, trace === null ? "" : holds]);
+  drawFacts(byId("message-facts"), [...attributes, ...facts.filter(([, text]) => text)]);
+  Object.assign(byId("message-whole"), {
+    hidden: bytes === null,
+    href: `/admin/messages/${message.id}/body`,
+  });
+  say(
+    byId("message-whole"),
+    `Save the body (${bytes} bytes)${isCut ? ", of which this is the beginning" : ""}`,
+  );
+  Object.assign(byId("message-topic"), {
+    hidden: topic === undefined,
+    href: `#topic=${topic}&message=${message.id}`,
+  });
 }
 
-async function ask() {
-  asks = true;
-  askedAt = performance.now();
-  const mine = id;
-  try {
-    const answer = await fetch(`/console/messages/${encodeURIComponent(mine)}`);
-    if (!answer.ok) throw new Error(await answer.text());
-    const { nodes, life, life_since_millis: since, message } = await answer.json();
-    if (id !== mine) return;
-    const traces = nodes.map((node) => node.trace).filter((trace) => trace !== null);
-    const now = Math.max(...traces.map((trace) => trace.now_millis));
-    const holder = traces.find((trace) => trace.message !== null);
-    const reach =
-      since === null
-        ? ""
-        : ` The nodes know what has happened since ${clock(since)}, ${duration((now - since) / 1000)} ago.`;
-    // With queue groups, each node knows only some of the queues.
-    const named = (field) => [...new Set(traces.flatMap((trace) => trace[field] ?? []))];
-    const copies = named("copies");
-    const awaited = named("on_its_way_to");
-    const way = awaited.length > 0 ? ` It is on its way to ${awaited.join(", ")}.` : "";
-    const queue = byId("message-queue");
-    queue.hidden = holder === undefined;
-    queue.href = `#queue=${holder?.queue}`;
-    say(queue, `Show the queue ${holder?.queue}`);
-    const state =
-      holder !== undefined
-        ? `It is in the queue ${holder.queue}.`
-        : copies.length > 0
-          ? `It was published to a topic: ${copies.join(", ")} have copies.`
-          : life.length > 0 || awaited.length > 0
-            ? "No queue holds it any more."
-            : "No queue holds it, and nothing is known of it.";
-    say(byId("found"), `${state}${way}${reach}`, "");
-    keep(
-      byId("life"),
-      life,
-      (event) => `${event.at_millis} ${event.says}`,
-      makeEvent,
-      (item, event) => drawEvent(item, event, now),
+function drawLife(life, now, group) {
+  const make = (event) =>
+    element(
+      "li",
+      {},
+      element("span", {}, sentence(event.says).slice(0, -1)),
+      element("time", { class: "quiet" }, clock(event.at_millis)),
+      element(
+        "a",
+        { href: `#message=${event.other_id}`, hidden: event.other_id === undefined },
+        "Follow",
+      ),
+      element("a", {}, "Replay"),
     );
-    drawContent(message);
-    byId("holders").hidden = false;
-    keep(
-      byId("holders").tBodies[0],
-      nodes,
-      (node) => node.id,
-      () => element("tr"),
-      nodeRow,
-    );
-  } catch (error) {
-    byId("life").replaceChildren();
-    byId("holders").hidden = true;
-    drawContent(null);
+  keep(
+    byId("life"),
+    life,
+    (event) => `${event.at_millis} ${event.says}`,
+    make,
+    (item, { at_millis: at, queue: name }) => {
+      // Only the group of the queue that holds it now is known.
+      const isKnown = group !== undefined && (group === 0 || name === holder);
+      Object.assign(item.lastElementChild, {
+        hidden: !isKnown || now - at > REPLAY_MILLIS,
+        href: `#replay=${at}&group=${group}`,
+      });
+    },
+  );
+}
+
+function onNode({ id: node, zone, why, trace }) {
+  const steps = { durable: "on disk", committed: "committed", applied: "applied" };
+  const done = Object.keys(steps)
+    .filter((step) => trace?.entry?.[step])
+    .map((step) => steps[step]);
+  const entry = trace?.entry
+    ? `entry ${trace.entry.index}: ${done.join(", ") || "not on disk yet"}`
+    : "no entry is known";
+  return [
+    `n${node}, zone ${zone}`,
+    trace === null
+      ? why
+      : `${entry}; ${trace.queue === null ? "in no queue" : `in ${trace.queue}`}`,
+  ];
+}
+
+// Where the message is, as parts of a sentence. With queue groups, each node knows only some of the queues.
+function whereabouts(traces, { life, nodes }) {
+  const named = (field) => [...new Set(traces.flatMap((trace) => trace[field] ?? []))];
+  const [copies, awaited] = [named("copies"), named("on_its_way_to")];
+  const way = awaited.length > 0 ? ` It is on its way to ${awaited.join(", ")}.` : "";
+  if (holder !== null)
+    return address?.split("/").at(-1) === holder
+      ? []
+      : ["It is in ", element("a", { href: `#queue=${holder}&message=${id}` }, holder), " now."];
+  if (copies.length > 0)
+    return [`It was published to a topic. Queues with a copy: ${copies.join(", ")}.${way}`];
+  if (traces.length < nodes.length) return [`It is in no queue on the nodes that respond.${way}`];
+  return [
+    life.length > 0 || way !== ""
+      ? `No queue holds it any more.${way}`
+      : "No queue holds it, and nothing is known of it.",
+  ];
+}
+
+function show(found) {
+  const traces = found.nodes.map((node) => node.trace).filter((trace) => trace !== null);
+  const now = Math.max(...traces.map((trace) => trace.now_millis));
+  // A node that is behind may still have it where it was.
+  const latest = traces
+    .filter((trace) => trace.message !== null)
+    .sort((a, b) => (b.group === a.group ? b.applied_index - a.applied_index : 0))[0];
+  [message, holder] = [found.message, found.message === null ? null : (latest?.queue ?? null)];
+  if (address === null && holder !== null) location.replace(`#queue=${holder}&message=${id}`);
+  const where = element("p", {}, ...whereabouts(traces, found));
+  if (byId("found").textContent !== where.textContent)
+    byId("found").replaceChildren(...where.childNodes);
+  byId("found").className = "";
+  drawContent(now);
+  drawLife(found.life, now, (latest ?? traces.find((trace) => trace.entry !== null))?.group);
+  say(
+    byId("life-reach"),
+    found.life_since_millis === null
+      ? ""
+      : `Events before ${clock(found.life_since_millis)} are not known.`,
+  );
+  drawFacts(byId("holders"), found.nodes.map(onNode));
+}
+
+function clear() {
+  [message, holder] = [null, null];
+  for (const part of ["found", "life", "life-reach", "holders"]) byId(part).replaceChildren();
+  drawContent();
+}
+
+const trace = new Poll(
+  LOOK_MILLIS,
+  () => get(`/console/messages/${encodeURIComponent(id)}`),
+  show,
+  (error) => {
+    clear();
     say(byId("found"), error.message, "bad");
-  } finally {
-    asks = false;
-  }
+  },
+);
+
+// Shows the message with this id, or none, beside the queue with this address.
+export function showMessage(wanted, queueAddress) {
+  const [before, hadFocus] = [id, byId("message").contains(document.activeElement)];
+  [id, address] = [wanted, queueAddress];
+  trace.reset();
+  byId("message").hidden = id === null;
+  byId("message-close").href = address === null ? "#queues" : `#queue=${address}`;
+  if (id === before) return;
+  clear();
+  say(byId("message-said"), "");
+  say(byId("message-id"), `${id?.slice(0, 8)}…`);
+  if (id !== null) byId("message-title").focus({ preventScroll: true });
+  else if (hadFocus)
+    byId("messages")
+      .querySelector(`[data-key="${CSS.escape(before)}"] a`)
+      ?.focus();
 }
 
-// Each second as long as it is looked at.
-export function drawMessage() {
-  if (id !== "" && !asks && performance.now() - askedAt > LOOK_MILLIS) ask();
-}
+const act = (work) =>
+  attempt(byId("message-said"), work).then(() => {
+    if (id !== null) trace.now();
+    lookAgain();
+  });
+const redrive = button("Redrive", () => act(() => redriveMessages(queue, [id])));
+const edit = button("Edit and send", () =>
+  act(() => askToEdit(queue, message, (result) => act(() => result))),
+);
+const remove = sureButton(
+  "Delete",
+  () => "Delete it?",
+  () => act(() => deleteMessages(queue, [id])),
+);
+byId("message-actions").append(redrive, edit, remove);
+byId("message-id").after(copyButton("Copy id", () => id));
+byId("message").addEventListener(
+  "keydown",
+  ({ key }) => key === "Escape" && byId("message-close").click(),
+);
 
-byId("find").addEventListener("submit", (event) => {
-  event.preventDefault();
-  const wanted = event.target.elements.id.value.trim();
-  if (location.hash === `#message=${wanted}`) askedAt = 0;
-  else location.hash = `message=${wanted}`;
-});
+export function drawMessage(shownQueue) {
+  queue = shownQueue;
+  if (id === null) return;
+  trace.whenDue();
+  const canChange = message !== null && queue?.name === holder && byId("queue-outage").hidden;
+  redrive.hidden = !canChange || message.dead_letter_source === null;
+  edit.hidden = !canChange || message.body === null;
+  remove.hidden = !canChange;
+}

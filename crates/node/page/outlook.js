@@ -1,77 +1,89 @@
-// What should follow of a fault, asked of the node before it is set, and what did.
+// What should follow from a fault, as the node predicts it, and what has followed.
 
-import { byId, element, keep, say } from "./elements.js";
-import { ALONE, cluster, faults, isUnheard, leader, votes } from "./cluster.js";
+import { cluster, faults, groups, isSharded, leader, termOf, votes } from "./cluster.js";
+import { queueNames, serves } from "./diagnosis.js";
+import { contentsOf } from "./map.js";
+import { post } from "./requests.js";
 
-// Nothing follows any more after this time: an old leader without a majority notices it within 1.4 s, and an election
-// takes less on a calm machine.
-const STEADY_MILLIS = 2500;
+const MOST_DETAILS = 2;
 
-// { before, now, began, changed, silent } while it is not clear yet what followed. `began` is null until the fault is
-// active on all nodes.
-let watched = null;
-
-export const led = () => {
-  const now = leader();
-  return now === undefined ? null : { id: now.id, term: now.term };
-};
-const same = (one, other) => one?.id === other?.id && one?.term === other?.term;
-const named = (who) => (who === null ? "nobody leads" : `n${who.id} leads in term ${who.term}`);
-const isAlone = () => leader() !== undefined && isUnheard(leader());
-
-// The cluster as it is, with more that is broken. Who does not answer is as good as down.
-function pictureWith(effects) {
-  const { nodes } = cluster.picture;
-  return {
-    nodes: nodes.map(({ id, zone, seen }) => ({ id, zone, state: seen === null ? "down" : "running", votes: votes(id) })),
+// The prediction for the cluster as it is, with more effects of faults. A node that does not respond counts as down.
+export function predict(effects) {
+  return post("/console/outlook", {
+    nodes: cluster.picture.nodes.map(({ id, zone, seen }) => ({
+      id,
+      zone,
+      state: seen === null ? "down" : "running",
+      votes: votes(id),
+    })),
     leader: leader()?.id ?? null,
     effects: [...faults().flatMap((fault) => fault.effects), ...effects],
-  };
-}
-
-// What should follow, in sentences.
-export async function predict(effects) {
-  const answer = await fetch("/console/outlook", {
-    method: "POST",
-    headers: { "Content-Type": "application/json" },
-    body: JSON.stringify(pictureWith(effects)),
   });
-  if (!answer.ok) throw new Error(await answer.text());
-  return (await answer.json()).says;
 }
 
-// Shows in the lab what should follow.
-export async function showPrediction(effects) {
-  const says = await predict(effects);
-  keep(byId("predicted"), says, (line) => line, (line) => element("li", {}, line), () => {});
-  byId("outlook").hidden = false;
-  watched = null;
-  say(byId("observed"), "Looking …");
+const listed = (numbers) => `${numbers.length === 1 ? "group" : "groups"} ${numbers.join(", ")}`;
+
+function unavailable(numbers) {
+  const queues = queueNames(numbers.map(contentsOf));
+  return queues === "" ? "" : ` Unavailable queues: ${queues}.`;
 }
 
-// Shows from now on what follows of the fault with this number. `before` is the leader before it.
-export function watchOutcome(number, before) {
-  watched = { number, before, now: before, began: null, changed: performance.now(), silent: 0 };
-}
-
-// With each picture, until it has been steady for a while.
-export function noteOutcome() {
-  if (watched === null) return;
-  const now = led();
-  const at = performance.now();
-  const isActive = faults().find(({ number }) => number === watched.number)?.on.length === cluster.picture.nodes.length;
-  if (isActive) watched.began ??= at;
-  if (!same(now, watched.now)) {
-    if (watched.now === null) watched.silent += at - watched.changed;
-    watched.now = now;
-    watched.changed = at;
+// What a fault changes in a prediction. The first sentence about each group is about its majority.
+export function difference(before, after) {
+  const isNew = (line, old) => !old?.says.includes(line);
+  if (!isSharded()) {
+    const lines = isNew(after.says[0], before)
+      ? [after.says[0]]
+      : after.says.filter((line) => isNew(line, before));
+    return (
+      (lines.join(" ") || "Nothing changes for clients.") +
+      unavailable(after.leadership.outlook === "nobody" ? [0] : [])
+    );
   }
-  const { before, began, changed, silent } = watched;
-  const gap = silent > 0 ? `, after ${(silent / 1000).toFixed(1)} s without a leader` : "";
-  const what = same(before, now) ? `${named(now)}, as before` : `${named(now)}${gap}; before, ${before === null ? "nobody led" : `n${before.id} led in term ${before.term}`}`;
-  const isOver = began !== null && at - Math.max(began, changed) > STEADY_MILLIS;
-  // An old leader is the leader until the others have elected one.
-  if (!isOver && same(before, now)) return;
-  say(byId("observed"), `${what}${isAlone() ? `; it ${ALONE}` : ""}.`);
-  if (isOver && now !== null && !isAlone()) watched = null;
+  const all = Object.entries(after.queue_groups);
+  const those = (outlook) =>
+    all.filter(([, it]) => it.leadership.outlook === outlook).map(([group]) => Number(group));
+  const isDown = (group) => before.queue_groups[group].leadership.outlook === "nobody";
+  const [stopped, electing] = [those("nobody").filter((group) => !isDown(group)), those("changes")];
+  const unchanged =
+    those("nobody").length > 0 ? "No further queue stops." : "All queues stay available.";
+  const lines = [
+    stopped.length > 0 ? `Stops ${listed(stopped)}.${unavailable(stopped)}` : unchanged,
+  ];
+  if (electing.length > 0) lines.push(`A new leader is elected in ${listed(electing)}.`);
+  if (after.leadership.outlook === "nobody")
+    lines.push("Members and access keys cannot be changed.");
+  const details = all.flatMap(([group, it]) =>
+    it.says.slice(1).filter((line) => isNew(line, before.queue_groups[group])),
+  );
+  return (
+    lines.length > 1 || stopped.length > 0
+      ? lines
+      : [...lines, ...[...new Set(details)].slice(0, MOST_DETAILS)]
+  ).join(" ");
+}
+
+// Who leads each group now.
+export const leaders = () => groups().map(({ group, leader: id }) => ({ id, term: termOf(group) }));
+
+// The state of the cluster, compared with these earlier leaders.
+export function outcome(before) {
+  const now = leaders();
+  const stopped = groups()
+    .filter((group) => !serves(group))
+    .map(({ group }) => group);
+  const state = `${cluster.picture.description.summary}.${unavailable(stopped)}`;
+  const changed = now.flatMap(({ id }, group) =>
+    id !== null && id !== before[group]?.id ? [group] : [],
+  );
+  if (isSharded()) {
+    const elected = changed.filter((group) => group > 0);
+    return elected.length === 0
+      ? state
+      : `${state} A new leader was elected in ${listed(elected)}.`;
+  }
+  const [[{ id, term }], [old]] = [now, before];
+  if (id === null) return `${state} No node leads a majority.`;
+  const earlier = old.id === null ? "nobody led" : `n${old.id} led in term ${old.term}`;
+  return `${state} n${id} leads in term ${term}${id === old.id && term === old.term ? ", as before" : `; before, ${earlier}`}.`;
 }

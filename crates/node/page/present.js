@@ -1,10 +1,11 @@
-// The cluster as it is now, for the stage: a recording of one moment, in which no message travels.
+// A Raft group as it is now, for the stage: a recording of one moment, in which no message travels.
 
-import { cluster, isUnheard, leader, link } from "./cluster.js";
+import { isUnheard, leaderAmong, link } from "./cluster.js";
 import { drawStage } from "./stage.js";
 
 class Present {
-  constructor({ nodes }) {
+  constructor(nodes) {
+    this.leader = leaderAmong(nodes);
     this.all = nodes;
     this.nodes = nodes.map(({ id, zone }) => ({ name: `n${id}`, zone }));
     this.messages = [];
@@ -22,7 +23,7 @@ class Present {
 
   role(node) {
     const { seen } = this.all[node];
-    if (seen === null) return { role: "down", term: leader()?.term ?? 0 };
+    if (seen === null) return { role: "down", term: 0 };
     return { role: seen.role, term: seen.term, isAlone: isUnheard(seen) };
   }
 
@@ -44,6 +45,10 @@ class Present {
     return { index, term: entry.term, command: commands[entry.kind] ?? "" };
   }
 
+  isUnknown(node) {
+    return this.all[node].seen === null;
+  }
+
   isCommitted({ index, term }) {
     return this.nodes.some(
       (_, node) =>
@@ -54,7 +59,14 @@ class Present {
   // A follower that hears its leader does not run out of patience.
   patience(node) {
     const { seen } = this.all[node];
-    return seen?.role === "follower" && seen.leader === leader()?.id ? 1 : null;
+    return seen?.role === "follower" &&
+      seen.leader === this.leader?.id &&
+      !this.isCut(
+        this.all.findIndex(({ id }) => id === seen.leader),
+        node,
+      )
+      ? 1
+      : null;
   }
 
   votes() {
@@ -76,9 +88,8 @@ class Present {
 
 const drawnAs = new WeakMap();
 
-// Draws the cluster, if it looks otherwise than before.
-export function drawPresent(svg) {
-  const { nodes } = cluster.picture;
+// Draws the nodes of a group, if they look otherwise than before.
+export function drawPresent(svg, nodes) {
   const looks = nodes.map(({ id, zone, seen }) => [
     id,
     zone,
@@ -88,9 +99,12 @@ export function drawPresent(svg) {
     seen?.last_log_index,
     seen?.committed_index,
     nodes.map((other) => (other.id === id ? "" : link(id, other.id).state)),
+    seen?.leader,
+    seen?.log?.group,
+    seen?.log?.entries.length,
   ]);
   const as = JSON.stringify([looks, svg.clientWidth]);
   if (drawnAs.get(svg) === as) return;
   drawnAs.set(svg, as);
-  drawStage(svg, new Present(cluster.picture), null, 0);
+  drawStage(svg, new Present(nodes), null, 0);
 }

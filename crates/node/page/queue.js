@@ -1,207 +1,220 @@
-// One queue: how much waits and why, how that has changed, and what can be done.
+// One queue: its address, its counts, and the tabs with its messages, metrics and settings.
 
 import { drawChart } from "./chart.js";
-import { own } from "./cluster.js";
-import { byId, element, say, sureButton } from "./elements.js";
-import { drawMessages, lookAgain, showMessages, updateQueue } from "./messages.js";
-import { noteFound, pathOf, setShownQueue, shownQueue } from "./queue_address.js";
-import { showRedrive } from "./redrive.js";
+import { groups, names, own } from "./cluster.js";
+import { attempt, copyButton, drawFacts, sureButton } from "./controls.js";
+import { drawOutage, sentence } from "./diagnosis.js";
+import { byId, say } from "./elements.js";
+import { votersOf } from "./map.js";
+import { askToSend } from "./message_actions.js";
+import { drawMessages, lookAgain, showMessages } from "./messages.js";
+import { pathOf, queueAt } from "./queue_address.js";
+import { drawRedrive, showRedrive } from "./redrive.js";
+import { get, Poll } from "./requests.js";
 import { saveSettings, showSettings } from "./settings.js";
-import { addressOf, randomId, sqs } from "./sqs.js";
+import { addressOf, sqs } from "./sqs.js";
 import { clock, duration } from "./times.js";
 
-// Each change is on the screen soon, without a question for each.
+// Each change is on the screen soon, without a request for each.
 const LOOK_MILLIS = 100;
 const CURVE_MILLIS = 5000;
 
-// What was told last of the queue that is shown.
+let address = null;
+// What the node has last reported of the queue at that address.
 let queue = null;
-let askedAt = Number.NEGATIVE_INFINITY;
-let drawnAt = Number.NEGATIVE_INFINITY;
-let asked = null;
-let canRedrive = false;
+// Its URL as clients get it, once it was asked for.
+let url = null;
+let tab = "messages-tab";
 
-const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slice(1)}.`;
+export const shownQueue = () => queue;
 
-// How much waits and why, in a few sentences.
-function story(told) {
-  const { visible, in_flight: taken, delayed, reason } = told;
-  if (visible + taken + delayed === 0) return ["The queue is empty.", ""];
-  const oldest =
-    told.oldest_age_seconds === null
-      ? ""
-      : `, the oldest message is ${duration(told.oldest_age_seconds)} old`;
-  const head = `${visible} ${visible === 1 ? "waits" : "wait"}${oldest}.`;
-  const others = [];
-  if (taken > 0 && visible > 0)
-    others.push(`${taken} ${taken === 1 ? "is" : "are"} with consumers.`);
-  if (delayed > 0 && visible + taken > 0)
-    others.push(`${delayed} ${delayed === 1 ? "is" : "are"} delayed.`);
-  return [head, [reason === "" ? "" : sentence(reason), ...others].join(" ")];
-}
+const said = (work) => attempt(byId("queue-said"), work);
 
-function drawFacts() {
-  const [head, rest] = story(queue);
-  const [strong, why] = byId("queue-story").children;
-  say(strong, head);
-  say(why, ` ${rest}`);
-  const facts = [
-    `${queue.waiting_receivers} waiting receivers`,
-    queue.region,
-    `account ${queue.account}`,
-  ];
-  if (queue.group > 0) facts.push(`queue group ${queue.group}`);
-  if (queue.dead_letter_queue !== null) facts.push(`dead letters go to ${queue.dead_letter_queue}`);
-  if (queue.dead_letter_sources.length > 0)
-    facts.push(`gets dead letters of ${queue.dead_letter_sources.join(", ")}`);
-  say(byId("queue-facts"), facts.join(" · "));
-  byId("queue").dataset.visible = queue.visible;
-  const canChange = own()?.faults_enabled ?? false;
-  for (const id of ["send-to", "settings-of", "queue-actions"]) byId(id).hidden = !canChange;
-  const can = canChange && queue.dead_letter_sources.length > 0;
-  if (can !== canRedrive) showRedrive(queue, can);
-  canRedrive = can;
-}
-
-const rateOf = (counts, interval) => counts.map((count) => (count * 1000) / interval);
-
-async function drawCurves(mine) {
-  drawnAt = performance.now();
-  const answer = await fetch(pathOf("/history"));
-  if (!answer.ok) return;
-  const { from_millis: from, interval_millis: interval, ...curves } = await answer.json();
-  if (shownQueue() !== mine) return;
-  const to = from + interval * curves.visible.length;
-  const at = (values) => values.map((value, place) => [from + interval * (place + 1), value]);
-  const known = (values) =>
-    values.map((value, place) => (curves.visible[place] === null ? null : value));
-  const of = { from, to, time: (moment) => clock(moment).replace(/:\d\d(?=\D*$)/, "") };
-  drawChart(byId("waiting-curve"), {
-    ...of,
-    curves: [{ class: "waiting", values: at(curves.visible) }],
-  });
-  const [sent, deleted] = [curves.sent, curves.deleted].map((counts) =>
-    at(known(rateOf(counts, interval))),
+function showReport(report) {
+  const isFirst = queue === null;
+  queue = report;
+  say(byId("no-queue"), "");
+  byId("queue").hidden = false;
+  byId("queue-counts").hidden = false;
+  if (isFirst) {
+    showMessages(queue);
+    chooseTab("messages-tab");
+  }
+  const sources = queue.dead_letter_sources;
+  say(byId("queue-title"), queue.name);
+  say(
+    byId("queue-kind"),
+    sources.length > 0
+      ? `dead-letter queue of ${sources.length > 2 ? "several queues" : sources.join(", ")}`
+      : "",
   );
+  const age = queue.oldest_age_seconds === null ? "–" : duration(queue.oldest_age_seconds);
+  const counts = [
+    ...[queue.visible, queue.in_flight, queue.delayed].map((count) => count.toLocaleString("en")),
+    age,
+  ];
+  for (const [at, count] of byId("queue-counts").querySelectorAll("dd").entries())
+    say(count, counts[at]);
+  const isTold = queue.reason === "" || ["dead_letters", "unavailable"].includes(queue.condition);
+  say(byId("queue-reason"), isTold ? "\u00a0" : sentence(queue.reason));
+}
+
+function showFailure(error) {
+  const { name } = queueAt(address);
+  if (error.status !== 404) {
+    // Old numbers must not pass for current ones.
+    byId("queue-counts").hidden = true;
+    return say(byId("no-queue"), `${name} cannot be shown: ${error.message}`, "notice down");
+  }
+  const hadFocus = byId("queue").contains(document.activeElement);
+  const gone =
+    queue !== null
+      ? `${name} is deleted.`
+      : error.message.includes("several")
+        ? sentence(error.message)
+        : `There is no queue ${name}.`;
+  showQueue(null);
+  if (hadFocus) byId("view").focus();
+  say(byId("no-queue"), gone, "");
+  history.replaceState(null, "", "#queues");
+}
+
+const report = new Poll(LOOK_MILLIS, () => get(pathOf(queueAt(address))), showReport, showFailure);
+
+function drawCurves({ from_millis: from, interval_millis: interval, visible, sent, deleted }) {
+  const at = (values) =>
+    values.map((value, place) => [
+      from + interval * (place + 1),
+      visible[place] === null ? null : value,
+    ]);
+  const rate = (counts) => at(counts.map((count) => (count * 1000) / interval));
+  const axis = {
+    from,
+    to: from + interval * visible.length,
+    time: (moment) => clock(moment).replace(/:\d\d(?=\D*$)/, ""),
+  };
+  drawChart(byId("waiting-curve"), {
+    ...axis,
+    curves: [{ class: "waiting", values: at(visible) }],
+  });
   drawChart(byId("rate-curve"), {
-    ...of,
+    ...axis,
     curves: [
-      { class: "sent", values: sent },
-      { class: "deleted", values: deleted },
+      { class: "sent", values: rate(sent) },
+      { class: "deleted", values: rate(deleted) },
     ],
   });
 }
 
-function tell(text, isBad = false) {
-  say(byId("queue-said"), text, isBad ? "bad" : "");
-}
-
-async function look() {
-  const mine = {};
-  asked = mine;
-  askedAt = performance.now();
-  try {
-    const answer = await fetch(pathOf());
-    if (asked !== mine) return;
-    if (answer.status === 404) return gone();
-    if (!answer.ok) throw new Error(await answer.text());
-    const told = await answer.json();
-    if (asked !== mine) return;
-    const isFirst = queue === null;
-    queue = told;
-    noteFound(queue);
-    if (isFirst) begin();
-    drawFacts();
-    updateQueue(queue);
-  } catch (error) {
-    if (asked === mine) tell(error.message, true);
-  }
-  if (asked === mine) asked = null;
-}
-
-function begin() {
-  byId("queue").hidden = false;
-  doing("", () => showSettings(queue));
-  showMessages(queue);
-}
-
-function gone() {
-  const name = shownQueue().split("/").at(-1);
-  const hadFocus = byId("queue").contains(document.activeElement);
-  byId("queue").hidden = true;
-  if (hadFocus) byId("view").focus();
-  say(byId("no-queue"), queue === null ? `There is no queue ${name}.` : `${name} is deleted.`);
-  setShownQueue(null);
-  [queue, asked] = [null, null];
-  history.replaceState(null, "", "#queues");
-}
-
-// Shows the queue with this address, or only the list.
-export function showQueue(wanted) {
-  if (wanted === shownQueue()) return;
-  setShownQueue(wanted);
-  [queue, asked, canRedrive] = [null, null, false];
-  byId("queue").hidden = true;
-  say(byId("no-queue"), wanted === null ? "Choose a queue." : "");
-  if (wanted === null) return;
-  say(byId("queue-title"), wanted.split("/").at(-1));
-  tell("");
-  [askedAt, drawnAt] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY];
-  showRedrive(null, false);
-  look();
-}
-
-// With each change of the cluster, as long as it is looked at.
-export function drawQueue() {
-  if (shownQueue() === null) return;
-  const now = performance.now();
-  if (asked === null && now - askedAt > LOOK_MILLIS) look();
-  if (queue === null) return;
-  if (now - drawnAt > CURVE_MILLIS)
-    drawCurves(shownQueue()).catch((error) => tell(error.message, true));
-  drawMessages();
-}
-
-async function doing(what, work) {
-  try {
-    await work();
-    tell(what);
-  } catch (error) {
-    tell(error.message, true);
-  }
-}
-
-const messages = () => queue.visible + queue.in_flight + queue.delayed;
-byId("queue-actions").append(
-  sureButton(
-    "Purge",
-    () => `Purge ${messages()} messages?`,
-    () =>
-      doing(`${queue.name} is purged.`, () => sqs("PurgeQueue", { QueueUrl: addressOf(queue) })),
-  ),
-  sureButton(
-    "Delete",
-    () => `Delete ${queue.name}?`,
-    () => doing("", () => sqs("DeleteQueue", { QueueUrl: addressOf(queue) })),
-  ),
+const curves = new Poll(
+  CURVE_MILLIS,
+  () => get(pathOf(queue, "/history")),
+  drawCurves,
+  (error) => say(byId("queue-said"), error.message, "bad"),
 );
 
-byId("send").addEventListener("submit", (event) => {
-  event.preventDefault();
-  const { body, group } = event.target.elements;
-  const fifo = queue.fifo
-    ? { MessageGroupId: group.value || "console", MessageDeduplicationId: randomId(16) }
-    : {};
-  doing(`Sent to ${queue.name}.`, async () => {
-    await sqs("SendMessage", { QueueUrl: addressOf(queue), MessageBody: body.value, ...fifo });
-    body.value = "";
-    await lookAgain();
-  });
-});
+function drawPlace() {
+  const group = groups()[queue.group];
+  const place =
+    group === undefined
+      ? ""
+      : `${group.leader === null ? "no leader" : `leader n${group.leader}`}, voters ${names(votersOf(group))}`;
+  drawFacts(byId("queue-facts"), [
+    ["ARN", queue.arn],
+    [queue.group === 0 ? "Stored on" : `Queue group ${queue.group}`, place],
+    ["Waiting receivers", String(queue.waiting_receivers)],
+  ]);
+}
 
+// The node knows under which URL clients reach it. Until it has answered, this one works too.
+function drawUrl(isDown) {
+  const isUsual = queue.region === own()?.region;
+  if (url === null && isUsual && !isDown) {
+    const mine = { text: null };
+    url = mine;
+    sqs("GetQueueUrl", { QueueName: queue.name, QueueOwnerAWSAccountId: queue.account }).then(
+      ({ QueueUrl }) => {
+        mine.text = QueueUrl;
+      },
+      () => {},
+    );
+  }
+  say(
+    byId("queue-url"),
+    url?.text ?? (isUsual ? `${location.origin}/${queue.account}/${queue.name}` : addressOf(queue)),
+  );
+}
+
+function chooseTab(wanted) {
+  tab = wanted;
+  for (const button of byId("queue-tabs").children) {
+    const part = button.getAttribute("aria-controls");
+    button.ariaPressed = String(part === tab);
+    byId(part).hidden = part !== tab;
+  }
+  curves.reset();
+  if (tab === "settings-tab") said(() => showSettings(queue));
+}
+
+// Shows the queue with this address, or none.
+export function showQueue(wanted) {
+  if (wanted === address && wanted !== null) return;
+  // The same queue has a short address and a full one.
+  const isSame =
+    wanted !== null &&
+    queue !== null &&
+    wanted === `${queue.account}/${queue.region}/${queue.name}`;
+  address = wanted;
+  if (isSame) return;
+  [queue, url] = [null, null];
+  report.reset();
+  curves.reset();
+  showRedrive();
+  byId("queue").hidden = true;
+  say(byId("queue-said"), "");
+  say(byId("no-queue"), wanted === null ? "Select a queue." : "", "quiet");
+}
+
+export function drawQueue() {
+  if (address !== null) report.whenDue();
+  if (queue === null) return;
+  const isDown = drawOutage(byId("queue-outage"), queue.group);
+  byId("send").disabled = isDown;
+  drawUrl(isDown);
+  drawRedrive(queue, isDown);
+  if (tab === "messages-tab") drawMessages(queue);
+  else if (tab === "metrics-tab") curves.whenDue();
+  else drawPlace();
+}
+
+byId("queue-address").append(
+  copyButton("Copy URL", () => byId("queue-url").textContent),
+  copyButton("Copy ARN", () => queue.arn),
+);
+byId("queue-tabs").addEventListener(
+  "click",
+  ({ target }) => target.matches("button") && chooseTab(target.getAttribute("aria-controls")),
+);
+byId("send").addEventListener("click", () =>
+  askToSend(queue, (result) => said(() => result).then(lookAgain)),
+);
 byId("settings").addEventListener("submit", (event) => {
   event.preventDefault();
-  doing(`The settings of ${queue.name} are saved.`, () => saveSettings(queue));
+  const { name } = queue;
+  said(() => saveSettings(queue).then(() => `The settings of ${name} are saved.`));
 });
-
-byId("queue-back").append(element("a", { href: "#queues" }, "All queues"));
+byId("queue-removal").append(
+  sureButton(
+    "Purge",
+    () => `Delete all ${queue.visible + queue.in_flight + queue.delayed} messages?`,
+    () =>
+      said(() =>
+        sqs("PurgeQueue", { QueueUrl: addressOf(queue) }).then(() => "All messages are deleted."),
+      ),
+  ),
+  sureButton(
+    "Delete queue",
+    () => `Delete ${queue.name}?`,
+    () => said(() => sqs("DeleteQueue", { QueueUrl: addressOf(queue) }).then(() => "")),
+  ),
+);

@@ -1,84 +1,68 @@
-// The list of queues: those that need a look come first. The node filters, sorts and pages it.
+// The list of queues: those that need attention come first. The node filters, sorts and pages it.
 
-import { spark } from "./chart.js";
-import { own } from "./cluster.js";
+import { ask, field } from "./controls.js";
 import { byId, element, keep, say } from "./elements.js";
-import { drawQueue } from "./queue.js";
-import { addressOfQueue, isShown, shownQueue } from "./queue_address.js";
+import { drawMessage, showMessage } from "./message.js";
+import { drawQueue, shownQueue, showQueue } from "./queue.js";
+import { addressOfQueue, linkTo } from "./queue_address.js";
+import { get, Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
-import { duration } from "./times.js";
 
 const LOOK_MILLIS = 1000;
 const PAGE = 40;
 // A letter may follow another.
 const TYPING_MILLIS = 150;
+const MESSAGE_ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+// Red is for what needs action. Queues without a consumer are normal during development, and get no tag.
+const TAGS = {
+  unavailable: ["unavailable", "tag bad"],
+  growing: ["growing", "tag warn"],
+  not_deleted: ["not deleted", "tag warn"],
+  locked: ["locked", "tag warn"],
+};
+const FILTERS = {
+  all: "All queues",
+  attention: "Needs attention",
+  busy: "Busy",
+  "dead-letters": "Dead-letter queues",
+};
 
-const wanted = { show: "all", search: "", limit: PAGE };
-let askedAt = Number.NEGATIVE_INFINITY;
-// The question whose answer is waited for: an earlier one may be answered later.
-let asked = null;
-
-function drawRow(row, queue) {
-  const link = row.firstElementChild;
-  link.href = `#queue=${addressOfQueue(queue)}`;
-  const [name, curve, number, age, reason] = link.children;
-  say(name, queue.name);
-  name.title = queue.name;
-  const why = [queue.place, queue.reason].filter((part) => part !== "");
-  say(reason, why.join(": "), queue.needs_attention ? "warn" : "");
-  curve.replaceWith(spark(queue.curve));
-  const messages = queue.visible + queue.in_flight + queue.delayed;
-  say(number, String(messages));
-  say(age, queue.oldest_age_seconds === null ? "" : duration(queue.oldest_age_seconds));
-  if (isShown(queue)) link.setAttribute("aria-current", "true");
-  else link.removeAttribute("aria-current");
-}
+const wanted = { show: "all", search: "", limit: PAGE, partial: true };
 
 const makeRow = () =>
   element(
     "li",
     {},
-    element(
-      "a",
-      {},
-      element("b"),
-      spark([]),
-      element("span", { class: "number" }),
-      element("small", { class: "number" }),
-      element("small"),
-    ),
+    element("a", {}, element("span", { class: "name" }), element("span"), element("span")),
   );
 
-function draw(page) {
-  const counts = {
-    all: page.all,
-    attention: page.attention,
-    busy: page.busy,
-    "dead-letters": page.dead_letters,
-  };
-  for (const button of byId("queue-filters").children) {
-    const { show } = button.dataset;
-    say(button.lastElementChild, String(counts[show]));
-    button.setAttribute("aria-pressed", String(show === wanted.show));
-  }
-  for (const queue of page.queues) {
-    // Names alone do not tell queues of several regions and accounts apart.
-    const same = page.queues.filter(({ name }) => name === queue.name);
-    const parts = ["region", "account"].filter((part) =>
-      same.some((it) => it[part] !== queue[part]),
-    );
-    queue.place = parts.map((part) => queue[part]).join(", ");
-  }
-  keep(
-    byId("queue-list"),
-    page.queues,
-    (queue) => `${queue.account}/${queue.region}/${queue.name}`,
-    makeRow,
-    drawRow,
+function drawRow(row, queue, all) {
+  const link = row.firstElementChild;
+  const [name, tag, number] = link.children;
+  // Names alone do not tell queues of several regions and accounts apart.
+  const differs = (part) =>
+    all.some((other) => other.name === queue.name && other[part] !== queue[part]);
+  const place = ["region", "account"].filter(differs).map((part) => queue[part]);
+  link.href = linkTo(queue);
+  link.title = queue.reason === "" ? queue.name : `${queue.name}: ${queue.reason}`;
+  say(name, queue.name);
+  say(tag, ...(TAGS[queue.condition] ?? [place.join(", "), "tag"]));
+  say(
+    number,
+    (queue.visible + queue.in_flight + queue.delayed).toLocaleString("en"),
+    queue.condition === "dead_letters" ? "number bad" : "number",
+  );
+}
+
+function drawList(page) {
+  for (const option of byId("queue-filter").options)
+    say(option, `${FILTERS[option.value]} (${page[option.value.replace("-", "_")]})`);
+  keep(byId("queue-list"), page.queues, addressOfQueue, makeRow, (row, queue) =>
+    drawRow(row, queue, page.queues),
   );
   const rest = page.matching - page.queues.length;
   // The node limits the length of a page.
-  const isLimited = rest > 0 && page.queues.length < wanted.limit;
+  const isLimited = page.queues.length < wanted.limit;
   byId("more-queues").hidden = rest <= 0;
   byId("more-queues").disabled = isLimited;
   say(
@@ -86,73 +70,69 @@ function draw(page) {
     isLimited ? `Search to find the other ${rest}` : `Show more of ${page.matching}`,
   );
   const none = page.all === 0 ? "There is no queue yet." : "No queue matches.";
-  say(byId("queues-said"), page.matching === 0 ? none : "", "quiet");
+  if (page.incomplete === undefined)
+    say(byId("queues-said"), page.matching === 0 ? none : "", "quiet");
+  else say(byId("queues-said"), `Queues are missing here: ${page.incomplete}`, "bad");
 }
 
-async function look() {
-  const mine = {};
-  asked = mine;
-  askedAt = performance.now();
-  try {
-    const answer = await fetch(`/admin/queues?${new URLSearchParams(wanted)}`);
-    if (!answer.ok) throw new Error(await answer.text());
-    const page = await answer.json();
-    if (asked === mine) draw(page);
-  } catch (error) {
-    if (asked === mine) say(byId("queues-said"), error.message, "bad");
-  }
-  if (asked === mine) asked = null;
+const list = new Poll(
+  LOOK_MILLIS,
+  () => get(`/admin/queues?${new URLSearchParams(wanted)}`),
+  drawList,
+  (error) => say(byId("queues-said"), error.message, "bad"),
+);
+
+function open(address) {
+  const [queue, message] = [address.get("queue") || null, address.get("message") || null];
+  byId("queues").classList.toggle("opened", queue !== null || message !== null);
+  showQueue(queue);
+  showMessage(message, queue);
+  if (address.get("message") === "") byId("queue-search").focus();
 }
 
-// As long as it is looked at.
-export function drawQueues() {
-  byId("create").hidden = !(own()?.faults_enabled ?? false);
-  // On a phone, the queue takes the place of the list.
-  byId("queues").classList.toggle("opened", shownQueue() !== null);
-  if (asked === null && performance.now() - askedAt > LOOK_MILLIS) look();
+function draw() {
+  list.whenDue();
+  const shown = shownQueue() && addressOfQueue(shownQueue());
+  for (const row of byId("queue-list").children)
+    row.firstElementChild.ariaCurrent = row.dataset.key === shown ? "true" : null;
   drawQueue();
+  drawMessage(shownQueue());
+}
+
+function narrow(change) {
+  Object.assign(wanted, { limit: PAGE }, change);
+  list.now();
 }
 
 let typing = 0;
-byId("queue-search").addEventListener("input", (event) => {
-  wanted.search = event.target.value;
-  wanted.limit = PAGE;
+byId("queue-search").addEventListener("input", ({ target }) => {
+  const text = target.value.trim();
   clearTimeout(typing);
-  typing = setTimeout(look, TYPING_MILLIS);
+  if (MESSAGE_ID.test(text)) [location.hash, target.value] = [`message=${text.toLowerCase()}`, ""];
+  typing = setTimeout(() => narrow({ search: target.value.trim() }), TYPING_MILLIS);
 });
+byId("queue-filter").addEventListener("change", ({ target }) => narrow({ show: target.value }));
+byId("more-queues").addEventListener("click", () => narrow({ limit: wanted.limit + PAGE }));
+byId("new-queue").addEventListener("click", () =>
+  ask(
+    "New queue",
+    [
+      field("Name, with .fifo at the end for a FIFO queue", {
+        name: "queue",
+        maxlength: 80,
+        required: true,
+      }),
+    ],
+    "Create",
+    async ({ queue: { value: name } }) => {
+      await sqs("CreateQueue", {
+        QueueName: name,
+        Attributes: name.endsWith(".fifo") ? { FifoQueue: "true" } : {},
+      });
+      location.hash = `queue=${name}`;
+      list.now();
+    },
+  ),
+);
 
-byId("queue-filters").addEventListener("click", (event) => {
-  const button = event.target.closest("button");
-  if (button === null) return;
-  wanted.show = button.dataset.show;
-  wanted.limit = PAGE;
-  look();
-});
-
-byId("more-queues").addEventListener("click", () => {
-  wanted.limit += PAGE;
-  look();
-});
-
-byId("create").addEventListener("submit", async (event) => {
-  event.preventDefault();
-  const field = event.target.elements.name;
-  const name = field.value;
-  const Attributes = name.endsWith(".fifo") ? { FifoQueue: "true" } : {};
-  try {
-    await sqs("CreateQueue", { QueueName: name, Attributes });
-    field.value = "";
-    location.hash = `queue=${name}`;
-    look();
-  } catch (error) {
-    say(byId("queues-said"), error.message, "bad");
-  }
-});
-
-// Like in many other tools.
-addEventListener("keydown", (event) => {
-  const types = /^(INPUT|TEXTAREA|SELECT)$/.test(event.target.tagName);
-  if (event.key !== "/" || types || byId("queues").hidden) return;
-  event.preventDefault();
-  byId("queue-search").focus();
-});
+export const queuesView = { open, draw };

@@ -53,6 +53,8 @@ export class Recording {
         .map((rpc) => ({ at: rpc.received }))
         .sort((a, b) => a.at - b.at),
     );
+    // Requests of all clients, as the nodes have answered them.
+    this.answered = data.calls;
     // Requests that the page itself has sent: { node, text, from, to, answer }.
     this.calls = [];
     // Names of entries, by their term and index.
@@ -133,9 +135,9 @@ export class Recording {
   }
 }
 
-// What all nodes have recorded in the last time.
-export async function record(millis) {
-  const answer = await fetch(`/console/recording?millis=${Math.ceil(millis)}`);
+// What the nodes of a Raft group have recorded in the last time.
+export async function record(millis, group = 0) {
+  const answer = await fetch(`/console/recording?millis=${Math.ceil(millis)}&group=${group}`);
   if (!answer.ok) throw new Error(await answer.text());
   return new Recording(await answer.json());
 }

@@ -1,4 +1,4 @@
-// Replays the last seconds of the cluster, in the place of its picture.
+// Replays the last seconds of a Raft group, in the place of its picture.
 
 import { byId, say } from "./elements.js";
 
@@ -6,6 +6,7 @@ const LAST_MILLIS = 10_000;
 const BEFORE_MILLIS = 500;
 
 let player = null;
+let group = 0;
 
 function show(isReplay) {
   byId("present").toggleAttribute("hidden", isReplay);
@@ -13,25 +14,30 @@ function show(isReplay) {
   byId("replay-end").hidden = !isReplay;
 }
 
-byId("replay-end").addEventListener("click", () => {
-  player.toggle(false);
+// Shows the present again. The next replay is of this group.
+export function endReplay(next) {
+  group = next;
+  player?.toggle(false);
   show(false);
   say(byId("replay-said"), "");
-});
+}
 
+byId("replay-end").addEventListener("click", () => endReplay(group));
 byId("replay-last").addEventListener("click", () => replay(LAST_MILLIS));
 
 // From shortly before this moment on.
 export const replaySince = (at) => replay(Date.now() - at + BEFORE_MILLIS);
 
 async function replay(millis) {
+  const wanted = group;
   say(byId("replay-said"), "");
   try {
     const [{ Player }, { record }] = await Promise.all([
       import("./player.js"),
       import("./recording.js"),
     ]);
-    const recording = await record(millis);
+    const recording = await record(millis, wanted);
+    if (wanted !== group) return;
     player ??= new Player(byId("replay"));
     show(true);
     player.show(recording);

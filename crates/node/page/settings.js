@@ -8,18 +8,18 @@ const NUMBERS = ["VisibilityTimeout", "DelaySeconds", "ReceiveMessageWaitTimeSec
 
 const save = byId("settings").querySelector("button");
 
-// The queue whose settings are shown, and what they are.
+// The ARN of the queue whose settings are shown, and what they are.
 let of = null;
 let shown = {};
 
 const attributes = async (queue) => (await sqs("GetQueueAttributes", { QueueUrl: addressOf(queue), AttributeNames: ["All"] })).Attributes;
 
-export const arnOf = async (queue) => (await attributes(queue)).QueueArn;
+const arnOf = async (queue) => (await attributes(queue)).QueueArn;
 
 async function fill(queue) {
   const told = await attributes(queue);
   // Another queue may be looked at by now.
-  if (of !== queue) return;
+  if (of !== queue.arn) return;
   shown = {};
   for (const name of NUMBERS) shown[name] = told[name];
   const policy = JSON.parse(told.RedrivePolicy ?? "null");
@@ -30,7 +30,7 @@ async function fill(queue) {
 }
 
 export async function showSettings(queue) {
-  of = queue;
+  of = queue.arn;
   // Not before it is known what they are.
   save.disabled = true;
   await fill(queue);

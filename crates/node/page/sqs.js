@@ -1,4 +1,4 @@
-// Asks the node as any client of SQS does.
+// Asks the node as any client of SQS and SNS does.
 
 export async function sqs(operation, parameters) {
   const answer = await fetch("/", {
@@ -9,6 +9,16 @@ export async function sqs(operation, parameters) {
   const told = await answer.json();
   if (!answer.ok) throw new Error(refusal(told.message) ?? `${operation}: ${answer.status}`);
   return told;
+}
+
+// Parameters that are undefined are left out. Resolves with a function that reads an element of the response.
+export async function sns(Action, parameters) {
+  const given = Object.entries({ Action, Version: "2010-03-31", ...parameters }).filter(([, value]) => value !== undefined);
+  const answer = await fetch("/", { method: "POST", body: new URLSearchParams(given) });
+  const told = new DOMParser().parseFromString(await answer.text(), "text/xml");
+  const read = (name) => told.querySelector(name)?.textContent;
+  if (!answer.ok) throw new Error(refusal(read("Message")) ?? `${Action}: ${answer.status}`);
+  return read;
 }
 
 // Where clients must sign, a browser may call after it has followed a link.

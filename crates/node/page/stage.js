@@ -55,12 +55,16 @@ function layout(count, isNarrow) {
       name: [128, 62 + ROW * at, "start"],
       call: [4, 34 + ROW * at, "start"],
       log: [128, 108 + ROW * at],
+      box: [0, ROW * at + 4, 380, ROW - 8],
+      label: [370, ROW * at + 24, "end"],
       bend: 1,
     }));
     return { width: 380, height: ROW * count, places };
   }
   if (count === 3) {
-    const below = (x, call) => ({
+    const below = (x, call, label) => ({
+      box: [x - 120, 276, 240, 212],
+      label,
       x,
       y: 330,
       name: [x, 398, "middle"],
@@ -71,9 +75,17 @@ function layout(count, isNarrow) {
       width: 860,
       height: 490,
       places: [
-        { x: 430, y: 92, name: [492, 66, "start"], log: [524, 118], call: [372, 60, "end"] },
-        below(170, [4, 270, "start"]),
-        below(690, [856, 270, "end"]),
+        {
+          x: 430,
+          y: 92,
+          name: [492, 66, "start"],
+          log: [524, 118],
+          call: [368, 60, "end"],
+          box: [376, 24, 372, 146],
+          label: [738, 44, "end"],
+        },
+        below(170, [4, 268, "start"], [60, 296, "start"]),
+        below(690, [856, 268, "end"], [800, 296, "end"]),
       ],
     };
   }
@@ -83,11 +95,37 @@ function layout(count, isNarrow) {
 // A point of the way between two nodes. Where nodes lie below each other, ways pass those between them.
 function between(places, a, b, share) {
   const [from, to] = [places[a], places[b]];
-  const bend = from.bend && Math.abs(a - b) > 1 ? -56 : 0;
+  const bend = from.bend && Math.abs(from.y - to.y) > ROW ? -56 : 0;
   return {
     x: from.x + (to.x - from.x) * share + bend * 4 * share * (1 - share) * 0.5,
     y: from.y + (to.y - from.y) * share,
   };
+}
+
+// A box around each node where there is room for one, or else one shape behind all nodes of a zone.
+function drawZones(svg, nodes, places) {
+  for (const zone of new Set(nodes.map((node) => node.zone))) {
+    const own = places.filter((_, node) => nodes[node].zone === zone);
+    const shape = { class: "zone", "data-zone": zone };
+    if (own[0].box === undefined) {
+      svg.append(
+        drawn("polygon", {
+          ...shape,
+          points: [...own, own[0]].map(({ x, y }) => `${x},${y}`).join(" "),
+        }),
+      );
+      continue;
+    }
+    for (const {
+      box: [x, y, width, height],
+      label: [left, top, anchor],
+    } of own) {
+      svg.append(
+        drawn("rect", { ...shape, x, y, width, height, rx: 12 }),
+        drawn("text", { class: "note", x: left, y: top, "text-anchor": anchor }, `zone ${zone}`),
+      );
+    }
+  }
 }
 
 function drawLinks(svg, recording, places, time) {
@@ -251,7 +289,12 @@ function drawNode(svg, recording, place, node, time) {
     drawn(
       "text",
       { class: "note", x: nameX, y: nameY + 18, "text-anchor": anchor },
-      `term ${term} · zone ${recording.nodes[node].zone}`,
+      [
+        recording.isUnknown?.(node) ? [] : `term ${term}`,
+        place.box ? [] : `zone ${recording.nodes[node].zone}`,
+      ]
+        .flat()
+        .join(" · "),
     ),
   );
 }
@@ -279,7 +322,7 @@ function shownIndexes(recording, last, time) {
     if (shown.length < ENTRIES && isShown(index)) shown.push(index);
   }
   // A new cluster has nothing else.
-  if (shown.length === 0) shown.push(...latest.slice(0, 1));
+  if (shown.length === 0) shown.push(...latest.slice(0, ENTRIES));
   return shown.sort((a, b) => a - b);
 }
 
@@ -287,6 +330,7 @@ function drawLogs(svg, recording, places, time) {
   const positions = places.map((_, node) => recording.positions(node, time));
   const indexes = shownIndexes(recording, Math.max(...positions.map(({ last }) => last)), time);
   places.forEach(({ log: [start, top], name: [, , anchor] }, node) => {
+    if (recording.isUnknown?.(node)) return;
     const free = (ENTRIES - indexes.length) * (BOX.width + BOX.gap);
     const left = start + free * { start: 0, middle: 0.5, end: 1 }[anchor];
     for (const [at, index] of indexes.entries()) {
@@ -343,13 +387,22 @@ function drawCalls(svg, recording, places, time) {
 
 // Draws a moment of a recording, or the present, which is a recording without messages.
 export function drawStage(svg, recording, pace, time) {
-  const { width, height, places } = layout(
+  const {
+    width,
+    height,
+    places: free,
+  } = layout(
     recording.nodes.length,
     // It has no width yet when it is drawn before it is shown.
     (svg.clientWidth || innerWidth) < 560,
   );
+  // Nodes of a zone lie beside each other.
+  const { nodes } = recording;
+  const byZone = [...nodes].sort((a, b) => a.zone.localeCompare(b.zone));
+  const places = nodes.map((node) => free[byZone.indexOf(node)]);
   svg.setAttribute("viewBox", `0 0 ${width} ${height}`);
   svg.replaceChildren();
+  drawZones(svg, nodes, places);
   drawLinks(svg, recording, places, time);
   drawMessages(svg, recording, pace, places, time);
   for (const [node, place] of places.entries()) drawNode(svg, recording, place, node, time);

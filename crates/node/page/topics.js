@@ -1,148 +1,292 @@
-// Who gets what of each topic, what its messages must look like, and who would get one that nobody sends.
+// Topics: who subscribes to each, what its messages must look like, and who gets a message.
 
+import { own } from "./cluster.js";
+import { ask, attempt, button, copyButton, field, sureButton } from "./controls.js";
+import { drawOutage } from "./diagnosis.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
+import { whole } from "./message_actions.js";
+import { MessageFields } from "./message_fields.js";
+import { deliveries, publish, queueOfArn, test } from "./publish.js";
+import { linkTo, pathOf } from "./queue_address.js";
+import { get, Poll } from "./requests.js";
+import { sns } from "./sqs.js";
 
 const LOOK_MILLIS = 1000;
 
-let askedAt = Number.NEGATIVE_INFINITY;
-let asks = false;
-// Ids of the subscriptions that would get the event of the form; null before it was asked.
-let recipients = null;
+let page = null;
+// The ARN in the address, and the id of a message whose recipients it asks for.
+let wanted = null;
+let asked = null;
+let topic = null;
+let fields = null;
+// What the subscriptions got of the last message, by their ids.
+let results = new Map();
 
-const filterOf = ({ filter, filter_scope: scope }) =>
-  filter === null
-    ? "everything"
-    : `${visible(filter)} in ${scope === "MessageBody" ? "the body" : "attributes"}`;
+const list = new Poll(
+  LOOK_MILLIS,
+  () => get("/admin/topics?partial=true"),
+  (latest) => {
+    page = latest;
+    draw();
+  },
+  (error) => say(byId("topics-said"), error.message, "bad"),
+);
+const said = (work) => attempt(byId("topic-said"), work).then(() => list.now());
 
-function arrives({ protocol, pending, raw, waiting }) {
-  if (pending) return "nothing before it confirms";
-  const form = raw ? "the message itself" : "an envelope";
-  return protocol !== "sqs" && waiting > 0 ? `${form}; ${waiting} wait` : form;
-}
-
-function passes({ id }) {
-  if (recipients === null) return "";
-  return recipients.includes(id)
-    ? { text: "gets it", class: "good" }
-    : { text: "does not", class: "" };
-}
-
-function contractOf({ contract, breaches }) {
-  if (contract === null) return "It has no contract: its messages may be anything.";
-  const { version, mode } = contract;
-  const { observed, refused, last } = breaches;
-  const rule = mode === "enforce" ? "is refused" : "is counted";
-  const broken = observed + refused;
-  const latest = broken > 0 ? `, lately: ${visible(last[0].why)}` : "";
-  const messages = broken === 1 ? "1 message" : `${broken} messages`;
-  return `Contract, version ${version}: what breaks it ${rule}. ${messages} did since this leader started${latest}.`;
-}
-
-const heads = ["subscriber", "wants", "arrives", "dead letters", "the event"];
-
-const section = (topic) =>
-  element(
-    "section",
-    { "aria-label": topic.name },
-    element("h3"),
-    element("p"),
+function drawList() {
+  const search = byId("topic-search").value.trim().toLowerCase();
+  const found = page.topics.filter(({ name }) => name.toLowerCase().includes(search));
+  const make = ({ arn, name }) =>
     element(
-      "div",
-      { class: "wide" },
+      "li",
+      {},
       element(
-        "table",
-        {},
-        element("thead", {}, element("tr", {}, ...heads.map((head) => element("th", {}, head)))),
-        element("tbody"),
+        "a",
+        { href: `#topic=${arn}`, title: arn },
+        element("span", { class: "name" }, name),
+        element("span", { class: "number", title: "subscriptions" }),
       ),
-    ),
-  );
-
-function drawTopic(shown, topic) {
-  const [title, contract, table] = shown.children;
-  say(title, topic.name);
-  say(
-    contract,
-    contractOf(topic),
-    topic.breaches.observed + topic.breaches.refused > 0 ? "bad" : "quiet",
-  );
-  const rows = table.querySelector("tbody");
-  const make = () => element("tr");
+    );
   keep(
-    rows,
-    topic.subscribers,
-    ({ id }) => id,
+    byId("topic-list"),
+    found,
+    ({ arn }) => arn,
     make,
-    (row, subscriber) => {
-      const dead = subscriber.dead_letter_queue ?? "-";
-      const told = [subscriber.endpoint, filterOf(subscriber), arrives(subscriber), dead];
-      cells(row, [...told, passes(subscriber)]);
+    ({ firstElementChild: link }, { arn, subscribers }) => {
+      say(link.lastElementChild, String(subscribers.length));
+      link.ariaCurrent = arn === topic?.arn ? "true" : null;
     },
   );
+  const count =
+    page.topics.length === 0
+      ? "There is no topic yet."
+      : page.more_topics
+        ? `These are the first ${page.topics.length} topics.`
+        : "";
+  if (page.incomplete === undefined) say(byId("topics-said"), count, "quiet");
+  else say(byId("topics-said"), `Topics are missing here: ${page.incomplete}`, "bad");
 }
 
-function draw({ topics, more_topics: more }) {
-  const none = "There is no topic yet: SNS's CreateTopic makes one, at this address.";
-  const count = more ? `The first ${topics.length} topics` : "";
-  say(byId("topics-said"), topics.length === 0 ? none : count, "");
-  byId("try").hidden = topics.length === 0;
-  keep(byId("topic-list"), topics, ({ arn }) => arn, section, drawTopic);
-  const option = ({ arn }) => element("option", { value: arn });
-  keep(
-    byId("try").elements.topic,
-    topics,
-    ({ arn }) => arn,
-    option,
-    (it, { name }) => say(it, name),
+function contractOf({ contract, breaches: { observed, refused, last } }) {
+  if (contract === null) return ["", ""];
+  const broken = observed + refused;
+  const latest = broken > 0 ? `, lately: ${visible(last[0].why)}` : "";
+  const rule = `Contract, version ${contract.version}: what breaks it is ${contract.mode === "enforce" ? "refused" : "counted"}.`;
+  return [
+    `${rule} ${broken === 1 ? "1 message" : `${broken} messages`} did since this leader started${latest}.`,
+    broken > 0 ? "warn" : "quiet",
+  ];
+}
+
+function makeRow({ id, endpoint, queue_arn: arn }) {
+  const remove = sureButton(
+    "Unsubscribe",
+    () => "Unsubscribe?",
+    () => said(() => sns("Unsubscribe", { SubscriptionArn: `${topic.arn}:${id}` }).then(() => "")),
+  );
+  const head = (at) => ({ "data-head": byId("subscriptions").rows[0].cells[at].textContent });
+  return element(
+    "tr",
+    {},
+    element(
+      "td",
+      {},
+      arn === undefined
+        ? visible(endpoint)
+        : element("a", { href: linkTo(queueOfArn(arn)) }, endpoint),
+      " ",
+      element("span"),
+    ),
+    ...[1, 2, 3, 4].map((at) => element("td", head(at))),
+    element("td", { class: "number", "data-changes": true }, remove),
   );
 }
 
-async function look() {
-  asks = true;
-  askedAt = performance.now();
-  try {
-    const answer = await fetch("/admin/topics");
-    if (!answer.ok) throw new Error(await answer.text());
-    draw(await answer.json());
-  } catch (error) {
-    say(byId("topics-said"), error.message, "bad");
-  }
-  asks = false;
+function drawRow(
+  row,
+  { id, filter, filter_scope: scope, raw, dead_letter_queue: dead, pending, waiting },
+) {
+  const [result, isGood] = results.get(id) ?? [""];
+  say(
+    row.cells[0].lastElementChild,
+    pending ? "pending confirmation" : waiting > 0 ? `${waiting} to deliver` : "",
+    "tag warn",
+  );
+  const policy =
+    filter === null
+      ? { text: "none", class: "" }
+      : {
+          text: `${visible(filter)}${scope === "MessageBody" ? " in the body" : ""}`,
+          class: "mono",
+        };
+  cells(row, [
+    null,
+    policy,
+    raw ? "on" : "off",
+    dead ?? "none",
+    { text: visible(result), class: isGood ? "good" : "warn" },
+    null,
+  ]);
+  row.cells[4].hidden = results.size === 0;
 }
 
-// Each second as long as it is looked at.
-export function drawTopics() {
-  if (!asks && performance.now() - askedAt > LOOK_MILLIS) look();
+// Shows the results, unless another topic is shown by now.
+async function showResults(finding, of) {
+  const found = await finding;
+  if (topic?.arn === of.arn) results = found;
+  return `${[...found.values()].filter(([, isGood]) => isGood).length} of ${found.size} subscribers`;
 }
 
-// Lines like `colour = red`; what is a number is one.
-function attributesIn(text) {
-  const lines = text.split("\n").filter((line) => line.includes("="));
-  const pairs = lines.map((line) => {
-    const [name, ...value] = line.split("=");
-    const told = value.join("=").trim();
-    const type = told !== "" && Number.isFinite(Number(told)) ? "Number" : "String";
-    return [name.trim(), [type, told]];
+const testFilters = () =>
+  said(
+    async () =>
+      `${await showResults(test(topic, fields.read()), topic)} would get it. Nothing was sent.`,
+  );
+
+function showForm(message) {
+  fields = new MessageFields({ isFifo: topic.fifo, isTopic: true, message });
+  const buttons = [
+    element("button", { id: "publish-now", class: "filled", "data-changes": true }, "Publish"),
+    button("Test the filters", testFilters),
+  ];
+  byId("publish").replaceChildren(...fields.parts, element("div", { class: "row" }, ...buttons));
+  results = new Map();
+  say(byId("topic-said"), "");
+}
+
+// Tests a message of a queue against the filter policies as they are now.
+function testMessage(id) {
+  said(async () => {
+    const { message } = await get(`/console/messages/${encodeURIComponent(id)}`);
+    if (message === null) return "No queue holds this message any more.";
+    showForm(await whole(message));
+    return `With the subscriptions as they are now, ${await showResults(test(topic, fields.read()), topic)} would get this message.`;
   });
-  return Object.fromEntries(pairs);
 }
 
-byId("try").addEventListener("submit", async (event) => {
-  event.preventDefault();
-  const { topic, message, attributes } = event.target.elements;
-  const [, , , region, account, name] = topic.value.split(":");
-  const tried = { message: message.value, attributes: attributesIn(attributes.value) };
-  try {
-    const answer = await fetch("/admin/topics/recipients", {
-      method: "POST",
-      headers: { "Content-Type": "application/json" },
-      body: JSON.stringify({ topic: { region, account, name }, ...tried }),
-    });
-    if (!answer.ok) throw new Error(await answer.text());
-    ({ recipients } = await answer.json());
-    say(byId("try-said"), `${recipients.length} would get it. Nothing was sent.`, "");
-  } catch (error) {
-    say(byId("try-said"), error.message, "bad");
-  }
-  look();
+function draw() {
+  list.whenDue();
+  if (page === null) return;
+  const before = topic?.arn;
+  topic =
+    (wanted === null ? page.topics[0] : page.topics.find(({ arn }) => arn === wanted)) ?? null;
+  drawList();
+  byId("topic").hidden = topic === null;
+  say(byId("no-topic"), topic === null && wanted !== null ? "This topic is not in the list." : "");
+  if (topic === null) return;
+  if (topic.arn !== before) showForm();
+  if (asked !== null) testMessage(asked);
+  asked = null;
+  say(byId("topic-title"), topic.name);
+  say(byId("topic-arn"), topic.arn);
+  say(byId("contract"), ...contractOf(topic));
+  const isDown = drawOutage(byId("topic-outage"), topic.group);
+  for (const id of ["subscribe", "publish-now"])
+    byId(id).disabled = isDown || !own()?.faults_enabled;
+  byId("delivery-head").hidden = results.size === 0;
+  keep(
+    byId("subscriptions").tBodies[0],
+    topic.subscribers.toSorted((a, b) => a.endpoint.localeCompare(b.endpoint)),
+    ({ id }) => id,
+    makeRow,
+    drawRow,
+  );
+}
+
+async function subscribe({ arn: TopicArn, region, account }, { endpoint, filter, scope, raw }) {
+  const target = endpoint.value.trim();
+  const protocol = /^(https?):/.exec(target)?.[1] ?? "sqs";
+  const Endpoint =
+    protocol !== "sqs" || target.startsWith("arn:")
+      ? target
+      : (await get(pathOf({ region, account, name: target }))).arn;
+  const attributes = [["RawMessageDelivery", raw.value]];
+  if (filter.value.trim() !== "")
+    attributes.push(["FilterPolicyScope", scope.value], ["FilterPolicy", filter.value]);
+  const entries = attributes.flatMap(([key, value], at) => [
+    [`Attributes.entry.${at + 1}.key`, key],
+    [`Attributes.entry.${at + 1}.value`, value],
+  ]);
+  await sns("Subscribe", {
+    TopicArn,
+    Protocol: protocol,
+    Endpoint,
+    ...Object.fromEntries(entries),
+  });
+  list.now();
+}
+
+const choice = (label, name, options) =>
+  field(
+    label,
+    { name },
+    "select",
+    ...Object.entries(options).map(([value, text]) => element("option", { value }, text)),
+  );
+
+byId("subscribe").addEventListener("click", () => {
+  const of = topic;
+  ask(
+    `Subscribe to ${of.name}`,
+    [
+      field("Queue name, or URL of an endpoint", { name: "endpoint", required: true }),
+      field(
+        "Filter policy",
+        { name: "filter", rows: 4, placeholder: '{"colour": ["red"]}' },
+        "textarea",
+      ),
+      choice("The policy is about", "scope", {
+        MessageAttributes: "attributes",
+        MessageBody: "the body",
+      }),
+      choice("Raw delivery", "raw", { false: "off", true: "on" }),
+    ],
+    "Subscribe",
+    (form) => subscribe(of, form),
+  );
 });
+byId("new-topic").addEventListener("click", () =>
+  ask(
+    "New topic",
+    [
+      field("Name, with .fifo at the end for a FIFO topic", {
+        name: "topic",
+        maxlength: 256,
+        required: true,
+      }),
+    ],
+    "Create",
+    async ({ topic: { value: Name } }) => {
+      const fifo = { "Attributes.entry.1.key": "FifoTopic", "Attributes.entry.1.value": "true" };
+      const read = await sns("CreateTopic", { Name, ...(Name.endsWith(".fifo") && fifo) });
+      await list.now();
+      location.hash = `topic=${read("TopicArn")}`;
+    },
+  ),
+);
+byId("publish").addEventListener("submit", (event) => {
+  event.preventDefault();
+  const [to, message] = [topic, fields.read()];
+  said(async () => {
+    const id = await publish(to, message);
+    fields.renew();
+    const reach = await showResults(deliveries(to, message, id), to).then(
+      (count) => `It has reached ${count}.`,
+      (error) => `Its recipients are not known: ${error.message}`,
+    );
+    return [
+      "Published as ",
+      element("a", { class: "mono", href: `#message=${id}` }, id),
+      `. ${reach}`,
+    ];
+  });
+});
+byId("topic-search").addEventListener("input", draw);
+byId("topic-address").append(copyButton("Copy ARN", () => topic.arn));
+
+function open(address) {
+  [wanted, asked] = [address.get("topic"), address.get("message")];
+  byId("topics").classList.toggle("opened", wanted !== null);
+}
+
+export const topicsView = { open, draw };

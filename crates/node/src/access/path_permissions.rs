@@ -38,7 +38,7 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 48] = [
+pub(crate) const PATHS: [(&str, Access); 51] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -58,6 +58,7 @@ pub(crate) const PATHS: [(&str, Access); 48] = [
     ("/admin/queues/{name}", Access::OperatorOrLocal),
     ("/admin/queues/{name}/history", Access::OperatorOrLocal),
     ("/admin/queues/{name}/return", Access::OperatorOrLocal),
+    ("/admin/queues/{name}/delete", Access::OperatorOrLocal),
     ("/admin/queues/{name}/messages", Access::OperatorOrLocal),
     ("/admin/messages/{id}", Access::OperatorOrLocal),
     ("/admin/messages/{id}/body", Access::OperatorOrLocal),
@@ -83,6 +84,8 @@ pub(crate) const PATHS: [(&str, Access); 48] = [
     ("/console", Access::OperatorOrLocal),
     ("/console/{part}", Access::OperatorOrLocal),
     ("/console/events", Access::OperatorOrLocal),
+    ("/console/groups", Access::OperatorOrLocal),
+    ("/console/groups/{group}", Access::OperatorOrLocal),
     ("/console/messages/{id}", Access::OperatorOrLocal),
     ("/console/nodes/{id}", Access::OperatorOrLocal),
     ("/console/faults", Access::OperatorOrLocal),

@@ -1,8 +1,8 @@
 //! Endpoints for operators: status, health, access keys, dead letters, recovery, and what tests need.
 
 pub(crate) mod access_keys;
+pub(crate) mod chosen_messages;
 pub(crate) mod clock;
-pub(crate) mod dead_letters;
 pub(crate) mod health;
 pub(crate) mod recovery;
 pub(crate) mod reset;

@@ -50,6 +50,8 @@ pub struct Status {
     /// Nodes that are not known to support the next rules version.
     #[serde(default)]
     pub rules_wait_for: Vec<u64>,
+    /// The region of requests that name none.
+    pub region: Option<String>,
     /// Whether this node rejects unsigned requests.
     pub must_sign: Option<bool>,
     pub disk: Option<DiskSpace>,

@@ -72,6 +72,7 @@ impl Status {
             compared_index: compared.map(|(index, _)| index),
             compared_hash: compared.map(|(_, hash)| format!("{hash:016x}")),
             rules_wait_for: cluster.holding_back(&replicas).collect(),
+            region: Some(node.defaults.region.clone()),
             must_sign: Some(node.authenticator.requires_signatures(node.cluster())),
             disk: Some(disk_monitor.disk()),
             full_disks: disk_monitor.full_disks(),

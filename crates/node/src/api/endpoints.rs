@@ -20,7 +20,7 @@ use zonemq_world::World;
 
 use super::handler;
 use crate::access::path_permissions;
-use crate::admin::{access_keys, clock, dead_letters, health, recovery, reset, status};
+use crate::admin::{access_keys, chosen_messages, clock, health, recovery, reset, status};
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::metrics::endpoint;
 use crate::node_state::NodeState;
@@ -122,7 +122,11 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router 
         .route("/admin/status", get(status::status::<W>))
         .route(
             "/admin/queues/{name}/return",
-            post(dead_letters::return_messages::<W>),
+            post(chosen_messages::return_messages::<W>),
+        )
+        .route(
+            "/admin/queues/{name}/delete",
+            post(chosen_messages::delete_messages::<W>),
         )
         .with_state(node.clone())
         .merge(access_keys::routes(node))

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,7 @@ use zonemq_raft::GroupId;
 use zonemq_world::World;
 
 use super::queue_query::{PeekQuery, PreviewQuery, QueueQuery};
+use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
@@ -46,6 +47,10 @@ pub(crate) enum GroupQuery {
     Names,
     DeadLetterSources,
     Preview(QueueKey, PreviewQuery),
+    Omissions(Value),
+    /// The numbers of queues and messages, and the first names.
+    Contents,
+    Report(QueueKey),
 }
 
 impl GroupQuery {
@@ -64,6 +69,8 @@ impl GroupQuery {
             GroupQuery::Queues(_)
             | GroupQuery::Topics
             | GroupQuery::QueuesNamed(_)
+            | GroupQuery::Contents
+            | GroupQuery::Report(_)
             | GroupQuery::InChannels(..) => Duration::from_secs(2),
             _ => Duration::from_secs(10),
         }
@@ -170,4 +177,19 @@ impl From<Unanswered> for (StatusCode, String) {
 /// All answers, unless one is missing.
 pub(crate) fn complete<T>(answers: Vec<Result<T, Unanswered>>) -> Result<Vec<T>, Unanswered> {
     answers.into_iter().collect()
+}
+
+/// All answers. If one is missing, that is an error, unless the request has `partial=true`: then the second value says so.
+pub(crate) fn complete_unless_partial<T>(
+    answers: Vec<Result<T, Unanswered>>,
+    uri: &Uri,
+) -> Result<(Vec<T>, Option<String>), Unanswered> {
+    if text_in(uri, "partial").as_deref() != Some("true") {
+        return Ok((complete(answers)?, None));
+    }
+    let missing = answers
+        .iter()
+        .find_map(|it| it.as_ref().err())
+        .map(ToString::to_string);
+    Ok((answers.into_iter().flatten().collect(), missing))
 }

@@ -35,11 +35,19 @@ pub(crate) enum Inspection {
     Recording {
         /// The length of the recording.
         millis: u64,
+        /// The Raft group. Earlier releases ignore it.
+        #[serde(default)]
+        group: u32,
     },
     Queues(QueueQuery),
     Queue(QueueKey),
     /// How a queue has changed.
     QueueHistory(QueueKey, Window),
+    /// The last entries in the log of a group.
+    Log {
+        group: u32,
+        entries: u64,
+    },
 }
 
 impl Inspection {
@@ -60,7 +68,12 @@ impl Inspection {
             Inspection::Message { id } => format!("/admin/messages/{id}"),
             Inspection::Topics => with_query("/admin/topics", &[THIS_NODE]),
             Inspection::Status => "/admin/status".to_owned(),
-            Inspection::Recording { millis } => format!("/admin/recording?millis={millis}"),
+            Inspection::Recording { millis, group } => {
+                format!("/admin/recording?millis={millis}&group={group}")
+            }
+            Inspection::Log { group, entries } => {
+                format!("/admin/log?last={entries}&group={group}")
+            }
             Inspection::Queues(query) => {
                 let mut parameters = vec![THIS_NODE];
                 let of_query = query.parameters();
@@ -119,9 +132,12 @@ mod tests {
             ),
             (Inspection::Status, r#""Status""#, "/admin/status"),
             (
-                Inspection::Recording { millis: 5 },
-                r#"{"Recording":{"millis":5}}"#,
-                "/admin/recording?millis=5",
+                Inspection::Recording {
+                    millis: 5,
+                    group: 2,
+                },
+                r#"{"Recording":{"millis":5,"group":2}}"#,
+                "/admin/recording?millis=5&group=2",
             ),
         ] {
             assert_eq!(serde_json::to_string(&inspection).unwrap(), json);

@@ -17,7 +17,7 @@ use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 /// Without a leader, a node answers from its own replicas after this time.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The queue with this name. If there are several, it is the one of the default account and region, or the one that the
 /// request names.
@@ -33,16 +33,25 @@ pub(crate) async fn queue_named<W: World>(
         region: region.as_ref().unwrap_or(&node.defaults.region).clone(),
         name: name.to_owned(),
     };
-    let replica = node.groups.route_to_queue(&preferred).replica();
+    let (route, question) = (
+        node.groups.route_to_queue(&preferred),
+        GroupQuery::QueuesNamed(name.to_owned()),
+    );
     let has_it = |state: &State| state.statistics_of(&preferred).is_some();
-    if replica.is_some_and(|it| it.group.read(has_it)) && !preferred.is_outbox() {
+    let exists = match route.replica() {
+        Some(replica) => replica.group.read(has_it) && !preferred.is_outbox(),
+        None => question
+            .ask(node, route, |it| ready(named_in(&[it], name)))
+            .await
+            .is_ok_and(|all| all.contains(&preferred)),
+    };
+    if exists {
         return Ok(preferred);
     }
     // A follower may not have applied a `CreateQueue` that the leader has just acknowledged.
     let replicas = node.groups.with_queues();
     let current = join_all(replicas.iter().map(|it| node.router.until_current(it)));
     let _ = timeout(CATCH_UP_TIMEOUT, current).await;
-    let question = GroupQuery::QueuesNamed(name.to_owned());
     let parts = question
         .ask_all(node, |replicas| ready(named_in(&replicas, name)))
         .await;
@@ -60,6 +69,15 @@ pub(crate) async fn queue_named<W: World>(
     };
     found.retain(|key| is_or_any(&account, &key.account) && is_or_any(&region, &key.region));
     match found.len() {
+        0 if route
+            .replica()
+            .is_some_and(|it| !it.group.status().knows_committed) =>
+        {
+            let sentence = format!(
+                "this node cannot tell whether there is a queue {name} before it has heard a leader: see `zonemq status`\n"
+            );
+            Err((StatusCode::SERVICE_UNAVAILABLE, sentence))
+        }
         0 => refused(format!("there is no queue {name} on this node\n")),
         1 => Ok(found.swap_remove(0)),
         _ => {

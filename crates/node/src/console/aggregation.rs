@@ -1,11 +1,12 @@
 //! Aggregates the view of the cluster from all nodes, once for all viewers, and only while there are any.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use serde_json::json;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -15,6 +16,7 @@ use super::node_queries;
 use super::viewers::Detail;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
+use crate::diagnosis::diagnose;
 use crate::node_state::NodeState;
 
 /// Pause between two rounds of queries. Each round may produce a view.
@@ -56,28 +58,40 @@ impl Responses {
         }
     }
 
-    /// The view of the cluster, once every node was queried.
-    fn view(&self, from: u64, members: &[Member]) -> Option<Bytes> {
+    /// The nodes of a view as a JSON array, once each was queried.
+    fn nodes(&self, members: &[Member]) -> Option<String> {
         let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut view = format!("data: {{\"from\":{from},\"nodes\":[");
-        for (index, member) in members.iter().enumerate() {
-            let (_, responses) = nodes.get(&member.id)?;
-            let (seen, why) = match responses {
-                Ok(json) => (json.as_str(), "null".to_owned()),
-                Err(why) => ("null", serde_json::Value::from(why.as_str()).to_string()),
-            };
-            let comma = if index == 0 { "" } else { "," };
-            let zone = serde_json::Value::from(member.zone.as_str());
-            // Writing to a string cannot fail.
-            let _ = write!(
-                view,
-                "{comma}{{\"id\":{},\"zone\":{zone},\"api\":\"{}\",\"why\":{why},\"seen\":{seen}}}",
-                member.id, member.api
-            );
-        }
-        view.push_str("]}\n\n");
-        Some(view.into())
+        let answers = members
+            .iter()
+            .map(|member| Some((member, &nodes.get(&member.id)?.1)));
+        Some(nodes_json(answers.collect::<Option<Vec<_>>>()?))
     }
+
+    /// The view with these nodes, and the diagnosis that follows from their responses.
+    fn view(&self, from: u64, nodes: &str) -> Bytes {
+        let answers = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let statuses = answers
+            .values()
+            .filter_map(|(_, answer)| serde_json::from_str(answer.as_ref().ok()?).ok());
+        let diagnosis = diagnose(&statuses.collect::<Vec<_>>());
+        let (description, diagnosis) = (json!(diagnosis.describe()), json!(diagnosis));
+        format!("data: {{\"from\":{from},\"nodes\":{nodes},\"diagnosis\":{diagnosis},\"description\":{description}}}\n\n").into()
+    }
+}
+
+/// Members with their responses, which are not parsed, as a JSON array.
+pub(super) fn nodes_json<'a>(
+    answers: impl IntoIterator<Item = (&'a Member, &'a Answer)>,
+) -> String {
+    let nodes = answers.into_iter().map(|(member, answer)| {
+        let (seen, why) = (
+            answer.as_deref().unwrap_or("null"),
+            json!(answer.as_ref().err()),
+        );
+        let (id, zone, api) = (member.id, json!(member.zone), &member.api);
+        format!("{{\"id\":{id},\"zone\":{zone},\"api\":\"{api}\",\"why\":{why},\"seen\":{seen}}}")
+    });
+    format!("[{}]", nodes.collect::<Vec<_>>().join(","))
 }
 
 /// Aggregates a view while it has viewers. Runs until it is dropped.
@@ -129,17 +143,18 @@ async fn publish<W: World>(
     responses: &Responses,
     rounds: &watch::Sender<u64>,
 ) {
-    let mut published = Bytes::new();
+    let mut published = String::new();
     let mut shown_at = Instant::now();
     let mut paid_until = shown_at;
     for round in 1.. {
         let at = Instant::now();
         rounds.send_replace(round);
         let _ = timeout_at(at + ROUND_TIMEOUT, responses.all_responded(round, members)).await;
-        if let Some(view) = responses.view(node.config.id, members)
-            && (view != published || shown_at.elapsed() >= MAX_PAUSE)
+        if let Some(nodes) = responses.nodes(members)
+            && (nodes != published || shown_at.elapsed() >= MAX_PAUSE)
         {
-            published = view.clone();
+            let view = responses.view(node.config.id, &nodes);
+            published = nodes;
             shown_at = Instant::now();
             let earliest = at.checked_sub(BURST).unwrap_or(at);
             paid_until = paid_until.max(earliest) + detail.cost(view.len()).min(MAX_PAUSE);
@@ -167,13 +182,9 @@ mod tests {
         let responses = Responses::default();
         let members = [member(1, "a"), member(2, "b\"\n")];
         responses.record(1, 1, Ok(r#"{"term":3}"#.to_owned()));
-        assert_eq!(
-            responses.view(1, &members),
-            None,
-            "not before all were asked"
-        );
+        assert_eq!(responses.nodes(&members), None, "not before all were asked");
         responses.record(2, 1, Err("it is \"gone\"\n".to_owned()));
-        let view = responses.view(1, &members).unwrap();
+        let view = responses.view(1, &responses.nodes(&members).unwrap());
         let text = std::str::from_utf8(&view).unwrap();
         let json = text.strip_prefix("data: ").unwrap();
         let json = json.strip_suffix("\n\n").unwrap();

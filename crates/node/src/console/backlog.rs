@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::leader::queue_history::Rates;
 
 /// A queue needs attention once its oldest message has waited for so long.
@@ -25,11 +27,34 @@ pub(super) struct Backlog {
     pub(super) locked_millis: Option<u64>,
     /// Whether it gets dead letters of other queues.
     pub(super) is_dead_letter_queue: bool,
+    /// Whether its replica has no leader with a majority.
+    pub(super) is_unavailable: bool,
+}
+
+/// Why a queue needs attention. Stable: tools read it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Condition {
+    Unavailable,
+    DeadLetters,
+    Locked,
+    NoConsumer,
+    NotDeleted,
+    Growing,
+}
+
+impl Condition {
+    /// Whether nothing but a person's action ends it.
+    pub(super) fn is_urgent(self) -> bool {
+        matches!(self, Condition::Unavailable | Condition::DeadLetters)
+    }
 }
 
 /// The main reason why messages wait.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Reason {
+    /// No request is served.
+    Unavailable,
     /// There are no messages.
     Empty,
     /// They were moved here from other queues.
@@ -50,6 +75,8 @@ pub(super) enum Reason {
     Delayed(u64),
     /// They have just arrived.
     New,
+    /// This node has not led for long enough to tell.
+    Unknown,
 }
 
 impl Backlog {
@@ -59,6 +86,9 @@ impl Backlog {
             received,
             deleted,
         } = self.rates;
+        if self.is_unavailable {
+            return Reason::Unavailable;
+        }
         if self.visible + self.in_flight + self.delayed == 0 {
             return Reason::Empty;
         }
@@ -75,7 +105,10 @@ impl Backlog {
         if let Some(left) = self.locked_millis {
             return Reason::Locked(left);
         }
-        if let Some(idle) = self.idle_millis
+        // The time before the oldest message, when the queue may not have existed, does not count.
+        if let Some(idle) = self
+            .idle_millis
+            .map(|idle| idle.min(self.oldest_age_millis))
             && idle >= THRESHOLD_MILLIS
             && self.waiting_receivers == 0
             && received < LEAST_RATE
@@ -91,7 +124,11 @@ impl Backlog {
         if deleted >= LEAST_RATE {
             return Reason::Shrinks(self.rates);
         }
-        Reason::New
+        if self.is_old() {
+            Reason::Unknown
+        } else {
+            Reason::New
+        }
     }
 
     fn is_old(&self) -> bool {
@@ -100,17 +137,23 @@ impl Backlog {
 
     /// Whether somebody should look at the queue.
     pub(super) fn needs_attention(&self) -> bool {
+        self.condition().is_some()
+    }
+
+    pub(super) fn condition(&self) -> Option<Condition> {
         match self.reason() {
-            Reason::DeadLetters => true,
-            Reason::Locked(_)
-            | Reason::NobodyReceives(_)
-            | Reason::NobodyDeletes(_)
-            | Reason::Grows(_) => self.is_old(),
+            Reason::Unavailable => Some(Condition::Unavailable),
+            Reason::DeadLetters => Some(Condition::DeadLetters),
+            Reason::Locked(_) => self.is_old().then_some(Condition::Locked),
+            Reason::NobodyReceives(_) => Some(Condition::NoConsumer),
+            Reason::NobodyDeletes(_) => Some(Condition::NotDeleted),
+            Reason::Grows(_) => Some(Condition::Growing),
             Reason::Empty
             | Reason::Shrinks(_)
             | Reason::WithConsumers(_)
             | Reason::Delayed(_)
-            | Reason::New => false,
+            | Reason::New
+            | Reason::Unknown => None,
         }
     }
 }
@@ -118,7 +161,8 @@ impl Backlog {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::Empty => Ok(()),
+            Reason::Empty | Reason::Unknown => Ok(()),
+            Reason::Unavailable => write!(f, "unavailable: no leader"),
             Reason::DeadLetters => write!(f, "dead letters"),
             Reason::Locked(left) => write!(f, "locked for {} more by consumers", duration(*left)),
             Reason::NobodyReceives(idle) => {
@@ -136,8 +180,8 @@ impl fmt::Display for Reason {
                 rate(rates.deleted)
             ),
             Reason::Shrinks(rates) => write!(f, "{} are deleted per second", rate(rates.deleted)),
-            Reason::WithConsumers(1) => write!(f, "with a consumer"),
-            Reason::WithConsumers(count) => write!(f, "all {count} are with consumers"),
+
+            Reason::WithConsumers(count) => write!(f, "{count} in flight"),
             Reason::Delayed(count) => write!(f, "{count} delayed"),
             Reason::New => write!(f, "just arrived"),
         }
@@ -181,6 +225,7 @@ mod tests {
         idle_millis: Some(1_500_000),
         locked_millis: None,
         is_dead_letter_queue: false,
+        is_unavailable: false,
     };
 
     fn rates(sent: f64, received: f64, deleted: f64) -> Rates {
@@ -236,7 +281,7 @@ mod tests {
                     visible: 0,
                     ..WAITING
                 },
-                "all 40 are with consumers",
+                "40 in flight",
                 false,
             ),
             (
@@ -245,6 +290,24 @@ mod tests {
                     ..WAITING
                 },
                 "dead letters",
+                true,
+            ),
+            (
+                Backlog {
+                    is_unavailable: true,
+                    ..Backlog::default()
+                },
+                "unavailable: no leader",
+                true,
+            ),
+            // After a change of leader, old messages have not just arrived.
+            (busy, "", false),
+            (
+                Backlog {
+                    oldest_age_millis: 90_000,
+                    ..WAITING
+                },
+                "nobody has received for 90 s",
                 true,
             ),
             (Backlog::default(), "", false),

@@ -8,8 +8,8 @@ use axum::routing::{get, post};
 use zonemq_world::World;
 
 use super::{
-    cluster_trace, event_stream, fault_broadcast, lessons, login, message_trace, overview, page,
-    peek, prediction, queue_endpoints, raft_log, recording, sqs_proxy, topics,
+    cluster_trace, event_stream, fault_broadcast, groups, lessons, login, message_trace, overview,
+    page, peek, prediction, queue_endpoints, raft_log, recording, sqs_proxy, topics,
 };
 use crate::node_state::NodeState;
 
@@ -34,6 +34,8 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
         .route("/admin/recording", get(recording::here::<W>))
         .route("/console/recording", get(recording::everywhere::<W>))
         .route("/console/events", get(event_stream::events::<W>))
+        .route("/console/groups", get(groups::all::<W>))
+        .route("/console/groups/{group}", get(groups::one::<W>))
         .route(
             "/console/messages/{id}",
             get(cluster_trace::everywhere::<W>),

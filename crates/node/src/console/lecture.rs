@@ -5,8 +5,9 @@ use zonemq_lessons::{COURSE, recording};
 
 const FRAME: &str = include_str!("../../page/lecture.html");
 
-const STYLES: [&str; 3] = [
+const STYLES: [&str; 4] = [
     include_str!("../../../report/page/colours.css"),
+    include_str!("../../../report/page/controls.css"),
     include_str!("../../page/console.css"),
     include_str!("../../page/stage.css"),
 ];

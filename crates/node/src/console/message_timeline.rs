@@ -45,12 +45,11 @@ impl TimelineEvent {
     }
 }
 
-/// The events of a message until now. `default_timeout` is the visibility timeout of a queue.
+/// The events of a message until now.
 pub(super) fn timeline_of(
     id: MessageId,
     history: &MessageHistory,
     now: Millis,
-    default_timeout: impl Fn(&QueueKey) -> Option<Seconds>,
 ) -> Vec<TimelineEvent> {
     let mut life = Vec::new();
     // Until when the message is hidden, if nothing else happens to it.
@@ -76,9 +75,8 @@ pub(super) fn timeline_of(
                 timeout,
                 ..
             } => {
-                let timeout = timeout.or_else(|| default_timeout(queue));
                 // With a timeout of zero, it stays in the queue.
-                let timeout = timeout.filter(|timeout| timeout.0 > 0);
+                let timeout = Some(*timeout).filter(|timeout| timeout.0 > 0);
                 hidden = timeout.map(|timeout| (*at + timeout, event));
                 let until = timeout.map_or_else(String::new, |timeout| {
                     format!(", and hidden for {}", seconds(timeout))
@@ -105,14 +103,21 @@ pub(super) fn timeline_of(
                     "deleted".to_owned(),
                 ));
             }
+            EventKind::DeletedById(_) => {
+                hidden = None;
+                life.push(TimelineEvent::new(
+                    *at,
+                    "deleted",
+                    queue,
+                    "deleted by an operator".to_owned(),
+                ));
+            }
             EventKind::Moved(moved) => {
                 hidden = None;
                 let (from, to) = (&moved.from.name, &moved.to.name);
                 let mut event = TimelineEvent::new(*at, "moved", queue, String::new());
                 event.says = if moved.message == moved.now {
-                    format!(
-                        "moved to {to} as a dead letter, since it reached the maxReceiveCount of {from}"
-                    )
+                    format!("moved to {to} as a dead letter, after the maximum receives of {from}")
                 } else {
                     let (other, whose) = if moved.message == id {
                         (moved.now, "where it has a new id")
@@ -171,11 +176,11 @@ mod tests {
             events: events.collect(),
             since: None,
         };
-        let life = timeline_of(ID, &history, Millis(now), |_| Some(Seconds(30)));
+        let life = timeline_of(ID, &history, Millis(now));
         life.into_iter().map(|it| (it.at_millis, it.says)).collect()
     }
 
-    fn received(receive_count: u32, timeout: Option<Seconds>) -> EventKind {
+    fn received(receive_count: u32, timeout: Seconds) -> EventKind {
         EventKind::Received {
             message: ID,
             key: KEY,
@@ -188,8 +193,8 @@ mod tests {
     fn timeline_shows_a_message_as_visible_after_its_visibility_timeout() {
         let events = vec![
             (1, EventKind::Sent(ID)),
-            (10, received(1, Some(Seconds(2)))),
-            (5_000, received(2, None)),
+            (10, received(1, Seconds(2))),
+            (5_000, received(2, Seconds(30))),
             (6_000, EventKind::Deleted(KEY)),
         ];
         let actual = life(events, 90_000);
@@ -214,8 +219,8 @@ mod tests {
 
     #[test]
     fn timeline_does_not_show_an_in_flight_message_as_visible() {
-        assert_eq!(life(vec![(10, received(1, None))], 30_009).len(), 1);
-        assert_eq!(life(vec![(10, received(1, None))], 30_010).len(), 2);
+        assert_eq!(life(vec![(10, received(1, Seconds(30)))], 30_009).len(), 1);
+        assert_eq!(life(vec![(10, received(1, Seconds(30)))], 30_010).len(), 2);
     }
 
     #[test]
@@ -234,11 +239,7 @@ mod tests {
             }],
             since: None,
         };
-        let of = |id| {
-            timeline_of(id, &history, Millis(2), |_| None)
-                .remove(0)
-                .other_id
-        };
+        let of = |id| timeline_of(id, &history, Millis(2)).remove(0).other_id;
         assert_eq!(of(ID), Some(MessageId(8).to_string()));
         assert_eq!(of(MessageId(8)), Some(ID.to_string()));
     }

@@ -38,6 +38,8 @@ pub(super) struct Trace {
     applied_index: u64,
     /// The queue that holds the message, as applied on this node.
     queue: Option<String>,
+    /// The Raft group to which the indexes refer.
+    group: u32,
     message: Option<ShownMessage>,
     /// For a message that was published to a topic: the queues that hold copies.
     copies: Vec<String>,
@@ -203,6 +205,7 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
         }),
         copies,
         on_its_way_to,
+        group: group.id().0,
         queue: found.as_ref().map(|(_, queue, _)| queue.name.clone()),
         message: found.map(|(_, _, message)| ShownMessage::at(now, &message)),
         life,
@@ -219,8 +222,8 @@ fn timeline_in_all_groups<W: World>(
     for replica in node.groups.with_queues() {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
         let history = message_counters.events.of(id);
-        let timeout = |queue: &QueueKey| group.read(|state| state.visibility_timeout(queue));
-        life.extend(timeline_of(id, &history, group.time().now(), timeout));
+
+        life.extend(timeline_of(id, &history, group.time().now()));
         since = since.max(history.since);
     }
     life.sort_by_key(|event| event.at_millis);

@@ -12,6 +12,7 @@ mod dead_letter_sources;
 pub(crate) mod endpoints;
 mod event_stream;
 mod fault_broadcast;
+mod groups;
 mod lecture;
 mod lessons;
 mod login;

@@ -9,6 +9,7 @@ use super::message_trace::trace_of;
 use super::overview::overview_of;
 use super::queue_list::{page_of, part_in};
 use super::queue_report::QueueReport;
+use super::raft_log::log_of_group;
 use super::recording::recorded_here;
 use crate::admin::responses::Status;
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
@@ -45,13 +46,16 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             serde_json::to_string(&trace).ok()
         }
         Inspection::Topics => {
-            serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())])).ok()
+            serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())], None)).ok()
         }
         Inspection::Status => {
             serde_json::to_string(&Status::with_replicas(node, QueueNames::Shown)).ok()
         }
-        Inspection::Recording { millis } => {
-            serde_json::to_string(&recorded_here(node, *millis).await).ok()
+        Inspection::Recording { millis, group } => {
+            serde_json::to_string(&recorded_here(node, *group, *millis).await).ok()
+        }
+        Inspection::Log { group, entries } => {
+            serde_json::to_string(&log_of_group(node, *group, *entries).await?.shortened()).ok()
         }
         Inspection::Queues(query) => {
             let part = part_in(node, node.groups.with_queues(), query).await;

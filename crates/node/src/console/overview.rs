@@ -20,6 +20,7 @@ use crate::http::url_query::{number_in, text_in};
 use crate::leader::message_counts::Counts;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
+use crate::placement::replica_status::QueueNames;
 
 /// More queues than a person looks through.
 const MAX_QUEUES: usize = 500;
@@ -91,8 +92,8 @@ pub(super) async fn overview_of<W: World>(
 ) -> Overview {
     let log = match entries {
         0 => None,
-        entries if has_queues => Some(log_of(node, entries).await),
-        entries => Some(log_of(node, entries).await.shortened()),
+        entries if has_queues => Some(log_of(node, node.cluster(), entries).await),
+        entries => Some(log_of(node, node.cluster(), entries).await.shortened()),
     };
     let group = node.cluster();
     let durable_indexes = group.durable_indexes().into_iter();
@@ -113,7 +114,7 @@ pub(super) async fn overview_of<W: World>(
         more_queues,
         faults_enabled: faults.is_some(),
         faults: faults.as_ref().map_or_else(Vec::new, ActiveFaults::active),
-        status: Status::of(node),
+        status: Status::with_replicas(node, QueueNames::Shown),
         log,
     }
 }

@@ -15,11 +15,12 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
 
 const FRAME: &str = include_str!("../../page/console.html");
 
-/// Pairs each name with the file of that name in `page/`. The colours are those of reports.
+/// Pairs each name with the file of that name in `page/`. Colours and controls are those of reports.
 macro_rules! parts {
     ($($name:literal)+) => {
         &[
             ("colours.css", include_str!("../../../report/page/colours.css")),
+            ("controls.css", include_str!("../../../report/page/controls.css")),
             $(($name, include_str!(concat!("../../page/", $name))),)+
         ]
     };
@@ -27,12 +28,13 @@ macro_rules! parts {
 
 /// Names and contents of the files that the page refers to.
 const PARTS: &[(&str, &str)] = parts! {
-    "acts.js" "breaking.js" "chart.js" "checks.js" "classroom.js" "cluster.js" "cluster_view.js" "console.css"
-    "elements.js" "groups.js" "icon.svg" "lab.css" "lab.js" "lab_faults.js" "learn.js" "lesson.js"
-    "lesson_calls.js" "live_lesson.js" "load.js" "load_chart.js" "log.js" "main.js" "message.js" "messages.js"
-    "moments.js" "outlook.js" "player.js" "present.js" "question.js" "queue.js" "queue_address.js"
-    "queues.css" "queues.js" "recorded_lesson.js" "recording.js" "redrive.js" "replay.js" "scratch_queues.js"
-    "settings.js" "sqs.js" "stage.css" "stage.js" "terms.js" "times.js" "topics.js"
+    "acts.js" "breaking.js" "chart.js" "checks.js" "classroom.js" "cluster.css" "cluster.js" "cluster_view.js"
+    "console.css" "controls.js" "diagnosis.js" "elements.js" "group_view.js" "groups.js" "icon.svg" "lab.js"
+    "lab_faults.js" "learn.js" "lesson.js" "lesson_calls.js" "live_lesson.js" "load.js" "load_chart.js" "log.js"
+    "main.js" "map.js" "message.js" "message_actions.js" "message_fields.js" "messages.js" "moments.js" "outlook.js"
+    "player.js" "present.js" "publish.js" "question.js" "queue.js" "queue_address.js" "queues.css" "queues.js"
+    "recorded_lesson.js" "recording.js" "redrive.js" "replay.js" "requests.js" "scratch_queues.js" "settings.js"
+    "sqs.js" "stage.css" "stage.js" "terms.js" "times.js" "topics.js"
 };
 
 /// `GET /console`

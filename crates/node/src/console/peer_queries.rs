@@ -8,10 +8,12 @@ use tokio::task::JoinSet;
 use zonemq_raft::{ForwardedRequest, GroupId};
 use zonemq_world::World;
 
+use super::queue_report::QueueReport;
 use super::{
-    channel_messages, dead_letter_sources, message_trace, node_queries, overview, peek, queue_list,
+    channel_messages, dead_letter_sources, groups, message_trace, node_queries, overview, peek,
+    queue_list,
 };
-use crate::admin::{access_keys, dead_letters, reset};
+use crate::admin::{access_keys, chosen_messages, reset};
 use crate::cluster_query::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
 use crate::cluster_query::{preview, queue_key};
 use crate::event_catalog::{correlation, endpoints, topics};
@@ -66,15 +68,21 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
             json(&channel_messages::waiting_in(node, all, &queue, limit).await)
         }
         GroupQuery::MessageKeys(queue, ids) => {
-            json(&dead_letters::keys_in(node, one, queue, ids).await)
+            json(&chosen_messages::keys_in(node, one, queue, ids).await)
         }
         GroupQuery::Message(id) => json(&message_trace::message_in(node, all, id).await),
         GroupQuery::Body(id) => json(&message_trace::body_in(node, all, id).await),
         GroupQuery::Topics => json(&topics::topics_in(&all)),
         GroupQuery::Recipients(message) => json(&topics::recipients_in(
             &one,
-            serde_json::from_value(message).ok()?,
+            &serde_json::from_value(message).ok()?,
         )),
+        GroupQuery::Omissions(message) => json(&topics::omissions_in(
+            &one,
+            &serde_json::from_value(message).ok()?,
+        )),
+        GroupQuery::Contents => json(&groups::contents_in(&all)),
+        GroupQuery::Report(queue) => json(&QueueReport::detailed(node, &queue).await),
         GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
         GroupQuery::Correlation(id) => json(&correlation::trace_in(node, all, id).await),
         GroupQuery::Policy(question) => json(&access_keys::explain_in(

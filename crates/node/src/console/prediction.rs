@@ -1,10 +1,12 @@
 //! `POST /console/outlook`: predicts the impact of faults on a cluster. Changes nothing.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use serde::Serialize;
 use zonemq_world::World;
 
 use crate::admin::responses::QueueGroupStatus;
@@ -19,11 +21,20 @@ const MAX_NODES: usize = 9;
 /// All links of the largest cluster, several times over.
 const MAX_EFFECTS: usize = 1000;
 
+#[derive(Debug, Serialize)]
+pub(super) struct Outlook {
+    /// About the cluster's own group.
+    #[serde(flatten)]
+    prediction: Prediction,
+    /// By their numbers.
+    queue_groups: BTreeMap<u32, Prediction>,
+}
+
 /// Returns the prediction for the cluster in the request.
 pub(super) async fn outlook<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     Json(view): Json<ClusterView>,
-) -> Result<Json<Prediction>, (StatusCode, String)> {
+) -> Result<Json<Outlook>, (StatusCode, String)> {
     if view.nodes.len() > MAX_NODES || view.effects.len() > MAX_EFFECTS {
         let sentence = format!(
             "a prediction covers at most {MAX_NODES} nodes and {MAX_EFFECTS} effects of faults\n"
@@ -39,5 +50,11 @@ pub(super) async fn outlook<W: World>(
     prediction
         .says
         .extend(describe_groups(&view, &[], &groups, 0));
-    Ok(Json(prediction))
+    let of_groups = groups
+        .iter()
+        .map(|it| (it.group, predict(&it.seen_in(&view), &[], timeout, None)));
+    Ok(Json(Outlook {
+        prediction,
+        queue_groups: of_groups.collect(),
+    }))
 }

@@ -11,7 +11,8 @@ use zonemq_world::World;
 
 use super::node_queries::{answer_of_leader, query_node};
 use super::queue_list::{page_of, part_in};
-use crate::cluster_query::group_queries::{GroupQuery, complete};
+use super::queue_report::QueueReport;
+use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::QueueQuery;
@@ -56,12 +57,9 @@ pub(super) async fn list<W: World>(
     };
     let question = GroupQuery::Queues(first.clone());
     let parts = question.ask_all(&node, |replicas| part_in(&node, replicas, &first));
-    let page = page_of(
-        node.config.id,
-        complete(parts.await)?,
-        query.offset,
-        query.limit,
-    );
+    let (parts, incomplete) = complete_unless_partial(parts.await, &uri)?;
+    let mut page = page_of(node.config.id, parts, query.offset, query.limit);
+    page.incomplete = incomplete;
     Ok(Json(page).into_response())
 }
 
@@ -72,8 +70,23 @@ pub(super) async fn one<W: World>(
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
     let queue = queue_named(&node, &name, &uri).await?;
-    let leader = node.groups.route_to_queue(&queue).leader();
-    answer_of_leader(&node, leader, &uri, &Inspection::Queue(queue)).await
+    let route = node.groups.route_to_queue(&queue);
+    let answer = answer_of_leader(
+        &node,
+        route.leader(),
+        &uri,
+        &Inspection::Queue(queue.clone()),
+    )
+    .await;
+    if answer.is_ok() || route.replica().is_some() || text_in(&uri, NODE_PARAMETER).is_some() {
+        return answer;
+    }
+    // Without a leader, any replica knows that the queue exists.
+    let here = async |_| QueueReport::detailed(&node, &queue).await;
+    let report = GroupQuery::Report(queue.clone())
+        .ask(&node, route, here)
+        .await?;
+    report.map_or(answer, |report| Ok(Json(report).into_response()))
 }
 
 /// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes.

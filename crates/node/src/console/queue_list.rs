@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
+use super::backlog::Condition;
 use super::dead_letter_sources;
 use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
@@ -35,6 +36,9 @@ pub(super) struct QueuePage {
     counts: QueueCounts,
     /// Those that need attention come first, then those with traffic, then others with messages.
     queues: Vec<Value>,
+    /// Why the queues of some groups are missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) incomplete: Option<String>,
 }
 
 /// The numbers of queues by what `show` can list.
@@ -78,6 +82,7 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQ
     };
     Ranked {
         rank,
+        is_urgent: backlog.condition().is_some_and(Condition::is_urgent),
         is_busy,
         is_dead_letter_queue: backlog.is_dead_letter_queue,
         reading,
@@ -102,7 +107,7 @@ fn all_queues<W: World>(node: &NodeState<W>, elsewhere: &SourcesByQueue) -> Arc<
     });
     let mut all: Vec<Ranked> = ranked.collect();
     // Stable: within a rank by account, region and name.
-    all.sort_by_key(|queue| queue.rank);
+    all.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
     let all = Arc::new(all);
     *latest = Some((Instant::now(), Arc::clone(&all)));
     all
@@ -167,11 +172,16 @@ pub(super) fn page_of(node: u64, parts: Vec<PagePart>, offset: usize, limit: usi
         counts.matching += part.counts.matching;
         queues.extend(part.queues);
     }
-    queues.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
+    queues.sort_by_cached_key(|(rank, key, listed)| {
+        let is_urgent =
+            Condition::deserialize(&listed["condition"]).is_ok_and(Condition::is_urgent);
+        (*rank, !is_urgent, key.clone())
+    });
     let queues = queues.into_iter().skip(offset).take(limit);
     QueuePage {
         node,
         counts,
+        incomplete: None,
         queues: queues.map(|(.., listed)| listed).collect(),
     }
 }

@@ -26,6 +26,7 @@ pub(super) type SourcesByQueue = BTreeMap<QueueKey, Vec<QueueKey>>;
 #[derive(Debug)]
 pub(super) struct Ranked {
     pub(super) rank: Rank,
+    pub(super) is_urgent: bool,
     pub(super) is_busy: bool,
     pub(super) is_dead_letter_queue: bool,
     pub(super) reading: QueueReading,

@@ -1,13 +1,13 @@
 //! The report on a queue: its depth, its rates, and why messages wait.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::state::inspect::{DeadLetterLinks, MessageState};
 use zonemq_raft::Group;
 use zonemq_world::World;
 
-use super::backlog::{Backlog, Reason, duration};
+use super::backlog::{Backlog, Condition, Reason, duration};
 use super::dead_letter_sources::{self, MAX_SOURCES};
 use super::queue_ranking::SourcesByQueue;
 use crate::leader::queue_history::{QueueReading, Rates};
@@ -19,9 +19,10 @@ use crate::node_state::NodeState;
 const MAX_LOCKED: usize = 1_000;
 
 /// The state of a queue. Stable: tools read it.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct QueueReport {
     name: String,
+    arn: String,
     account: String,
     region: String,
     fifo: bool,
@@ -39,6 +40,8 @@ pub(super) struct QueueReport {
     /// The queues that use this one as their dead-letter queue.
     dead_letter_sources: Vec<String>,
     needs_attention: bool,
+    /// Why it needs attention.
+    condition: Option<Condition>,
     /// Why messages wait, in a few words. Empty if there are none.
     reason: String,
 }
@@ -50,8 +53,9 @@ pub(super) fn backlog_of(
     elsewhere: &SourcesByQueue,
 ) -> Backlog {
     let (key, holds) = (&reading.key, reading.holds);
-    let now = leader.group.time().now();
+    let (now, status) = (leader.group.time().now(), leader.group.status());
     let mut backlog = Backlog {
+        is_unavailable: status.hears_majority != Some(true) && status.hears_leader != Some(true),
         visible: holds.visible,
         in_flight: holds.in_flight,
         delayed: holds.delayed,
@@ -96,6 +100,7 @@ impl QueueReport {
         sources.truncate(MAX_SOURCES);
         QueueReport {
             name: key.name.clone(),
+            arn: key.arn(),
             account: key.account.clone(),
             region: key.region.clone(),
             fifo: key.is_fifo(),
@@ -108,6 +113,7 @@ impl QueueReport {
             rates: backlog.rates,
             dead_letter_queue: target.map(|target| target.name),
             needs_attention: backlog.needs_attention(),
+            condition: backlog.condition(),
             reason: reason(&backlog, &sources),
             dead_letter_sources: sources.into_iter().map(|source| source.name).collect(),
         }

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use serde::Serialize;
-use zonemq_raft::{EntrySummary, MAX_RECENT_ENTRIES};
+use zonemq_raft::{EntrySummary, Group, GroupId, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
 use crate::http::url_query::number_in;
@@ -18,6 +18,13 @@ const ENTRIES: u64 = 20;
 #[derive(Debug, Serialize)]
 pub(super) struct Log {
     node: u64,
+    /// 0 is the cluster's own group.
+    group: u32,
+    role: &'static str,
+    term: u64,
+    leader: Option<u64>,
+    /// Set on the leader only.
+    hears_majority: Option<bool>,
     last_log_index: u64,
     durable_index: u64,
     committed_index: u64,
@@ -48,17 +55,36 @@ impl Log {
     }
 }
 
-/// `GET /admin/log?last=N`
+/// `GET /admin/log?last=N`, with `&group=N` for a queue group.
 pub(super) async fn log<W: World>(
     State(node): State<Arc<NodeState<W>>>,
     uri: Uri,
 ) -> Result<Json<Log>, (StatusCode, String)> {
     let last = number_in(&uri, "last", ENTRIES)?;
-    Ok(Json(log_of(&node, last.min(MAX_RECENT_ENTRIES)).await))
+    let group = number_in(&uri, "group", 0)?;
+    let missing = || {
+        (
+            StatusCode::NOT_FOUND,
+            format!("this node has no replica of queue group {group}\n"),
+        )
+    };
+    log_of_group(&node, group, last)
+        .await
+        .map(Json)
+        .ok_or_else(missing)
 }
 
-pub(super) async fn log_of<W: World>(node: &NodeState<W>, entries: u64) -> Log {
-    let group = node.cluster();
+/// `None` if this node has no replica of the group.
+pub(super) async fn log_of_group<W: World>(
+    node: &NodeState<W>,
+    group: u32,
+    entries: u64,
+) -> Option<Log> {
+    let replica = node.groups.get(GroupId(group))?.replica()?;
+    Some(log_of(node, &replica.group, entries.min(MAX_RECENT_ENTRIES)).await)
+}
+
+pub(super) async fn log_of<W: World>(node: &NodeState<W>, group: &Group, entries: u64) -> Log {
     let (entries, problem) = match group.last_entries(entries).await {
         Ok(entries) => (entries, None),
         Err(error) => (Vec::new(), Some(error.to_string())),
@@ -73,6 +99,11 @@ pub(super) async fn log_of<W: World>(node: &NodeState<W>, entries: u64) -> Log {
     };
     Log {
         node: node.config.id,
+        group: group.id().0,
+        role: status.role.as_str(),
+        term: status.term,
+        leader: status.leader,
+        hears_majority: status.hears_majority,
         last_log_index: status.last_log_index,
         durable_index,
         committed_index: status.committed_index,

@@ -9,6 +9,7 @@ use serde::Serialize;
 use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes};
 use zonemq_queue::state::inspect::{InspectedMessage, MessageState};
 use zonemq_queue::time::Millis;
+use zonemq_sqs::shared::arn_of_topic;
 
 /// Longer bodies are truncated.
 const BODY_BYTES: usize = 256 << 10;
@@ -45,6 +46,9 @@ pub(super) struct ShownMessage {
     message_group: Option<String>,
     sequence_number: Option<String>,
     dead_letter_source: Option<String>,
+    /// The topic in whose envelope consumers receive it. The body is shown without the envelope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    topic_arn: Option<String>,
     /// Position of the content in the log.
     log_index: u64,
     log_offset: u32,
@@ -80,6 +84,7 @@ impl ShownMessage {
             message_group: message.message_group.clone(),
             sequence_number: sequence_number.map(ToString::to_string),
             dead_letter_source: source.map(|queue| queue.name.clone()),
+            topic_arn: message.topic.as_deref().map(arn_of_topic),
             log_index: message.content.index,
             log_offset: message.content.offset,
             log_bytes: message.content.length,

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use zonemq_world::World;
 
 use super::node_queries::answer_of_leader;
-use crate::cluster_query::group_queries::{GroupQuery, complete};
+use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
 use crate::cluster_query::inspection::Inspection;
 use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::node_state::NodeState;
@@ -22,7 +22,8 @@ pub(super) async fn topics<W: World>(
 ) -> Result<Response, (StatusCode, String)> {
     if node.groups.is_sharded() {
         let parts = GroupQuery::Topics.ask_all(&node, |replicas| ready(topics_in(&replicas)));
-        return Ok(Json(topics_of(&complete(parts.await)?)).into_response());
+        let (parts, incomplete) = complete_unless_partial(parts.await, &uri)?;
+        return Ok(Json(topics_of(&parts, incomplete)).into_response());
     }
     answer_of_leader(
         &node,

@@ -1,11 +1,12 @@
 //! The diagnosis of a cluster: the state of each Raft group, and what the operator should do next.
 //!
-//! [`diagnose`] is a pure function of what the nodes report. `zonemq status`, `member status`, `recover`, `/health` and
-//! the metrics all show its result. It never concludes that a node is destroyed: one that does not respond may only be
+//! [`diagnose`] is a pure function of what the nodes report. `zonemq status`, `member status`, `recover`, `/health`, the
+//! metrics and the console all show its result. It never concludes that a node is destroyed: one that does not respond may only be
 //! cut off.
 
 mod backup;
 mod cluster;
+mod description;
 mod group;
 pub(crate) mod latest;
 mod next_step;
@@ -16,6 +17,7 @@ mod tests;
 
 pub use backup::Backup;
 pub use cluster::{Diagnosis, diagnose};
+pub use description::{Description, capitalized};
 pub use group::{GroupDiagnosis, GroupState, group_name};
 pub use next_step::NextStep;
 pub use recovery_plan::{Continued, RecoveryPlan, RecoveryRefused, RecoveryRequest, plan_recovery};

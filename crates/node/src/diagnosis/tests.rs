@@ -159,6 +159,27 @@ fn silent_majority_is_recovered_only_if_the_operator_declares_it_destroyed() {
 }
 
 #[test]
+fn summary_tells_groups_that_are_unavailable_from_those_that_may_be() {
+    for (silent, leaderless, summary) in [
+        (&[][..], &[][..], "Available"),
+        (&[2], &[], "Available, but degraded"),
+        (&[5, 6], &[2], "1 of 2 queue groups is unavailable"),
+        (&[4], &[], "1 of 2 queue groups may be unavailable"),
+        (
+            &[2, 3, 4],
+            &[0, 1],
+            "1 of 2 queue groups is unavailable, and 1 may be",
+        ),
+        (&[], &[0], "The cluster's own group is unavailable"),
+    ] {
+        assert_eq!(
+            diagnose(&after(silent, &[], leaderless)).describe().summary,
+            summary
+        );
+    }
+}
+
+#[test]
 fn voters_with_empty_disks_are_no_majority() {
     let statuses = after(&[], &[5, 6], &[2]);
     let diagnosis = diagnose(&statuses);

@@ -30,10 +30,14 @@ const MAX_TOPICS: usize = 500;
 
 /// Stable: tools read it.
 #[derive(Debug, Serialize)]
+#[expect(clippy::struct_field_names, reason = "the names are part of the API")]
 pub(crate) struct Topics {
     topics: Vec<Value>,
     /// Whether there are more topics.
     more_topics: bool,
+    /// Why the topics of some groups are missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -43,6 +47,8 @@ struct Topic {
     region: String,
     arn: String,
     fifo: bool,
+    /// The Raft group that holds it.
+    group: u32,
     tags: Tags,
     contract: Option<Contract>,
     /// While this node led, since its start.
@@ -57,6 +63,9 @@ struct SubscriberInfo {
     protocol: &'static str,
     /// Queue name or URL.
     endpoint: String,
+    /// Of a queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    queue_arn: Option<String>,
     raw: bool,
     /// An HTTP endpoint that has not confirmed the subscription yet.
     pending: bool,
@@ -79,6 +88,7 @@ impl SubscriberInfo {
                 Some(server) => without_password(&server.url),
                 None => subscription.queue.name.clone(),
             },
+            queue_arn: server.is_none().then(|| subscription.queue.arn()),
             raw: subscription.form == DeliveryFormat::Raw,
             pending,
             waiting,
@@ -100,10 +110,11 @@ impl SubscriberInfo {
 pub(crate) type FirstTopics = Vec<(TopicKey, Value)>;
 
 /// The first topics of all parts.
-pub(crate) fn topics_of(parts: &[FirstTopics]) -> Topics {
+pub(crate) fn topics_of(parts: &[FirstTopics], incomplete: Option<String>) -> Topics {
     let mut all = parts.concat();
     all.sort_by(|(one, _), (other, _)| one.cmp(other));
     Topics {
+        incomplete,
         more_topics: all.len() > MAX_TOPICS,
         topics: all.into_iter().take(MAX_TOPICS).map(|(_, it)| it).collect(),
     }
@@ -133,6 +144,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
             region: topic.key.region.clone(),
             arn: arn_of_topic(&topic.key),
             fifo: topic.key.is_fifo(),
+            group: replica.group.id().0,
             contract: contract.and_then(|text| Contract::parse(text)),
             breaches: replica.contracts.of(&topic.key),
             subscribers: subscribers.collect(),
@@ -162,6 +174,26 @@ struct TopicName {
     name: String,
 }
 
+impl TestMessage {
+    fn content(&self) -> Content {
+        let attributes = self
+            .attributes
+            .clone()
+            .into_iter()
+            .map(|(name, (data_type, text))| {
+                let value = AttributeContent::Text(text);
+                (name, AttributeValue { data_type, value })
+            });
+        Content {
+            body: Bytes::from(self.message.clone()),
+            attributes: attributes.collect(),
+            trace_header: None,
+            sender_id: String::new(),
+            deduplication_id: None,
+        }
+    }
+}
+
 impl TopicName {
     fn key(&self) -> TopicKey {
         let TopicName {
@@ -182,6 +214,8 @@ impl TopicName {
 pub(super) struct Recipients {
     /// Ids of subscriptions.
     recipients: Vec<String>,
+    /// For each subscription that would not get it, by id: why not.
+    omissions: BTreeMap<String, String>,
 }
 
 /// `POST /admin/topics/recipients`: which subscriptions would receive a message. Nothing is published.
@@ -191,29 +225,39 @@ pub(super) async fn recipients<W: World>(
 ) -> Result<Json<Recipients>, (StatusCode, String)> {
     let route = node.groups.route_to_topic(&event.topic.key());
     let question = GroupQuery::Recipients(json!(event));
-    let found = question.ask(&node, route, |it| ready(recipients_in(&it, event.clone())));
+    let found = question.ask(&node, route, |it| ready(recipients_in(&it, &event)));
     let missing = || (StatusCode::NOT_FOUND, "there is no such topic\n".to_owned());
     let recipients = found.await?.ok_or_else(missing)?;
-    Ok(Json(Recipients { recipients }))
+    // A node of an earlier release does not answer this.
+    let question = GroupQuery::Omissions(json!(event));
+    let omissions = question
+        .ask(&node, route, |it| ready(omissions_in(&it, &event)))
+        .await;
+    Ok(Json(Recipients {
+        recipients,
+        omissions: omissions.unwrap_or_default(),
+    }))
 }
 
 /// `None` if the topic does not exist.
-pub(crate) fn recipients_in(replica: &LeaderService, event: TestMessage) -> Option<Vec<String>> {
-    let topic = event.topic.key();
-    let attributes = event.attributes.into_iter();
-    let attributes = attributes.map(|(name, (data_type, text))| {
-        let value = AttributeContent::Text(text);
-        (name, AttributeValue { data_type, value })
-    });
-    let content = Content {
-        body: Bytes::from(event.message),
-        attributes: attributes.collect(),
-        trace_header: None,
-        sender_id: String::new(),
-        deduplication_id: None,
-    };
+pub(crate) fn recipients_in(replica: &LeaderService, event: &TestMessage) -> Option<Vec<String>> {
+    let (topic, content) = (event.topic.key(), event.content());
     let recipients = replica
         .group
         .read(|state| state.recipients_of(&topic, &content))?;
     Some(recipients.iter().map(ToString::to_string).collect())
+}
+
+pub(crate) fn omissions_in(
+    replica: &LeaderService,
+    event: &TestMessage,
+) -> BTreeMap<String, String> {
+    let (topic, content) = (event.topic.key(), event.content());
+    let omissions = replica
+        .group
+        .read(|state| state.omissions_of(&topic, &content));
+    omissions
+        .iter()
+        .map(|(id, why)| (id.to_string(), why.to_string()))
+        .collect()
 }

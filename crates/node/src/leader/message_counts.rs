@@ -88,21 +88,30 @@ enum CountedQueue {
 #[derive(Debug)]
 enum Handles {
     None,
-    Received(Option<Seconds>),
+    Received(Seconds),
     Deleted(Box<[MessageKey]>),
     Hidden(Box<[(MessageKey, Seconds)]>),
 }
 
 impl MessageCounters {
-    /// The request, if it is about messages of a client.
-    pub(crate) fn request(&self, command: &Command) -> Option<CountedRequest> {
+    /// The request, if it is about messages of a client. `default_timeout` is the visibility timeout of a queue.
+    pub(crate) fn request(
+        &self,
+        command: &Command,
+        default_timeout: impl FnOnce(&QueueKey) -> Option<Seconds>,
+    ) -> Option<CountedRequest> {
         let (queue, handles) = match command {
-            Command::SendMessages { queue, .. } => (queue, Handles::None),
+            Command::SendMessages { queue, .. } | Command::DeleteMessagesById { queue, .. } => {
+                (queue, Handles::None)
+            }
             Command::ReceiveMessages {
                 queue,
                 visibility_timeout,
                 ..
-            } => (queue, Handles::Received(*visibility_timeout)),
+            } => {
+                let timeout = visibility_timeout.or_else(|| default_timeout(queue));
+                (queue, Handles::Received(timeout.unwrap_or(Seconds(0))))
+            }
             Command::DeleteMessages { queue, handles } => {
                 let keys = handles.iter().map(|handle| handle.message);
                 (queue, Handles::Deleted(keys.collect()))
@@ -248,6 +257,7 @@ impl Counters {
             (Outcome::Each(each), Handles::Deleted(_)) => {
                 (&self.deleted, each.iter().flatten().count())
             }
+            (Outcome::DeletedById(ids), _) => (&self.deleted, ids.len()),
             _ => return,
         };
         counter.fetch_add(count as u64, Ordering::Relaxed);
@@ -263,7 +273,7 @@ fn happened(outcome: &Outcome, handles: &Handles) -> Vec<EventKind> {
         receive_count: message.receive_count,
         timeout: match handles {
             Handles::Received(timeout) => *timeout,
-            _ => None,
+            _ => Seconds(0),
         },
     };
     match (outcome, handles) {
@@ -285,6 +295,7 @@ fn happened(outcome: &Outcome, handles: &Handles) -> Vec<EventKind> {
             });
             hidden.collect()
         }
+        (Outcome::DeletedById(ids), _) => ids.iter().copied().map(EventKind::DeletedById).collect(),
         _ => Vec::new(),
     }
 }
@@ -312,7 +323,7 @@ mod tests {
     }
 
     fn count(message_counters: &MessageCounters, name: &str, reply: &Reply) {
-        let request = message_counters.request(&deletes(name)).unwrap();
+        let request = message_counters.request(&deletes(name), |_| None).unwrap();
         message_counters.count(request, reply, Millis(1));
     }
 
@@ -338,7 +349,10 @@ mod tests {
         assert_eq!(message_counters.counts(&queue("a")), deleted(4));
         assert_eq!(message_counters.counts(&queue("b")), Counts::default());
         let look = Command::GetQueueUrl { queue: queue("a") };
-        assert!(message_counters.request(&look).is_none(), "nothing moves");
+        assert!(
+            message_counters.request(&look, |_| None).is_none(),
+            "nothing moves"
+        );
     }
 
     #[test]

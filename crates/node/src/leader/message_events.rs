@@ -49,8 +49,8 @@ pub(crate) enum EventKind {
         message: MessageId,
         key: MessageKey,
         receive_count: u32,
-        /// `None` for that of the queue.
-        timeout: Option<Seconds>,
+        /// As it was then.
+        timeout: Seconds,
     },
     /// Hidden for so long from then on, or returned to the queue if that is zero.
     Hidden {
@@ -58,6 +58,8 @@ pub(crate) enum EventKind {
         timeout: Seconds,
     },
     Deleted(MessageKey),
+    /// By an operator.
+    DeletedById(MessageId),
     Moved(Box<Moved>),
 }
 
@@ -119,7 +121,9 @@ impl MessageEvents {
 impl MessageEvent {
     fn is_of(&self, id: MessageId, location: Option<&(Arc<QueueKey>, MessageKey)>) -> bool {
         match &self.kind {
-            EventKind::Sent(message) | EventKind::Received { message, .. } => *message == id,
+            EventKind::Sent(message)
+            | EventKind::DeletedById(message)
+            | EventKind::Received { message, .. } => *message == id,
             EventKind::Moved(moved) => moved.message == id || moved.now == id,
             EventKind::Hidden { key, .. } | EventKind::Deleted(key) => {
                 location.is_some_and(|(queue, known)| known == key && **queue == *self.queue)
@@ -160,7 +164,7 @@ mod tests {
             message,
             key,
             receive_count: 1,
-            timeout: None,
+            timeout: Seconds(30),
         }
     }
 

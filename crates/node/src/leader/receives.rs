@@ -256,7 +256,7 @@ impl LeaderService {
         };
         let reply = self.after_receive(queue, reply).await?;
         if !is_empty(&reply)
-            && let Some(counted) = self.message_counters.request(command)
+            && let Some(counted) = self.counted(command)
         {
             self.message_counters
                 .count(counted, &reply, self.group.time().now());

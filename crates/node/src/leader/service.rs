@@ -20,6 +20,7 @@ use super::admission::Admission;
 use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
+use super::message_counts::CountedRequest;
 use super::message_counts::MessageCounters;
 use super::protocol::{LeaderReply, LeaderRequest};
 use super::queue_history::QueueHistory;
@@ -97,13 +98,19 @@ impl LeaderService {
         {
             policy.warn_of_absent_keys();
         }
-        let counted = self.message_counters.request(&request.command);
+        let counted = self.counted(&request.command);
         let reply = self.execute(request).await?;
         if let (Some(counted), LeaderReply::Done(reply)) = (counted, &reply) {
             let now = self.group.time().now();
             self.message_counters.count(counted, reply, now);
         }
         Ok(reply)
+    }
+
+    pub(super) fn counted(&self, command: &Command) -> Option<CountedRequest> {
+        self.message_counters.request(command, |queue| {
+            self.group.read(|state| state.visibility_timeout(queue))
+        })
     }
 
     /// A new leader knows that only after it has applied the entries of its predecessor.

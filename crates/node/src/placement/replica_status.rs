@@ -44,6 +44,23 @@ pub(crate) fn replicas<W: World>(node: &NodeState<W>, names: QueueNames) -> Vec<
         .collect()
 }
 
+pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
+    let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
+    let shown = if names == QueueNames::Shown {
+        MAX_QUEUE_NAMES
+    } else {
+        0
+    };
+    Contents {
+        messages: state.messages(),
+        queues: queues().count() as u64,
+        queue_names: queues()
+            .take(shown)
+            .map(|queue| queue.name.clone())
+            .collect(),
+    }
+}
+
 fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
     let (group, status) = (&service.group, service.group.status());
     let last_log = group.last_log_position();
@@ -51,22 +68,6 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
         (Some(true), _) => Some(me),
         (_, Some(true)) => status.leader,
         _ => None,
-    };
-    let contents = |state: &State| {
-        let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
-        let shown = if names == QueueNames::Shown {
-            MAX_QUEUE_NAMES
-        } else {
-            0
-        };
-        Contents {
-            messages: state.messages(),
-            queues: queues().count() as u64,
-            queue_names: queues()
-                .take(shown)
-                .map(|queue| queue.name.clone())
-                .collect(),
-        }
     };
     let has_applied_its_log =
         status.knows_committed || status.applied_index == status.last_log_index;
@@ -86,6 +87,7 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
         leader,
         waits_for_cluster: service.waits_for_cluster(),
         // Counting takes long with many queues, and matters only for a group that does not serve.
-        contents: (leader.is_none() && has_applied_its_log).then(|| group.read(contents)),
+        contents: (leader.is_none() && has_applied_its_log)
+            .then(|| group.read(|state| contents(state, names))),
     }
 }

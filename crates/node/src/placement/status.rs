@@ -1,10 +1,12 @@
 //! The queue groups as this node sees them, for `/admin/status` and `/health`.
 
+use axum::http::StatusCode;
 use zonemq_raft::CopyState;
 use zonemq_world::World;
 
 use super::reports::wanted_voters;
 use crate::admin::responses::{QueueGroup, QueueGroupStatus};
+use crate::config::Member;
 use crate::node_state::NodeState;
 use crate::prediction::queue_groups::GroupView;
 use crate::routing::route::Route;
@@ -45,6 +47,35 @@ pub(crate) fn queue_groups<W: World>(node: &NodeState<W>) -> Vec<QueueGroupStatu
         }
     };
     node.groups.queue_groups().iter().map(status).collect()
+}
+
+/// The nodes that have a replica of a group, or should have one.
+pub(crate) fn members_of<W: World>(
+    node: &NodeState<W>,
+    group: u32,
+) -> Result<Vec<Member>, (StatusCode, String)> {
+    let mut members = node.member_list.current().to_vec();
+    if group > 0 {
+        let found = queue_groups(node)
+            .into_iter()
+            .map(|it| it.report)
+            .find(|it| it.group == group);
+        let found = found.ok_or_else(|| {
+            (
+                StatusCode::NOT_FOUND,
+                format!("there is no queue group {group}\n"),
+            )
+        })?;
+        members.retain(|it| {
+            found
+                .voters
+                .iter()
+                .chain(&found.learners)
+                .chain(&found.wanted)
+                .any(|id| *id == it.id)
+        });
+    }
+    Ok(members)
 }
 
 /// Why this node is not ready, as far as queue groups are concerned. A group without a leader is no reason: a load

@@ -76,7 +76,7 @@ fn main_action<'r>(
     let action = match command {
         Command::SendMessages { .. } => "SendMessage",
         Command::ReceiveMessages { .. } => "ReceiveMessage",
-        Command::DeleteMessages { .. } => "DeleteMessage",
+        Command::DeleteMessages { .. } | Command::DeleteMessagesById { .. } => "DeleteMessage",
         Command::ChangeMessageVisibilities { .. } => "ChangeMessageVisibility",
         Command::DeleteQueue { .. }
         | Command::GetQueueUrl { .. }
@@ -93,6 +93,7 @@ fn main_action<'r>(
         | Command::ListMessageMoveTasks { .. }
         | Command::CancelMessageMoveTask { .. } => command.name(),
         Command::ReturnDeadLetters { .. } => "StartMessageMoveTask",
+
         Command::CreateQueue { queue, .. } => {
             return Some(RequestedAction::in_account(
                 by,

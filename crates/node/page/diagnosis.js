@@ -1,0 +1,106 @@
+// The diagnosis of `zonemq status`, as a notice.
+
+import { cluster, faults, groups, isSharded, names, own, replicaOf } from "./cluster.js";
+import { element } from "./elements.js";
+
+const MOST_NAMES = 12;
+
+export const serves = ({ state }) => state === "available" || state === "degraded";
+
+export const groupName = (group) => (group === 0 ? "Cluster data" : `Group ${group}`);
+
+export const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slice(1)}.`;
+
+// "available", "degraded" or "down".
+export function severity() {
+  if (!groups().every(serves)) return "down";
+  return groups().every(({ state }) => state === "available") ? "available" : "degraded";
+}
+
+// The first names of the queues in these groups, each of which is { queues, queue_names }.
+export function queueNames(contents) {
+  const known = contents
+    .flatMap((it) => it?.queue_names ?? [])
+    .sort()
+    .slice(0, MOST_NAMES);
+  const more = contents.reduce((sum, it) => sum + (it?.queues ?? 0), 0) - known.length;
+  return known.join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+// The text between backticks is a command.
+const withCommands = (text) =>
+  text.split("`").map((part, at) => (at % 2 === 0 ? part : element("code", {}, part)));
+
+// Leaves the notice alone unless it changes, so that a command in it can be selected.
+function fill(notice, headline, first, others) {
+  const text = JSON.stringify([headline, first, others]);
+  if (notice.dataset.text === text) return;
+  notice.dataset.text = text;
+  notice.replaceChildren(
+    element("strong", {}, `${headline}.`),
+    ` ${first}`,
+    ...others.map((other) => element("p", {}, ...withCommands(other))),
+  );
+}
+
+// Whether the node that serves this page knows a leader of a group.
+function reaches(group) {
+  const leader =
+    group === 0 ? replicaOf({ seen: own() }, 0)?.leader : own()?.queue_groups[group - 1]?.leader;
+  return leader !== null;
+}
+
+const cutOff = () =>
+  `This page comes from n${cluster.picture.from}, which is cut off from a leader: requests through it fail.`;
+
+function causes() {
+  const { diagnosis, description } = cluster.picture;
+  const { silent } = diagnosis;
+  const outages = groups().filter((group) => !serves(group));
+  if (outages.length === 1) return description.outages[0];
+  const first = outages[0] ?? groups().find(({ reason }) => reason !== null);
+  if (first === undefined)
+    return isSharded()
+      ? "Each group has a leader, and all its voters are up to date."
+      : "The leader and all voters are up to date.";
+  const cause =
+    silent.length > 0
+      ? `${names(silent)} ${silent.length === 1 ? "does" : "do"} not respond.`
+      : `${isSharded() ? `${groupName(first.group)}: ` : ""}${first.reason}.`;
+  const queues = queueNames(outages.map(({ affected }) => affected));
+  return queues === "" ? cause : `${cause} Unavailable queues: ${queues}.`;
+}
+
+export function drawDiagnosis(notice) {
+  const { summary, next_steps: steps } = cluster.picture.description;
+  const others = [...steps];
+  if (groups().some((group) => serves(group) && !reaches(group.group))) others.push(cutOff());
+  if (faults().length > 0)
+    others.push(
+      `Active faults: ${faults()
+        .map(({ words }) => words)
+        .join("; ")}.`,
+    );
+  notice.className = `notice ${severity()}`;
+  fill(notice, summary, causes(), others);
+}
+
+// Shows the notice if the queues and topics of a group are unavailable, and returns whether they are.
+export function drawOutage(notice, number) {
+  const group = groups()[number];
+  notice.hidden = group === undefined || (serves(group) && reaches(number));
+  if (notice.hidden) return false;
+  const subject = number === 0 ? "The cluster" : `Queue group ${number}`;
+  const is =
+    { without_majority: "is without a majority", lost: "is lost" }[group.state] ??
+    "is in an unknown state";
+  if (serves(group)) fill(notice, "Unavailable here", cutOff(), []);
+  else
+    fill(
+      notice,
+      "Unavailable",
+      `${subject} ${is}: ${group.reason}.`,
+      cluster.picture.description.next_steps,
+    );
+  return true;
+}

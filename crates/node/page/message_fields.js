@@ -1,0 +1,106 @@
+// The fields of a message that is sent, published or edited.
+
+import { button, field } from "./controls.js";
+import { element } from "./elements.js";
+import { randomId } from "./sqs.js";
+
+const TYPES = ["String", "Number", "Binary"];
+
+// A text area changes the ends of lines. What nobody has edited is sent as it was.
+function textArea(properties, original = "") {
+  const area = element("textarea", { spellcheck: "false", ...properties });
+  area.value = original;
+  const shown = area.value;
+  return { area, read: () => (area.value === shown ? original : area.value) };
+}
+
+export class MessageFields {
+  #attributes = new Set();
+  #list = element("div", { class: "bare" });
+
+  // `message` is one of a queue, which fills the fields.
+  constructor({ isFifo, isTopic = false, message = {} }) {
+    this.isFifo = isFifo;
+    this.body = textArea({ rows: isTopic ? 4 : 8, required: true }, message.body);
+    const group = message.message_group ?? (isFifo ? "default" : "");
+    this.others = {
+      subject: isTopic ? field("Subject", { maxlength: 100 }) : null,
+      delay: isTopic || isFifo ? null : field("Delay, s", { type: "number", min: 0, max: 900 }),
+      group: field("Message group id", { maxlength: 128, required: isFifo, value: group }),
+      deduplicationId: isFifo
+        ? field("Deduplication id", { maxlength: 128, placeholder: "a new one" })
+        : null,
+    };
+    const add = button(
+      "Add an attribute",
+      () => this.#add("", { data_type: "String" }).focus(),
+      "plain",
+    );
+    this.parts = [
+      element("label", {}, "Body", this.body.area),
+      element("div", {}, this.#list, add),
+      ...Object.values(this.others).filter(Boolean),
+    ];
+    for (const [name, attribute] of Object.entries(message.message_attributes ?? {}))
+      this.#add(name, attribute);
+    this.renew();
+  }
+
+  // The next message is no duplicate of the last one. Until then, a repeated attempt is.
+  renew() {
+    this.newId = randomId(16);
+  }
+
+  #add(known, { data_type: chosen, value }) {
+    const name = element("input", {
+      "aria-label": "Attribute name",
+      placeholder: "name",
+      required: true,
+      value: known,
+    });
+    const type = element(
+      "select",
+      { "aria-label": "Attribute type" },
+      ...[...new Set([chosen, ...TYPES])].map((it) => element("option", {}, it)),
+    );
+    const text = textArea(
+      { "aria-label": "Attribute value", placeholder: "value", rows: 1, required: true },
+      value,
+    );
+    const read = () => [name.value, type.value, text.read()];
+    const row = element(
+      "div",
+      { class: "attribute" },
+      name,
+      type,
+      text.area,
+      button(
+        "Remove",
+        () => {
+          this.#attributes.delete(read);
+          row.remove();
+        },
+        "plain",
+      ),
+    );
+    this.#attributes.add(read);
+    this.#list.append(row);
+    return name;
+  }
+
+  // Attributes are [name, type, value], with binary values in base64. Fields that are empty are undefined.
+  read() {
+    const of = (name) => this.others[name]?.control.value || undefined;
+    return {
+      body: this.body.read(),
+      attributes: [...this.#attributes].map((read) => read()),
+      subject: of("subject"),
+      delay: of("delay") && Number(of("delay")),
+      group: of("group"),
+      deduplicationId: of("deduplicationId") ?? (this.isFifo ? this.newId : undefined),
+    };
+  }
+}
+
+// The name of the parameter for a value of this type.
+export const valueName = (type) => (type.startsWith("Binary") ? "BinaryValue" : "StringValue");

@@ -1,0 +1,145 @@
+//! Commands about messages that an operator has chosen by their ids: `/admin/queues/{name}/return` moves dead letters to
+//! the queues from which they came, and `/admin/queues/{name}/delete` deletes messages.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::{StatusCode, Uri};
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+use zonemq_queue::cluster::rules::RulesVersion;
+use zonemq_queue::command::{Command, Outcome};
+use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
+use zonemq_world::World;
+
+use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::queue_key::{CATCH_UP_TIMEOUT, queue_named};
+use crate::http::url_query::message_id;
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+/// The limit of a request.
+const MAX_MESSAGES: usize = 100;
+
+/// The messages of a request.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Chosen {
+    /// Their ids.
+    messages: Vec<String>,
+}
+
+/// The result. Stable: tools read it.
+#[derive(Debug, Serialize)]
+pub(crate) struct Returned {
+    /// Messages that were returned. All others are hidden or gone, or the queue from which they came is.
+    returned: u64,
+}
+
+/// The result. Stable: tools read it.
+#[derive(Debug, Serialize)]
+pub(crate) struct Deleted {
+    /// Messages that were deleted. The queue did not hold the others.
+    deleted: usize,
+}
+
+type Refusal = (StatusCode, String);
+
+/// `POST /admin/queues/{name}/return` with `{"messages": ["ID", …]}`.
+pub(crate) async fn return_messages<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+    Path(name): Path<String>,
+    uri: Uri,
+    Json(chosen): Json<Chosen>,
+) -> Result<Json<Returned>, Refusal> {
+    let (queue, messages) = chosen.find(&node, &name, &uri).await?;
+    if !rules(&node).return_single_dead_letters() {
+        return Err(needs_upgrade("redrive the whole queue"));
+    }
+    match execute(&node, Command::ReturnDeadLetters { queue, messages }).await? {
+        Outcome::MessagesMoved { count } => Ok(Json(Returned { returned: count })),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// `POST /admin/queues/{name}/delete` with `{"messages": ["ID", …]}`.
+pub(crate) async fn delete_messages<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+    Path(name): Path<String>,
+    uri: Uri,
+    Json(chosen): Json<Chosen>,
+) -> Result<Json<Deleted>, Refusal> {
+    let (queue, messages) = chosen.find(&node, &name, &uri).await?;
+    if !rules(&node).supports_deletes_by_id() {
+        return Err(needs_upgrade("receive the message and delete it"));
+    }
+    match execute(&node, Command::DeleteMessagesById { queue, messages }).await? {
+        Outcome::DeletedById(ids) => Ok(Json(Deleted { deleted: ids.len() })),
+        other => Err(unexpected(&other)),
+    }
+}
+
+impl Chosen {
+    /// The queue, and the places of those messages that it holds.
+    async fn find<W: World>(
+        &self,
+        node: &NodeState<W>,
+        name: &str,
+        uri: &Uri,
+    ) -> Result<(QueueKey, Vec<(MessageKey, MessageId)>), Refusal> {
+        if self.messages.len() > MAX_MESSAGES {
+            let sentence = format!("a request can name {MAX_MESSAGES} messages: send several\n");
+            return Err((StatusCode::BAD_REQUEST, sentence));
+        }
+        let ids = self.messages.iter().map(|id| message_id(id));
+        let ids = ids.collect::<Result<BTreeSet<_>, _>>()?;
+        let queue = queue_named(node, name, uri).await?;
+        let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
+        let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
+        let messages = question
+            .ask(node, node.groups.route_to_queue(&queue), here)
+            .await?;
+        Ok((queue, messages))
+    }
+}
+
+fn rules<W: World>(node: &NodeState<W>) -> RulesVersion {
+    node.cluster().read(|state| state.cluster().rules)
+}
+
+fn needs_upgrade(instead: &str) -> Refusal {
+    (
+        StatusCode::CONFLICT,
+        format!("not possible before all nodes run this release: {instead} instead\n"),
+    )
+}
+
+async fn execute<W: World>(node: &NodeState<W>, command: Command) -> Result<Outcome, Refusal> {
+    match node.router.execute(command, None).await {
+        Ok(reply) => reply.map_err(|refusal| (StatusCode::CONFLICT, format!("{refusal}\n"))),
+        Err(unavailable) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{unavailable}\n"))),
+    }
+}
+
+fn unexpected(outcome: &Outcome) -> Refusal {
+    (
+        StatusCode::INTERNAL_SERVER_ERROR,
+        format!("unexpected reply: {outcome:?}\n"),
+    )
+}
+
+/// The places of those messages that the queue holds.
+pub(crate) async fn keys_in<W: World>(
+    node: &NodeState<W>,
+    replica: Arc<LeaderService>,
+    queue: QueueKey,
+    ids: BTreeSet<MessageId>,
+) -> Vec<(MessageKey, MessageId)> {
+    // A follower may not have applied a send that the leader has just acknowledged.
+    let _ = timeout(CATCH_UP_TIMEOUT, node.router.until_current(&replica)).await;
+    let state = replica.group.read(Clone::clone);
+    let found = node.world.compute(move || state.message_keys(&queue, &ids));
+    found.await.unwrap_or_default()
+}

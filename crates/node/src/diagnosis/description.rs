@@ -1,0 +1,104 @@
+//! A diagnosis in words, which the terminal and the console show alike.
+
+use serde::{Deserialize, Serialize};
+
+use super::cluster::Diagnosis;
+use super::group::{GroupDiagnosis, GroupState, group_name};
+
+/// A diagnosis in words. Field names are part of the API.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Description {
+    /// The state of the cluster in a few words.
+    pub summary: String,
+    /// For each group that does not serve: why not, and which queues that affects.
+    pub outages: Vec<String>,
+    /// What to do, in this order.
+    pub next_steps: Vec<String>,
+}
+
+impl Diagnosis {
+    /// Puts it into words.
+    pub fn describe(&self) -> Description {
+        let outage = |group: &GroupDiagnosis| {
+            format!(
+                "{}.{}",
+                capitalized(&group.to_string()),
+                consequence(group, self.groups.len() > 1)
+            )
+        };
+        Description {
+            summary: self.summary(),
+            outages: self.outages().map(outage).collect(),
+            next_steps: self.next_steps.iter().map(ToString::to_string).collect(),
+        }
+    }
+
+    fn summary(&self) -> String {
+        let unknown = self
+            .outages()
+            .filter(|it| it.group > 0 && it.state == GroupState::Unknown)
+            .count();
+        let down = self.outages().filter(|it| it.group > 0).count() - unknown;
+        let all = self.groups.len().saturating_sub(1);
+        let are = if down == 1 { "is" } else { "are" };
+        match (self.outages().next(), down, unknown) {
+            (None, ..)
+                if self
+                    .groups
+                    .iter()
+                    .all(|it| it.state == GroupState::Available) =>
+            {
+                "Available".to_owned()
+            }
+            (None, ..) => "Available, but degraded".to_owned(),
+            (Some(own), 0, 0) => {
+                let subject = if all == 0 {
+                    "The cluster".to_owned()
+                } else {
+                    capitalized(&group_name(0))
+                };
+                let is = if own.state == GroupState::Unknown {
+                    "may be"
+                } else {
+                    "is"
+                };
+                format!("{subject} {is} unavailable")
+            }
+            (_, 0, _) => format!("{unknown} of {all} queue groups may be unavailable"),
+            (_, _, 0) => format!("{down} of {all} queue groups {are} unavailable"),
+            _ => format!("{down} of {all} queue groups {are} unavailable, and {unknown} may be"),
+        }
+    }
+}
+
+/// The text with a capital at its beginning.
+pub fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    letters
+        .next()
+        .map(|first| first.to_ascii_uppercase())
+        .into_iter()
+        .chain(letters)
+        .collect()
+}
+
+fn consequence(group: &GroupDiagnosis, has_queue_groups: bool) -> String {
+    let own = match group.group {
+        0 if has_queue_groups => " Members and access keys cannot be changed.",
+        0 => " No message can be sent or received.",
+        _ => "",
+    };
+    let Some(affected) = group.affected.as_ref().filter(|it| it.queues > 0) else {
+        return own.to_owned();
+    };
+    let (names, all) = (affected.queue_names.join(", "), affected.queues);
+    let queues = match all.saturating_sub(affected.queue_names.len() as u64) {
+        0 => names,
+        _ if names.is_empty() => all.to_string(),
+        more => format!("{names} and {more} more"),
+    };
+    format!(
+        "{own} Unavailable queues: {queues}. Messages: {}.",
+        affected.messages
+    )
+}
