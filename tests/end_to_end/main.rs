@@ -27,6 +27,7 @@ mod recording;
 mod replacement;
 mod restarts;
 mod scenario_runs;
+mod send_command;
 mod surface;
 mod test_server;
 mod tls;

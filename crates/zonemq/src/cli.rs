@@ -23,6 +23,7 @@ use crate::operate::member::MemberArgs;
 use crate::operate::peek::PeekArgs;
 use crate::operate::policy::PolicyArgs;
 use crate::operate::recover::RecoverArgs;
+use crate::operate::send::{PublishArgs, SendArgs};
 use crate::operate::status::StatusArgs;
 use crate::operate::test_server::TestArgs;
 use crate::operate::top::TopArgs;
@@ -37,7 +38,10 @@ const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("ZONEMQ_BUILD"
 
 /// The commands by task, for `--help` and `docs/commands.md`.
 pub(crate) const GROUPS: [(&str, &str); 7] = [
-    ("for development and tests", "up down with test"),
+    (
+        "for development and tests",
+        "up down send publish with test",
+    ),
     (
         "for inspecting a cluster",
         "status top health console peek trace events",
@@ -71,6 +75,10 @@ pub(crate) enum Command {
     With(WithArgs),
     /// Run a server for tests, in a container or as a service of a CI job
     Test(TestArgs),
+    /// Send a message to a queue, and print its id
+    Send(SendArgs),
+    /// Publish a message to a topic, and print its id
+    Publish(PublishArgs),
     /// Show the role, term and log position of each node
     Status(StatusArgs),
     /// Watch nodes, queues and active faults in the terminal

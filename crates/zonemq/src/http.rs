@@ -85,8 +85,32 @@ impl Client {
         url: &str,
         json: String,
     ) -> anyhow::Result<Response> {
+        self.read(Box::pin(self.open(method, url, json))).await
+    }
+
+    /// Calls an operation of SQS or SNS, with parameters in the Query protocol.
+    pub(crate) async fn call(
+        &self,
+        url: &str,
+        (service, region): (&str, &str),
+        form: String,
+    ) -> anyhow::Result<Response> {
+        let body = (form, "application/x-www-form-urlencoded");
+        self.read(Box::pin(self.request(
+            Method::POST,
+            url,
+            body,
+            (service, region),
+        )))
+        .await
+    }
+
+    async fn read(
+        &self,
+        response: impl Future<Output = anyhow::Result<::http::Response<Incoming>>>,
+    ) -> anyhow::Result<Response> {
         let exchange = async {
-            let (head, body) = self.open(method, url, json).await?.into_parts();
+            let (head, body) = response.await?.into_parts();
             Ok(Response {
                 status: head.status,
                 headers: head.headers,
@@ -109,6 +133,22 @@ impl Client {
         url: &str,
         json: String,
     ) -> anyhow::Result<::http::Response<Incoming>> {
+        self.request(
+            method,
+            url,
+            (json, "application/json"),
+            ("zonemq", "cluster"),
+        )
+        .await
+    }
+
+    async fn request(
+        &self,
+        method: Method,
+        url: &str,
+        (body, content_type): (String, &str),
+        (service, region): (&str, &str),
+    ) -> anyhow::Result<::http::Response<Incoming>> {
         let (node, path, credentials) =
             split(url).context("expected a URL such as http://127.0.0.1:9324")?;
         let mut request = Request::builder()
@@ -119,15 +159,15 @@ impl Client {
         if let (Some(credentials), None) = (credentials, &self.key) {
             request = request.header(AUTHORIZATION, credentials);
         }
-        if !json.is_empty() {
-            request = request.header(CONTENT_TYPE, "application/json");
+        if !body.is_empty() {
+            request = request.header(CONTENT_TYPE, content_type);
         }
-        let mut request = request.body(Bytes::from(json))?;
+        let mut request = request.body(Bytes::from(body))?;
         if let Some(key) = &self.key {
             let signature = Signature {
                 key,
-                region: "cluster",
-                service: "zonemq",
+                region,
+                service,
             };
             signature.add_to(&mut request, now());
         }

@@ -79,6 +79,8 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Restore(args) => return operate::backup::restore(args).await,
         Command::Up(args) => operate::up::run(args).await,
         Command::Test(args) => operate::test_server::run(args).await,
+        Command::Send(args) => operate::send::send(args).await,
+        Command::Publish(args) => operate::send::publish(args).await,
         Command::Status(args) => operate::status::run(args).await,
         Command::Top(args) => operate::top::run(args).await,
         Command::Peek(args) => operate::peek::run(args).await,

@@ -2,6 +2,7 @@
 
 mod disks;
 pub(crate) mod queue_groups;
+pub(crate) mod queue_names;
 
 use std::collections::BTreeMap;
 

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use crate::client::status::best_node;
+use crate::client::status::queue_names::add_queue_names;
+use crate::client::status::{ask_all, best_node};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::options::{ClusterArgs, account, queue_name};
 use crate::terminal::output;
 use crate::terminal::style::one_line;
-use crate::terminal::table;
+use crate::terminal::{diagnosis, table};
 
 #[derive(Args, Debug)]
 pub(crate) struct PeekArgs {
@@ -126,12 +127,19 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
                 answer + "\n"
             } else {
                 let peeked = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
-                output::styled_text(&render(queue, &peeked));
-                return Ok(());
+                render(queue, &peeked)
             }
         }
     };
     output::text(&text);
+    if !args.json {
+        // A replica without a majority shows its messages as any other.
+        let mut status = ask_all(&view).await?;
+        add_queue_names(&view, &mut status.diagnosis).await;
+        if status.diagnosis.outages().next().is_some() {
+            diagnosis::print(&status.diagnosis);
+        }
+    }
     Ok(())
 }
 
@@ -139,7 +147,7 @@ fn listed(overview: &Overview, node: u64) -> String {
     if overview.queues.is_empty() {
         return format!("There are no queues on n{node}.\n");
     }
-    let mut table = table::with_header(["queue", "visible", "in flight", "delayed", "oldest"]);
+    let mut table = table::with_header(["queue", "available", "in flight", "delayed", "oldest"]);
     for queue in &overview.queues {
         let oldest = queue.oldest_age_seconds.map(|age| format!("{age} s"));
         table.add_row([
@@ -184,7 +192,7 @@ fn render(queue: &str, peeked: &Peeked) -> String {
         let left = |until: u64| format!("{} s", until.saturating_sub(peeked.now_millis) / 1000);
         let state = match message.until_millis {
             Some(until) => format!("{} for {}", message.state.replace('_', " "), left(until)),
-            None => message.state.clone(),
+            None => "available".to_owned(),
         };
         let age = peeked.now_millis.saturating_sub(message.sent_at_millis) / 1000;
         let body = message.body.as_ref().or(message.body_problem.as_ref());

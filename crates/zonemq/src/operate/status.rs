@@ -1,21 +1,22 @@
 //! `zonemq status`: shows the state of each node, with advice.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use clap::Args;
-use comfy_table::Table;
-use zonemq_node::diagnosis::{Diagnosis, GroupDiagnosis, GroupState};
+use zonemq_node::prediction::names;
+
+use zonemq_node::diagnosis::GroupState;
 
 use crate::client::status::queue_groups::{members, state};
-use crate::client::status::{ClusterStatus, ask_all, best_node};
+use crate::client::status::queue_names::add_queue_names;
+use crate::client::status::{ClusterStatus, ask_all};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::options::EndpointArgs;
+use crate::terminal::diagnosis;
 use crate::terminal::output::{print_line, styled_text};
-use crate::terminal::{diagnosis, table};
-
-/// The node waits a second for those that are silent.
-const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
+use crate::terminal::paragraph::{for_terminal, width};
+use crate::terminal::table::Fitted;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
@@ -34,69 +35,58 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         let text = serde_json::to_string_pretty(&status).map_err(anyhow::Error::from)?;
         print_line!("{text}");
     } else {
-        styled_text(&format!("{}\n", table(&status)));
+        styled_text(&format!("{}\n\n", table(&status)));
         if !status.queue_groups.is_empty() {
-            print_line!("{}", table_of_groups(&status));
-            match &status.diagnosis.backup {
-                Some(backup) => print_line!("{backup}"),
-                None if status.diagnosis.outages().next().is_some() => {}
-                None => print_line!(
-                    "A backup would now stop a group: no node with its data can be spared."
-                ),
-            }
+            print_line!("{}\n", table_of_groups(&status));
         }
-        for node in &status.nodes {
-            if let (Some(false), Some(term)) = (node.hears_majority, node.term) {
-                print_line!(
-                    "n{} leads in term {term}, but has no connection to a majority: it cannot accept requests.",
-                    node.id
-                );
-            }
-            if let Some(missing) = node.missing_data() {
-                print_line!("{missing}");
-            }
-        }
-        for sentence in status.disk_advice() {
-            print_line!("{sentence}");
-        }
+        print_line!("{}.", status.diagnosis.describe().summary);
         diagnosis::print(&status.diagnosis);
-        if let Some(rules) = status.rules_advice() {
-            print_line!("{rules}");
+        for sentence in remarks(&status) {
+            print_line!("{}", for_terminal(&sentence));
         }
     }
     Ok(())
 }
 
-/// Only the operator's paths name queues. If this command may not read them, it shows their number.
-async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
-    let has_queues = |it: &GroupDiagnosis| it.affected.as_ref().is_some_and(|it| it.queues > 0);
-    if !diagnosis.outages().any(has_queues) {
-        return;
+/// What is to be said besides the diagnosis.
+fn remarks(status: &ClusterStatus) -> Vec<String> {
+    let mut remarks = Vec::new();
+    for node in &status.nodes {
+        if let (Some(false), Some(term)) = (node.hears_majority, node.term) {
+            remarks.push(format!("n{} leads in term {term}, but has no connection to a majority: it cannot accept requests.", node.id));
+        }
+        remarks.extend(node.missing_data());
     }
-    let asked = async {
-        let url = best_node(view).await.ok()?.url("/admin/diagnosis");
-        let response = view
-            .client
-            .with_timeout(DIAGNOSIS_TIMEOUT)
-            .get(&url)
-            .await
-            .ok()?;
-        response.json::<Diagnosis>().ok()
-    };
-    let named = asked.await.map(|it| it.groups).unwrap_or_default();
-    for (group, named) in diagnosis
-        .groups
-        .iter_mut()
-        .zip(named)
-        .filter(|(group, _)| has_queues(group))
-    {
-        group.affected = named.affected.or(group.affected.take());
+    remarks.extend(status.disk_advice());
+    if !status.queue_groups.is_empty() && status.diagnosis.outages().next().is_none() {
+        let none =
+            || "A backup would now stop a group: no node with its data can be spared.".to_owned();
+        remarks.push(
+            status
+                .diagnosis
+                .backup
+                .as_ref()
+                .map_or_else(none, ToString::to_string),
+        );
     }
+    let mut releases: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    for node in &status.nodes {
+        if let Some(release) = &node.release {
+            releases.entry(release).or_default().push(node.id);
+        }
+    }
+    remarks.extend(
+        releases
+            .iter()
+            .map(|(release, nodes)| format!("Release {release} runs on {}.", names(nodes))),
+    );
+    remarks.extend(status.rules_advice());
+    remarks
 }
 
-fn table(status: &ClusterStatus) -> Table {
+fn table(status: &ClusterStatus) -> String {
     let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |it| it.to_string());
-    let mut table = table::with_header([
+    let header = &[
         "node",
         "zone",
         "API address",
@@ -105,11 +95,10 @@ fn table(status: &ClusterStatus) -> Table {
         "last log",
         "committed",
         "applied",
-        "release",
         "pid",
-    ]);
-    for node in &status.nodes {
-        table.add_row([
+    ];
+    let rows = status.nodes.iter().map(|node| {
+        vec![
             format!("n{}", node.id),
             node.zone.clone(),
             node.api.clone(),
@@ -118,24 +107,30 @@ fn table(status: &ClusterStatus) -> Table {
             number(node.last_log_index),
             number(node.committed_index),
             number(node.applied_index),
-            node.release.clone().unwrap_or_else(|| "-".to_owned()),
             node.pid
                 .map_or_else(|| "-".to_owned(), |pid| pid.to_string()),
-        ]);
+        ]
+    });
+    Fitted {
+        header,
+        rows: rows.collect(),
+        optional: &["last log", "applied", "pid"],
+        wrapped: "role",
     }
-    table
+    .render(width())
 }
 
-fn table_of_groups(status: &ClusterStatus) -> Table {
-    let mut table = table::with_header([
-        "queue group",
+fn table_of_groups(status: &ClusterStatus) -> String {
+    let mut rows = Vec::new();
+    let header = &[
+        "group",
         "leader",
         "voters",
         "term",
         "committed",
         "messages",
         "state",
-    ]);
+    ];
     for (group, found) in status
         .queue_groups
         .iter()
@@ -162,7 +157,7 @@ fn table_of_groups(status: &ClusterStatus) -> Table {
             }
         };
         let affected = found.affected.as_ref().map(|it| it.messages.to_string());
-        table.add_row([
+        rows.push(vec![
             group.group.to_string(),
             group
                 .leader
@@ -174,5 +169,11 @@ fn table_of_groups(status: &ClusterStatus) -> Table {
             state,
         ]);
     }
-    table
+    Fitted {
+        header,
+        rows,
+        optional: &["committed", "term"],
+        wrapped: "state",
+    }
+    .render(width())
 }

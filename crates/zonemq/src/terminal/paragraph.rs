@@ -1,21 +1,49 @@
 //! Wraps text for the terminal, with a label in the margin.
 
+use console::Term;
+
 /// Two windows of this width fit next to each other.
 const COLUMNS: usize = 100;
 const MARGIN: usize = 10;
 
-/// Wraps the text at [`COLUMNS`], with `word` in the margin of the first line.
-pub(crate) fn labelled(word: &str, text: &str) -> String {
+/// The width of the terminal, or 80 if the output goes elsewhere.
+pub(crate) fn width() -> u16 {
+    Term::stdout()
+        .size_checked()
+        .map_or(80, |(_, columns)| columns)
+}
+
+/// Wraps the text at the width of the terminal, but not within a command in backticks, which somebody may copy. Other
+/// output keeps one line, for programs that search it.
+pub(crate) fn for_terminal(text: &str) -> String {
+    if !Term::stdout().is_term() {
+        return text.to_owned();
+    }
+    let mut is_command = false;
+    let words = text.split(|character| {
+        is_command ^= character == '`';
+        character == ' ' && !is_command
+    });
+    wrapped(words, width().into()).join("\n")
+}
+
+fn wrapped<'t>(words: impl Iterator<Item = &'t str>, columns: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    for next in text.split_whitespace() {
+    for next in words {
         match lines.last_mut() {
-            Some(line) if MARGIN + line.chars().count() + 1 + next.chars().count() <= COLUMNS => {
+            Some(line) if line.chars().count() + 1 + next.chars().count() <= columns => {
                 line.push(' ');
                 line.push_str(next);
             }
             _ => lines.push(next.to_owned()),
         }
     }
+    lines
+}
+
+/// Wraps the text at [`COLUMNS`], with `word` in the margin of the first line.
+pub(crate) fn labelled(word: &str, text: &str) -> String {
+    let lines = wrapped(text.split_whitespace(), COLUMNS - MARGIN);
     let margins = std::iter::once(word).chain(std::iter::repeat(""));
     let lines = margins.zip(&lines);
     let lines: Vec<String> = lines

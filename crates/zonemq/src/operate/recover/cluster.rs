@@ -7,7 +7,7 @@ use ::http::{Method, StatusCode};
 use anyhow::{Context, anyhow};
 use tokio::time::{Instant, sleep};
 use zonemq_node::diagnosis::{
-    Continued, Diagnosis, GroupState, RecoveryPlan, RecoveryRequest, group_name,
+    Continued, Diagnosis, GroupState, RecoveryPlan, RecoveryRequest, capitalized, group_name,
 };
 use zonemq_node::prediction::names;
 
@@ -17,7 +17,7 @@ use crate::failure::Failure;
 use crate::http::no_response;
 use crate::operate::member::delete_node;
 use crate::options::ClusterArgs;
-use crate::terminal::diagnosis::{capitalized, print};
+use crate::terminal::diagnosis::print;
 use crate::terminal::output::{print_line, prompt};
 
 /// The node asks all others, and may wait for a leader.

@@ -2,12 +2,13 @@
 
 use std::fmt::Write;
 
-use comfy_table::Table;
+use zonemq_node::diagnosis::{Diagnosis, GroupState};
 
 use super::events::{ClusterView, Fault, Seen};
 use super::queues::QueuePage;
+use crate::terminal::paragraph::{for_terminal, width};
 use crate::terminal::style::{WITHOUT_MAJORITY, one_line};
-use crate::terminal::table;
+use crate::terminal::table::Fitted;
 
 pub(super) fn drawn(cluster: &ClusterView, queues: &QueuePage) -> String {
     let mut out = String::new();
@@ -19,11 +20,19 @@ pub(super) fn drawn(cluster: &ClusterView, queues: &QueuePage) -> String {
 fn draw(out: &mut String, cluster: &ClusterView, shown: &QueuePage) -> std::fmt::Result {
     let seen = || cluster.nodes.iter().filter_map(|node| node.seen.as_ref());
     let leader = cluster.leader().map(|(_, seen)| seen);
-    writeln!(out, "{}", nodes(cluster, leader))?;
+    writeln!(out, "{}\n", nodes(cluster, leader))?;
     if cluster.best().is_none() {
         return writeln!(out, "No node responds to n{}.", cluster.from);
     }
-    writeln!(out, "{}", queues(shown))?;
+    if let Some(diagnosis) = &cluster.diagnosis {
+        for sentence in groups(diagnosis) {
+            writeln!(out, "{}", for_terminal(&sentence))?;
+        }
+    }
+    writeln!(out, "\n{}", queues(shown))?;
+    if let Some(why) = &shown.incomplete {
+        writeln!(out, "{}", for_terminal(why))?;
+    }
     let others = shown.all.saturating_sub(shown.queues.len());
     if others > 0 {
         writeln!(
@@ -54,8 +63,24 @@ fn draw(out: &mut String, cluster: &ClusterView, shown: &QueuePage) -> std::fmt:
     Ok(())
 }
 
-fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> Table {
-    let mut table = table::with_header([
+/// The diagnosis in a few lines: the queues below need their room.
+fn groups(diagnosis: &Diagnosis) -> Vec<String> {
+    let description = diagnosis.describe();
+    let by_state = GroupState::ALL.iter().filter_map(|state| {
+        let groups = diagnosis
+            .groups
+            .iter()
+            .filter(|it| it.group > 0 && it.state == *state);
+        let groups: Vec<String> = groups.map(|it| it.group.to_string()).collect();
+        (!groups.is_empty()).then(|| format!("Queue groups {state}: {}.", groups.join(", ")))
+    });
+    let mut lines = vec![format!("{}.", description.summary)];
+    lines.extend(by_state.chain(description.next_steps.into_iter().take(1)));
+    lines
+}
+
+fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> String {
+    let header = &[
         "node",
         "zone",
         "role",
@@ -65,14 +90,15 @@ fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> Table {
         "committed",
         "applied",
         "behind",
-    ]);
+    ];
+    let mut rows = Vec::new();
     for node in &cluster.nodes {
         let mut row = vec![format!("n{}", node.id), node.zone.clone()];
         let Some(seen) = &node.seen else {
             let why = node.why.as_deref().unwrap_or_default();
             tracing::debug!(node = node.id, why, "does not respond");
             row.push("no answer".to_owned());
-            table.add_row(row);
+            rows.push(row);
             continue;
         };
         let behind = leader.map(|leader| {
@@ -92,22 +118,28 @@ fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> Table {
         ];
         row.extend(numbers.map(|number| number.to_string()));
         row.push(behind.unwrap_or_else(|| "-".to_owned()));
-        table.add_row(row);
+        rows.push(row);
     }
-    table::align_numbers(&mut table, 3);
-    table
+    Fitted {
+        header,
+        rows,
+        optional: &["durable", "last log"],
+        wrapped: "role",
+    }
+    .render(width())
 }
 
 /// Names can have 80 characters, but the numbers are more important.
-const QUEUE_CHARS: usize = 32;
+const QUEUE_CHARS: usize = 24;
 
 /// Reasons can name message groups.
-const REASON_CHARS: usize = 48;
+const REASON_CHARS: usize = 80;
 
-fn queues(shown: &QueuePage) -> Table {
-    let mut table = table::with_header([
+fn queues(shown: &QueuePage) -> String {
+    let header = &[
         "queue",
-        "visible",
+        "group",
+        "available",
         "in flight",
         "delayed",
         "sent/s",
@@ -115,11 +147,12 @@ fn queues(shown: &QueuePage) -> Table {
         "deleted/s",
         "oldest",
         "why messages wait",
-    ]);
-    for queue in &shown.queues {
+    ];
+    let rows = shown.queues.iter().map(|queue| {
         let oldest = queue.oldest_age_seconds.map(|age| format!("{age} s"));
-        table.add_row([
+        vec![
             one_line(&queue.name, QUEUE_CHARS),
+            queue.group.to_string(),
             queue.visible.to_string(),
             queue.in_flight.to_string(),
             queue.delayed.to_string(),
@@ -128,10 +161,25 @@ fn queues(shown: &QueuePage) -> Table {
             format!("{:.1}", queue.deleted_per_second),
             oldest.unwrap_or_else(|| "-".to_owned()),
             one_line(&queue.reason, REASON_CHARS),
-        ]);
+        ]
+    });
+    let mut optional = vec![
+        "received/s",
+        "delayed",
+        "deleted/s",
+        "sent/s",
+        "in flight",
+        "oldest",
+    ];
+    let has_groups = shown.queues.iter().any(|it| it.group > 0);
+    optional.insert(if has_groups { optional.len() } else { 0 }, "group");
+    Fitted {
+        header,
+        rows: rows.collect(),
+        optional: &optional,
+        wrapped: "why messages wait",
     }
-    table::align_numbers(&mut table, 1);
-    table
+    .render(width())
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde::Deserialize;
 use tokio::time::timeout;
+use zonemq_node::diagnosis::Diagnosis;
 
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
@@ -21,6 +22,8 @@ const MAX_BYTES: usize = 32 << 20;
 pub(super) struct ClusterView {
     pub(super) from: u64,
     pub(super) nodes: Vec<Node>,
+    /// Missing in earlier releases.
+    pub(super) diagnosis: Option<Diagnosis>,
 }
 
 #[derive(Debug, Deserialize)]

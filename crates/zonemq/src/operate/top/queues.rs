@@ -7,7 +7,7 @@ use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
 
 /// More queues would not fit on the screen.
-const PATH: &str = "/admin/queues?limit=20";
+const PATH: &str = "/admin/queues?limit=20&partial=true";
 
 /// The first page of queues.
 #[derive(Debug, Default, Deserialize)]
@@ -17,11 +17,15 @@ pub(super) struct QueuePage {
     /// Those that need attention.
     pub(super) attention: usize,
     pub(super) queues: Vec<Queue>,
+    /// Why the queues of some groups are missing.
+    pub(super) incomplete: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Queue {
     pub(super) name: String,
+    #[serde(default)]
+    pub(super) group: u32,
     pub(super) visible: u64,
     pub(super) in_flight: u64,
     pub(super) delayed: u64,

@@ -1,0 +1,38 @@
+//! Adds the names of unavailable queues to a diagnosis, which the public status of nodes leaves out.
+
+use std::time::Duration;
+
+use zonemq_node::diagnosis::{Diagnosis, GroupDiagnosis};
+
+use super::best_node;
+use crate::client::view::View;
+
+/// The node waits a second for those that are silent.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Only the operator's paths name queues. If this command may not read them, it shows their number.
+pub(crate) async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
+    let has_queues = |it: &GroupDiagnosis| it.affected.as_ref().is_some_and(|it| it.queues > 0);
+    if !diagnosis.outages().any(has_queues) {
+        return;
+    }
+    let asked = async {
+        let url = best_node(view).await.ok()?.url("/admin/diagnosis");
+        let response = view
+            .client
+            .with_timeout(DIAGNOSIS_TIMEOUT)
+            .get(&url)
+            .await
+            .ok()?;
+        response.json::<Diagnosis>().ok()
+    };
+    let named = asked.await.map(|it| it.groups).unwrap_or_default();
+    for (group, named) in diagnosis
+        .groups
+        .iter_mut()
+        .zip(named)
+        .filter(|(group, _)| has_queues(group))
+    {
+        group.affected = named.affected.or(group.affected.take());
+    }
+}

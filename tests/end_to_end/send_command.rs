@@ -1,0 +1,128 @@
+//! `zonemq send` and `zonemq publish` need nothing else, and an operator deletes messages by their ids.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+use zonemq_tests::binary;
+use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::queue::{Queue, bodies};
+use zonemq_tests::raw_http::Api;
+
+fn peek(cluster: &TestCluster, queue: &str) -> Value {
+    let peeked: Value =
+        serde_json::from_str(&cluster.stdout(&["peek", queue, "--json"])).expect("JSON");
+    peeked["messages"].clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn send_signs_its_request_creates_a_queue_only_on_request_and_keeps_the_body() {
+    let cluster = TestCluster::start_with(&["--auth", "on", "--region", "eu-west-1"]);
+    let body = "a&b=c + <ü>\r\n";
+    for (words, says) in [
+        (
+            &["send", "orders", body][..],
+            "there is no queue orders: add --create",
+        ),
+        (
+            &["publish", "news", body],
+            "there is no topic news: add --create",
+        ),
+        (
+            &["send", "orders", body, "--create", "--delay", "901"],
+            "InvalidParameterValue",
+        ),
+        (
+            &["send", "orders", body, "--attribute", "colour"],
+            "NAME=VALUE",
+        ),
+    ] {
+        let output = cluster.zonemq(words);
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains(says),
+            "{output:?}"
+        );
+    }
+    let id = cluster.stdout(&[
+        "send",
+        "orders",
+        body,
+        "--delay",
+        "60",
+        "--attribute",
+        "price:Number=12",
+    ]);
+    let sent = &peek(&cluster, "orders")[0];
+    assert_eq!(
+        [&sent["id"], &sent["body"], &sent["state"]],
+        [id.trim(), body, "delayed"]
+    );
+    assert_eq!(
+        sent["message_attributes"],
+        json!({"price": {"data_type": "Number", "value": "12"}})
+    );
+
+    for _ in 0..2 {
+        let mut command = Command::new(binary::path());
+        command
+            .args(["send", "jobs.fifo", "--create", "--data"])
+            .arg(cluster.data());
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .spawn()
+            .expect("it starts");
+        child
+            .stdin
+            .take()
+            .expect("a pipe")
+            .write_all(body.as_bytes())
+            .expect("it reads");
+        assert!(child.wait().expect("it ends").success());
+    }
+    assert_eq!(
+        peek(&cluster, "jobs.fifo")[1]["body"],
+        body,
+        "the second is no duplicate"
+    );
+    cluster.stdout(&["publish", "news.fifo", body, "--create"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn published_copy_is_deleted_by_its_id_through_any_node_and_other_copies_stay() {
+    let cluster = TestCluster::start_with(&["--queue-groups", "3"]);
+    let (client, topics) = (cluster.client(1), Api::of(&cluster, 1));
+    let topic = topics.create_topic("news", &[]).await;
+    let mut queues = Vec::new();
+    for name in ["audit", "billing"] {
+        let queue = Queue::create(&client, name, &[]).await;
+        topics
+            .subscribe(
+                &topic,
+                &queue.arn().await,
+                &[("RawMessageDelivery", "true")],
+            )
+            .await;
+        queues.push(queue);
+    }
+    cluster.stdout(&["publish", "news", "one"]);
+    let received = queues[0].receive().await;
+    let chosen = json!({"messages": [received[0].message_id()]});
+    for (node, queue, expected) in [(1, "billing", 0), (2, "audit", 1), (3, "audit", 0)] {
+        let url = format!("http://{}/admin/queues/{queue}/delete", cluster.api(node));
+        let request = reqwest::Client::new()
+            .post(url)
+            .header("content-type", "application/json")
+            .body(chosen.to_string());
+        let response = request
+            .send()
+            .await
+            .expect("a response")
+            .text()
+            .await
+            .expect("a body");
+        assert_eq!(response, json!({"deleted": expected}).to_string());
+    }
+    assert_eq!(bodies(&queues[1].receive().await), ["one"]);
+}
