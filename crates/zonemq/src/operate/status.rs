@@ -115,7 +115,7 @@ fn table(status: &ClusterStatus) -> String {
         header,
         rows: rows.collect(),
         optional: &["last log", "applied", "pid"],
-        wrapped: "role",
+        wrapped: None,
     }
     .render(width())
 }
@@ -173,7 +173,7 @@ fn table_of_groups(status: &ClusterStatus) -> String {
         header,
         rows,
         optional: &["committed", "term"],
-        wrapped: "state",
+        wrapped: Some("state"),
     }
     .render(width())
 }

@@ -26,13 +26,13 @@ pub(crate) struct Fitted<'t> {
     pub(crate) header: &'t [&'t str],
     pub(crate) rows: Vec<Vec<String>>,
     pub(crate) optional: &'t [&'t str],
-    pub(crate) wrapped: &'t str,
+    pub(crate) wrapped: Option<&'t str>,
 }
 
 impl Fitted<'_> {
     const GAP: u16 = 2;
     /// Narrower text is hard to read.
-    const MIN_WRAPPED: usize = 20;
+    const MIN_WRAPPED: usize = 30;
 
     pub(crate) fn render(&self, width: u16) -> String {
         let cells = |column: usize| self.rows.iter().filter_map(move |row| row.get(column));
@@ -42,7 +42,7 @@ impl Fitted<'_> {
                 .map(|cell| measure_text_width(cell))
                 .fold(title.len(), usize::max);
             usize::from(Self::GAP)
-                + if title == self.wrapped {
+                + if Some(title) == self.wrapped {
                     widest.min(Self::MIN_WRAPPED)
                 } else {
                     widest
@@ -67,7 +67,7 @@ impl Fitted<'_> {
         );
         for (column, drawn) in shown.iter().zip(table.column_iter_mut()) {
             drawn.set_padding((0, Self::GAP));
-            if self.header[*column] != self.wrapped {
+            if Some(self.header[*column]) != self.wrapped {
                 drawn.set_constraint(ColumnConstraint::ContentWidth);
             }
             if cells(*column).all(|cell| cell == "-" || cell.parse::<f64>().is_ok()) {
@@ -94,15 +94,15 @@ mod tests {
             header: &["queue", "available", "sent/s", "why"],
             rows: vec![row.map(str::to_owned).into()],
             optional: &["sent/s", "available"],
-            wrapped: "why",
+            wrapped: Some("why"),
         };
         assert_eq!(
             table.render(80),
             "queue   available  sent/s  why\norders       1204    12.5  20 arrive per second, 5.0 are deleted"
         );
         assert_eq!(
-            table.render(44),
-            "queue   available  why\norders       1204  20 arrive per second,\n                   5.0 are deleted"
+            table.render(52),
+            "queue   available  why\norders       1204  20 arrive per second, 5.0 are\n                   deleted"
         );
     }
 }

@@ -124,7 +124,7 @@ fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> String {
         header,
         rows,
         optional: &["durable", "last log"],
-        wrapped: "role",
+        wrapped: None,
     }
     .render(width())
 }
@@ -177,7 +177,7 @@ fn queues(shown: &QueuePage) -> String {
         header,
         rows: rows.collect(),
         optional: &optional,
-        wrapped: "why messages wait",
+        wrapped: Some("why messages wait"),
     }
     .render(width())
 }
