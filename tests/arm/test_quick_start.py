@@ -11,7 +11,7 @@ from test_docs import README, Reader, blocks
 
 
 def test_three_nodes_start_pass_messages_and_stop(tmp_path: pathlib.Path) -> None:
-    start, exports, cli, *_ = blocks(README, "sh")
+    start, _, exports, cli, *_ = blocks(README, "sh")
     _, up, down = start.splitlines()
     (snippet,) = blocks(README, "python")
     (tmp_path / "snippet.py").write_text(snippet)

@@ -23,6 +23,8 @@ wrap() {
 <fontconfig>
   <dir>$folder/root/usr/share/fonts</dir>
   <dir>/usr/share/fonts</dir>
+  <alias><family>sans</family><prefer><family>DejaVu Sans</family></prefer></alias>
+  <alias><family>sans-serif</family><prefer><family>DejaVu Sans</family></prefer></alias>
   <cachedir>$folder/fonts</cachedir>
 </fontconfig>
 XML

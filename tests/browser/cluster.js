@@ -1,4 +1,4 @@
-// A real cluster of three nodes on free ports, and a client of it. Everything goes when it is stopped.
+// A real cluster on free ports, and a client of it. Everything goes when it is stopped.
 
 const assert = require("node:assert/strict");
 const { spawn, spawnSync } = require("node:child_process");
@@ -6,7 +6,7 @@ const { mkdtempSync, rmSync } = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { after, before } = require("node:test");
-const { online } = require("./browser");
+const { closeQuiet, online, openAt } = require("./browser");
 
 const PROGRAM = process.env.ZONEMQ_BIN;
 
@@ -15,9 +15,9 @@ class Cluster {
     this.loads = [];
   }
 
-  start() {
+  start(...options) {
     this.folder = mkdtempSync(join(tmpdir(), "zonemq-console-"));
-    this.zonemq("up", "--port", "0", "--detach");
+    this.zonemq("up", "--port", "0", "--detach", ...options);
     this.nodes = JSON.parse(this.zonemq("status", "--json")).nodes;
   }
 
@@ -25,6 +25,45 @@ class Cluster {
     const done = spawnSync(PROGRAM, [...words, "--data", join(this.folder, "data")], { encoding: "utf8" });
     assert.equal(done.status, 0, `${words}: ${done.stdout}${done.stderr}`);
     return done.stdout;
+  }
+
+  status() {
+    return JSON.parse(this.zonemq("status", "--json"));
+  }
+
+  // The leader of the cluster's own group.
+  leader() {
+    return this.status().diagnosis.groups[0].leader;
+  }
+
+  // A page of the console that has heard of the cluster.
+  async open(address, { node = 1, ...options } = {}) {
+    const page = await openAt(this.address(`/console#${address}`, node), options);
+    await page.locator("#state", { hasText: "nodes respond" }).waitFor();
+    return page;
+  }
+
+  // The browser reports each response that says that something is gone or unavailable.
+  close(page, ...statuses) {
+    page.complaints = page.complaints.filter((text) => !statuses.some((status) => text.includes(`status of ${status}`)));
+    return closeQuiet(page, new URL(page.url()).origin);
+  }
+
+  async create(QueueName, Attributes = {}) {
+    return (await this.sqs("CreateQueue", { QueueName, Attributes })).QueueUrl;
+  }
+
+  // A queue with a dead-letter queue NAME-dlq, to which these messages have been moved.
+  async withDeadLetters(name, messages) {
+    const [dead, fifo] = name.endsWith(".fifo") ? [name.replace(".fifo", "-dlq.fifo"), { FifoQueue: "true" }] : [`${name}-dlq`, {}];
+    const graves = await this.create(dead, fifo);
+    const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: `arn:aws:sqs:us-east-1:000000000000:${dead}`, maxReceiveCount: 1 });
+    const QueueUrl = await this.create(name, { RedrivePolicy, ...fifo });
+    for (const message of messages) {
+      await this.sqs("SendMessage", { QueueUrl, ...message });
+      for (const _ of [1, 2]) await this.sqs("ReceiveMessage", { QueueUrl, VisibilityTimeout: 0 });
+    }
+    return [QueueUrl, graves];
   }
 
   // Writes all lessons to a file.
@@ -65,10 +104,10 @@ class Cluster {
 
 // For a suite, by which it is called: a cluster from its first test to its last, and a browser that
 // reaches it.
-function clusterOfSuite() {
+function clusterOfSuite(...options) {
   const cluster = new Cluster();
   before(async () => {
-    cluster.start();
+    cluster.start(...options);
     await online(true);
   });
   after(async () => {

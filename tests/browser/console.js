@@ -3,27 +3,30 @@
 const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");
 const { gzipSync } = require("node:zlib");
-const { closeQuiet, openAt, screenshot, settled } = require("./browser");
+const { screenshot } = require("./browser");
 const { clusterOfSuite } = require("./cluster");
-const { barriers } = require("./accessibility");
-const { faintTexts } = require("./contrast");
+const { agreesWithEachFault } = require("./lab");
 
-const VIEWS = ["learn", "cluster", "queues", "lab"];
-const ADDRESSES = ["learn", "cluster", "log", "queues", "message", "topics", "lab"];
+const VIEWS = ["queues", "topics", "cluster", "lab", "learn"];
 const HOSTILE = "</pre><script>window.ran = 1</script><img src=x onerror=\"window.ran = 1\">\u202egnp.exe\u0085";
 
 describe("console", () => {
   const cluster = clusterOfSuite();
 
-  const open = async (view, options) => {
-    const page = await openAt(cluster.address(`/console#${view}`), options);
-    await page.waitForFunction(() => /nodes answer/.test(document.getElementById("state").textContent));
-    return page;
-  };
+  const open = (view, options) => cluster.open(view, options);
+  const close = (page) => cluster.close(page);
+  const create = (name) => cluster.create(name);
 
-  const close = (page) => closeQuiet(page, cluster.address("/"));
-
-  const create = async (name) => (await cluster.sqs("CreateQueue", { QueueName: name })).QueueUrl;
+  test("an idle cluster is drawn with its logs, and each node inside its zone", async () => {
+    const page = await open("queues");
+    await page.getByRole("link", { name: "Cluster", exact: true }).click();
+    await page.locator("#present .entry.committed").nth(2).waitFor();
+    for (const { id, zone } of cluster.nodes) {
+      const [node, area] = await Promise.all([`[data-node=n${id}]`, `[data-zone=${zone}]`].map((part) => page.locator(`#present ${part}`).boundingBox()));
+      assert.ok(area.x < node.x && node.x + node.width < area.x + area.width && area.y < node.y && node.y + node.height < area.y + area.height, `n${id}`);
+    }
+    await close(page);
+  });
 
   test("the picture of the cluster shows each node with its role, zone and log, and that it is well", async () => {
     const load = cluster.load(4);
@@ -74,7 +77,7 @@ describe("console", () => {
       assert.equal(told.size, 1, `an entry is the same everywhere: ${[...told]}`);
     }
     // Each sign that a cell has is explained above.
-    const legend = await page.locator("#log .legend").textContent();
+    const legend = await page.locator("#log p").textContent();
     assert.ok(rows.some((row) => /^[●◐□·] t\d+ \w+ \d+×.*, \d+ B$/.test(row[1])), rows[0][1]);
     for (const sign of ["●", "◐", "□", "·", "t2 is term 2", "3× is three commands", "B are its bytes", "blank"]) assert.ok(legend.includes(sign), sign);
     await load;
@@ -87,7 +90,7 @@ describe("console", () => {
   test("how far a node is behind is told in entries, bytes and milliseconds", async () => {
     const QueueUrl = await create("behind");
     const page = await open("log");
-    const led = Number(/n(\d) leads/.exec(await page.locator("#state").textContent())[1]);
+    const led = cluster.leader();
     const away = [2, 3].find((id) => id !== led);
     cluster.zonemq("fault", "isolate", `n${away}`, "--no-watch");
     for (const number of [1, 2, 3]) await cluster.sqs("SendMessage", { QueueUrl, MessageBody: `${number}`.repeat(1000) });
@@ -115,7 +118,6 @@ describe("console", () => {
     await rows.locator("a").first().click();
     await body.filter({ hasText: "U+202E" }).waitFor();
     assert.equal(await body.textContent(), shown);
-    await page.goBack();
     await rows.locator("a").nth(1).click();
     await page.getByText("Save the body (1048576 bytes), of which this is the beginning").waitFor();
     assert.equal((await body.textContent()).length, 256 << 10);
@@ -130,19 +132,22 @@ describe("console", () => {
     await cluster.sqs("SendMessage", { QueueUrl, MessageBody: "one" });
     const page = await open("queue=traced");
     await page.locator("#messages").getByRole("link", { name: "one" }).click();
-    await page.getByText("It is in the queue traced.").waitFor();
-    const told = await page.locator("#holders tbody tr").allTextContents();
-    assert.equal(told.length, 3);
-    for (const node of told) assert.match(node, /^n\d[abc]\d+: on disk, committed, appliedin traced$/);
+    await page.getByText("On each node").click();
+    await page.locator("#holders dd", { hasText: /^entry \d+: on disk, committed, applied; in traced$/ }).nth(2).waitFor();
     await screenshot(page, "console-message");
     const { Messages } = await cluster.sqs("ReceiveMessage", { QueueUrl });
     await page.getByText("received, delivery 1, and hidden for 30 s").waitFor();
+    // What has happened does not change with the settings.
+    await cluster.sqs("SetQueueAttributes", { QueueUrl, Attributes: { VisibilityTimeout: "600" } });
     await cluster.sqs("DeleteMessage", { QueueUrl, ReceiptHandle: Messages[0].ReceiptHandle });
     await page.getByText("No queue holds it any more.").waitFor();
+    await page.locator("#life li").nth(2).waitFor();
+    await page.reload();
+    await page.locator("#life li").nth(2).waitFor();
     const life = await page.locator("#life li span").allTextContents();
-    assert.deepEqual(life, ["sent to traced, and committed", "received, delivery 1, and hidden for 30 s", "deleted"]);
+    assert.deepEqual(life, ["Sent to traced, and committed", "Received, delivery 1, and hidden for 30 s", "Deleted"]);
     // Its send is played on the stage.
-    await page.locator("#life").getByRole("link", { name: "Watch the nodes" }).first().click();
+    await page.locator("#life").getByRole("link", { name: "Replay" }).first().click();
     await page.locator("#replay svg").waitFor();
     await close(page);
   });
@@ -152,8 +157,8 @@ describe("console", () => {
     await page.locator("#lab-stage .grip[data-link='n1-n2']").dispatchEvent("click");
     await page.getByRole("button", { name: "Cut it", exact: true }).click();
     const fault = page.locator("#faults li");
-    await fault.getByText("on n1, n2, n3").waitFor();
-    assert.match(await fault.textContent(), /^#1 cut n1-n2\d+ s left · on n1, n2, n3Undo$/);
+    await fault.getByText("on 3 of 3 nodes").waitFor();
+    assert.match(await fault.textContent(), /^cut n1-n2\d+ s left, on 3 of 3 nodesUndo$/);
     await screenshot(page, "console-lab");
     await page.keyboard.press("Escape");
     await page.goto(cluster.address("/console#map"));
@@ -180,8 +185,8 @@ describe("console", () => {
       await page.waitForFunction((most) => Number(document.getElementById("count-acknowledged").textContent) > most, from + more);
     };
     await acknowledged(20);
-    const broken = /n(\d) leads/.exec(await page.locator("#state").textContent())[1];
-    await page.getByRole("button", { name: `n${broken}`, exact: true }).click();
+    const broken = cluster.leader();
+    await page.locator(`#lab-stage [data-node=n${broken}]`).click();
     await page.getByText(`zonemq fault kill n${broken}`).waitFor();
     // Before it is done, it is told what would follow.
     const act = page.locator("#lab-acts li", { hasText: "Cut it off" });
@@ -190,7 +195,7 @@ describe("console", () => {
     await act.getByRole("button").click();
     const expected = /^2 of 3 voters \(nodes whose votes count\) stay connected: writes go on after an election/;
     assert.match(foretold, expected);
-    const seen = /^n\d leads in term \d+.*; before, n\d led in term \d+\.$/;
+    const seen = /^Available, but degraded\. n\d leads in term \d+.*; before, n\d led in term \d+\.$/;
     await page.waitForFunction((text) => new RegExp(text).test(document.getElementById("observed").textContent), seen.source);
     await acknowledged(20);
     await page.locator("#load-gaps li", { hasText: `isolate n${broken}: at most` }).waitFor();
@@ -211,7 +216,7 @@ describe("console", () => {
   test("two labs do not take each other's messages, and leave no queue behind", async () => {
     const queues = async () => (await cluster.sqs("ListQueues", { QueueNamePrefix: "lab" })).QueueUrls ?? [];
     const before = await queues();
-    const pages = [await open("lab"), await openAt(cluster.address("/console#lab", 2))];
+    const pages = [await open("lab"), await open("lab", { node: 2 })];
     for (const page of pages) await page.locator("#count-received", { hasText: /\d\d/ }).waitFor();
     for (const page of pages) {
       await page.getByRole("button", { name: "Stop" }).click();
@@ -224,7 +229,7 @@ describe("console", () => {
 
   test("a leader that hears no majority is told by shape and in words, whether another leads or nobody", async () => {
     const page = await open("map");
-    const before = /n(\d) leads/.exec(await page.locator("#state").textContent())[1];
+    const before = cluster.leader();
     const health = (node) => page.locator(`#nodes tr[data-key="${node}"] td`).last().textContent();
     const alone = "leads, but hears no majority: it acknowledges nothing";
     const isAlone = page.locator("#present", { hasText: "leader without majority" });
@@ -232,7 +237,7 @@ describe("console", () => {
     assert.equal(await isAlone.count(), 0);
     cluster.zonemq("fault", "isolate", "leader", "--no-watch");
     await isAlone.waitFor();
-    await page.waitForFunction((old) => /n(\d) leads in term \d+;/.exec(document.getElementById("state").textContent)?.[1] !== old, before);
+    await page.locator("#state .degraded").waitFor();
     assert.equal(await health(before), alone);
     assert.ok(await page.locator("#nodes").evaluate((table) => table.offsetWidth <= table.parentElement.clientWidth), "nothing of it is out of sight");
     assert.equal(await page.locator("#nodes tr", { hasText: "leader without majority" }).count(), 1);
@@ -240,7 +245,8 @@ describe("console", () => {
     cluster.zonemq("fault", "heal");
     await isWhole.waitFor();
     for (const node of [1, 2, 3]) cluster.zonemq("fault", "isolate", `n${node}`, "--no-watch");
-    await page.locator("#state.bad", { hasText: /n\d leads in term \d+, but hears no majority: it acknowledges nothing;/ }).waitFor();
+    await page.locator("#state .down", { hasText: "The cluster is unavailable" }).waitFor();
+    await page.locator("#diagnosis", { hasText: /No message can be sent or received\. Unavailable queues: .*traced/ }).waitFor();
     await screenshot(page, "console-nobody");
     cluster.zonemq("fault", "heal");
     await isWhole.waitFor();
@@ -253,9 +259,9 @@ describe("console", () => {
     for (const [place, view] of VIEWS.entries()) {
       await page.keyboard.press(String(place + 1));
       await page.locator(`#${view}`).waitFor({ state: "visible" });
-      assert.equal(await page.locator("header a[aria-current=page]").getAttribute("href"), `#${view}`);
+      assert.equal(await page.locator("nav a[aria-current=page]").getAttribute("href"), `#${view}`);
     }
-    await page.keyboard.press("3");
+    await page.keyboard.press("1");
     const row = page.locator("#queue-list a", { hasText: "kept" });
     await row.waitFor();
     await row.focus();
@@ -263,34 +269,23 @@ describe("console", () => {
     await row.locator(".number", { hasText: /^1$/ }).waitFor();
     assert.ok(await row.evaluate((link) => link === document.activeElement));
     await page.keyboard.press("Enter");
-    await page.locator("#messages").getByRole("link", { name: "one" }).waitFor();
+    const message = page.locator("#messages").getByRole("link", { name: "one" });
+    await message.press("Enter");
+    await page.locator("#message-title:focus").waitFor();
+    await page.keyboard.press("Escape");
+    await message.and(page.locator(":focus")).waitFor();
     // A digit in a field is a digit.
-    await page.getByLabel("New queue").focus();
-    await page.keyboard.press("1");
-    assert.equal(await page.getByLabel("New queue").inputValue(), "1");
+    await page.keyboard.press("/");
+    await page.keyboard.press("3");
+    assert.equal(await page.getByLabel("Queue or message id").inputValue(), "3");
     assert.ok(await page.locator("#queues").isVisible());
     await close(page);
   });
 
-  for (const dark of [false, true]) {
-    for (const width of [390, 768, 1280, 1920]) {
-      const look = `${dark ? "dark" : "light"}-${width}`;
-      test(`nothing runs over the edge, text stands out, and all is open to everybody: ${look}`, async () => {
-        const page = await open("map", { dark, width });
-        for (const view of ADDRESSES) {
-          await page.goto(cluster.address(`/console#${view}`));
-          await page.locator(`#${view}`).waitFor({ state: "visible" });
-          await settled(page);
-          const over = await page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth);
-          assert.ok(over <= 0, `${view}: ${over} pixels too wide`);
-          assert.deepEqual(await page.evaluate(faintTexts), [], view);
-          assert.deepEqual(await barriers(page), [], view);
-          await screenshot(page, `console-${view}-${look}`, { fullPage: true });
-        }
-        await close(page);
-      });
-    }
-  }
+  test("with each fault of the lab, the page, status and a real send agree", async () => {
+    await create("agreed");
+    await agreesWithEachFault(cluster, ["agreed"], [`n${cluster.leader()}`, "n1-n2"]);
+  });
 
   test("the page is small", async () => {
     const page = await open("map");

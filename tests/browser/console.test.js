@@ -1,4 +1,4 @@
-// The tests of the console, except for its lessons, in one browser.
+// The tests of the console, except for its lessons and for queue groups, in one browser.
 
 const { after, before } = require("node:test");
 const browser = require("./browser");
@@ -9,3 +9,4 @@ after(browser.stop);
 require("./console");
 require("./queues");
 require("./topics");
+require("./tasks");

@@ -30,6 +30,7 @@ const said = (page) => page.locator(".lesson [role=status]").textContent();
 
 // Presses the button of the step; what was seen.
 async function step(page) {
+  await button(page).waitFor();
   await button(page).press("Enter");
   const isDone = () => /^[✓✗]/.test(document.querySelector(".lesson [role=status]").textContent);
   await page.waitForFunction(isDone, null, { timeout: STEP_MILLIS });
@@ -60,6 +61,26 @@ async function replayed(page) {
   return all.join(" ");
 }
 
+// At the end of the replay, exactly the links of these nodes are cut, unless they are null. No receive precedes its request.
+async function assertPictureIsTrue(page, isolated) {
+  const replay = page.locator(".lesson .played");
+  const story = (await replay.locator("li").allTextContents()).join(" ");
+  const [asked, appended] = ["A client asks for messages", "to its log: receive"].map((words) =>
+    story.indexOf(words),
+  );
+  assert.ok(appended < 0 || asked < appended, story);
+  if (isolated === null) return;
+  await replay.getByRole("slider").press("End");
+  const links = await replay
+    .locator(".way")
+    .evaluateAll((all) => all.map((way) => [way.dataset.link, way.classList.contains("cut")]));
+  assert.deepEqual(
+    links,
+    links.map(([link]) => [link, link.split("-").some((node) => isolated.includes(node))]),
+    story,
+  );
+}
+
 const HAT =
   /n(\d) is cut off from the other nodes\..* n\1 appends entry \d+ to its log: hat\..* asks for votes in term .* leads in term .*The client of “hat” gets no answer/;
 
@@ -67,10 +88,8 @@ describe("lessons", () => {
   const cluster = clusterOfSuite();
 
   const open = async (hash, options) => {
-    const page = await openAt(cluster.address(`/console#${hash}`), options);
-    await page.waitForFunction(() =>
-      /3 of 3 nodes answer; n\d leads/.test(document.getElementById("state").textContent),
-    );
+    const page = await cluster.open(hash, options);
+    await page.locator("#state .available").waitFor();
     return page;
   };
 
@@ -80,6 +99,8 @@ describe("lessons", () => {
   const queues = async () =>
     (await cluster.sqs("ListQueues", { QueueNamePrefix: "learn-" })).QueueUrls ?? [];
 
+  const isolatedNodes = () =>
+    faults().flatMap(({ fault }) => /^isolate (n\d)$/.exec(fault)?.slice(1) ?? []);
   const isLeft = async () => {
     const until = Date.now() + 20_000;
     while (faults().length > 0 || (await queues()).length > 0)
@@ -100,6 +121,7 @@ describe("lessons", () => {
         if ((await command.count()) > 0)
           cluster.zonemq(...(await command.textContent()).split(" ").slice(1));
         seen.push(await step(page));
+        await assertPictureIsTrue(page, number < steps ? isolatedNodes() : null);
         if (lesson === "minority" && number === 1) assert.match(await replayed(page), HAT);
         if (number < steps) await next(page);
       }
@@ -171,7 +193,7 @@ describe("lessons", () => {
     });
     assert.equal(faults().length, 1);
     // The other views show what the lesson did, and the lesson waits.
-    await page.keyboard.press("2");
+    await page.keyboard.press("3");
     await page.locator("#present .way.cut").first().waitFor({ state: "attached" });
     await page.goBack();
     assert.match(
@@ -240,6 +262,7 @@ describe("lessons", () => {
       .locator("#lessons a")
       .evaluateAll((all) => all.map((link) => link.getAttribute("href")));
     assert.equal(lessons.length, Object.keys(LESSONS).length + 1);
+    const { recorded } = JSON.parse(await page.locator("#data").textContent());
     for (const lesson of lessons) {
       await page.goto(`${address}${lesson}`);
       const [, steps] = / · 1 of (\d+)$/.exec(
@@ -247,6 +270,14 @@ describe("lessons", () => {
       );
       for (let number = 1; number <= Number(steps); number += 1) {
         await step(page);
+        const { nodes, faults } = recorded[lesson.slice(1)][number - 1].recording;
+        const active = faults
+          .filter(({ to }) => to === null)
+          .map(({ words }) => /^isolate (n\d)$/.exec(words)?.[1]);
+        await assertPictureIsTrue(
+          page,
+          nodes.map(({ name }) => name).filter((name) => active.includes(name)),
+        );
         const story = await replayed(page);
         assert.notEqual(story, "", `${lesson}, step ${number}`);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);

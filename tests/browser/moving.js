@@ -130,7 +130,7 @@ test("a kind of RPC can be left out of the diagram", async () => {
   const page = await open();
   const picture = () => page.locator("#lanes").screenshot();
   const before = await picture();
-  await page.getByLabel("append", { exact: true }).uncheck();
+  await page.getByLabel("replication", { exact: true }).uncheck();
   await settled(page);
   assert.notDeepEqual(await picture(), before);
   await page.close();

@@ -1,14 +1,17 @@
-// Draws the picture of the README, from the recording of a lesson: an isolated leader has a message that no other node has.
+// Draws the pictures of the manual: console.png, a dead letter in the console, and replay.svg, the moment of a lesson at
+// which an isolated leader has a message that no other node has.
 // Needs the variables ZONEMQ_BIN and CHROMIUM, and playwright-core in NODE_PATH, as scripts/test sets them.
 //
-//   node tests/browser/picture.js docs/replay.svg
+//   node tests/browser/picture.js docs
 
 const { execFileSync } = require("node:child_process");
 const { mkdtempSync, rmSync, writeFileSync } = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { pathToFileURL } = require("node:url");
-const { openAt, start, stop } = require("./browser");
+const { online, openAt, start, stop } = require("./browser");
+const { Cluster } = require("./cluster");
+const { openShop } = require("./shop");
 
 // The attributes that make the picture independent of the page.
 const LOOKS = [
@@ -48,7 +51,23 @@ function drawing(looks) {
   return new XMLSerializer().serializeToString(copy);
 }
 
-async function main(file) {
+async function drawConsole(path) {
+  const cluster = new Cluster();
+  cluster.start();
+  try {
+    await online(true);
+    const page = await cluster.open(`queue=orders-dlq&message=${await openShop(cluster)}`, {
+      height: 680,
+    });
+    for (const part of ["#life li", "#messages tbody tr", "#queue-list .bad"])
+      await page.locator(part).first().waitFor();
+    await page.screenshot({ path });
+  } finally {
+    cluster.stop();
+  }
+}
+
+async function main(docs) {
   const folder = mkdtempSync(join(tmpdir(), "zonemq-picture-"));
   const lecture = join(folder, "lecture.html");
   try {
@@ -65,7 +84,8 @@ async function main(file) {
     const isNear = () =>
       Number(document.querySelector(".lesson .message:not(.small)")?.getAttribute("cy")) > 185;
     while (!(await page.evaluate(isNear))) await slider.press("ArrowRight");
-    writeFileSync(file, `${await page.evaluate(drawing, LOOKS)}\n`);
+    writeFileSync(join(docs, "replay.svg"), `${await page.evaluate(drawing, LOOKS)}\n`);
+    await drawConsole(join(docs, "console.png"));
   } finally {
     await stop();
     rmSync(folder, { recursive: true, force: true });

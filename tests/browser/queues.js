@@ -1,30 +1,20 @@
-// The queues of a real cluster in the console: which need a look, why messages wait, and what can be done with them.
+// The queues of a real cluster in the console: which need attention, why messages wait, and what can be done with them.
 
 const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");
-const { closeQuiet, openAt, screenshot } = require("./browser");
+const { screenshot } = require("./browser");
 const { clusterOfSuite } = require("./cluster");
 
 describe("queues", () => {
   const cluster = clusterOfSuite();
 
-  const open = async (address = "queues", options = {}) => {
-    const page = await openAt(cluster.address(`/console#${address}`), options);
-    await page.waitForFunction(() =>
-      /nodes answer/.test(document.getElementById("state").textContent),
-    );
-    return page;
-  };
-
-  const close = (page) => {
-    // The browser tells of each answer that a queue is gone.
-    page.complaints = page.complaints.filter((text) => !text.includes("status of 404"));
-    return closeQuiet(page, cluster.address("/"));
-  };
-
-  const create = async (name, Attributes = {}) =>
-    (await cluster.sqs("CreateQueue", { QueueName: name, Attributes })).QueueUrl;
-
+  const open = (address = "queues", options = {}) => cluster.open(address, options);
+  const close = (page) => cluster.close(page, 404);
+  const create = (name, attributes) => cluster.create(name, attributes);
+  const press = (page, name) => page.getByRole("button", { name, exact: true }).click();
+  const inDialog = (page, label) => page.getByRole("dialog").getByLabel(label);
+  const confirm = (page, name) => page.getByRole("dialog").getByRole("button", { name }).click();
+  const peek = (queue) => JSON.parse(cluster.zonemq("peek", queue, "--json")).messages;
   const send = (QueueUrl, MessageBody, more = {}) =>
     cluster.sqs("SendMessage", { QueueUrl, MessageBody, ...more });
 
@@ -34,21 +24,26 @@ describe("queues", () => {
 
   test("a queue is created, sent to, looked into, purged and deleted", async () => {
     const page = await open();
-    await page.getByLabel("New queue").fill("orders");
-    await page.getByRole("button", { name: "Create" }).click();
-    await page.getByText("The queue is empty.").waitFor();
-    await page.getByText("Send a message").click();
-    await page.getByLabel("Body").fill("one pair of shoes");
-    await page.getByRole("button", { name: "Send" }).click();
-    await bodies(page).filter({ hasText: "one pair of shoes" }).waitFor();
-    await page
-      .locator("#queue-story strong", { hasText: /^1 waits, the oldest message is/ })
-      .waitFor();
+    await press(page, "New queue");
+    await inDialog(page, "Name").fill("orders");
+    await confirm(page, "Create");
+    await page.getByText("No messages.").waitFor();
+    await press(page, "Send");
+    await inDialog(page, "Body").fill("one pair of shoes");
+    await inDialog(page, "Delay").fill("600");
+    await confirm(page, "Add an attribute");
+    await inDialog(page, "Attribute name").fill("size");
+    await inDialog(page, "Attribute value").fill("<b>42</b>");
+    await confirm(page, "Send");
+    await page.locator("#messages tr", { hasText: /one pair of shoesdelayed, \d+ min/ }).waitFor();
+    await page.locator("#queue-said a").click();
+    await page.locator("#message-facts", { hasText: "size<b>42</b>" }).waitFor();
     await listed(page, "orders").locator(".number", { hasText: /^1$/ }).waitFor();
-    await page.getByRole("button", { name: "Purge" }).click();
-    await page.getByRole("button", { name: "Purge 1 messages?" }).click();
-    await page.getByText("The queue is empty.").waitFor();
-    await page.getByRole("button", { name: "Delete" }).click();
+    await press(page, "Settings");
+    await press(page, "Purge");
+    await press(page, "Delete all 1 messages?");
+    await page.getByText("No queue holds it any more.").waitFor();
+    await press(page, "Delete queue");
     await page.getByRole("button", { name: "Delete orders?" }).click();
     await page.getByText("orders is deleted.").waitFor();
     await listed(page, "orders").waitFor({ state: "detached" });
@@ -58,15 +53,14 @@ describe("queues", () => {
   test("a queue that is shown follows what others send and receive, until it is gone", async () => {
     const QueueUrl = await create("watched");
     const page = await open("queue=watched");
-    await page.getByText("The queue is empty.").waitFor();
-    const colour = { DataType: "String", StringValue: "blue" };
-    await send(QueueUrl, "from elsewhere", { MessageAttributes: { colour } });
+    await page.getByText("No messages.").waitFor();
+    await send(QueueUrl, "from elsewhere");
     const link = bodies(page).filter({ hasText: "from elsewhere" });
     await link.waitFor();
-    await page.locator("#messages td", { hasText: "colour: blue" }).waitFor();
+
     await link.focus();
     const { Messages } = await cluster.sqs("ReceiveMessage", { QueueUrl });
-    await page.locator("#messages td", { hasText: /^with a consumer for \d+ s more$/ }).waitFor();
+    await page.locator("#messages td", { hasText: /^in flight, \d+ s$/ }).waitFor();
     assert.ok(
       await link.evaluate((node) => node === document.activeElement),
       "what has the focus keeps it",
@@ -79,7 +73,7 @@ describe("queues", () => {
   });
 
   test("of two queues that are opened, the later one is shown, whichever answer comes first", async () => {
-    const [early, late] = [await create("early", { VisibilityTimeout: "7" }), await create("late")];
+    const [early, late] = [await create("early"), await create("late")];
     await send(early, "of early");
     await send(late, "of late");
     const page = await open();
@@ -112,40 +106,27 @@ describe("queues", () => {
     await bodies(page).filter({ hasText: "again" }).waitFor();
     assert.equal(await page.locator("#queue-title").textContent(), "late");
     assert.equal(await bodies(page).filter({ hasText: "of early" }).count(), 0);
-    assert.equal(await page.locator("#settings input[name=VisibilityTimeout]").inputValue(), "30");
+    assert.match(await page.locator("#queue-url").textContent(), /\/late$/);
     await close(page);
   });
 
-  test("a queue among many is found by a part of its name, and those that need a look come first", async () => {
+  test("a queue among many is found by a part of its name, and those that need attention come first", async () => {
     const names = Array.from({ length: 90 }, (_, number) => `many-${number}`);
     await Promise.all(names.map((name) => create(name)));
-    const graves = await create("zz-graves");
-    const { Attributes } = await cluster.sqs("GetQueueAttributes", {
-      QueueUrl: graves,
-      AttributeNames: ["QueueArn"],
-    });
-    const RedrivePolicy = JSON.stringify({
-      deadLetterTargetArn: Attributes.QueueArn,
-      maxReceiveCount: 1,
-    });
-    const QueueUrl = await create("zz-work", { RedrivePolicy, VisibilityTimeout: "0" });
-    await send(QueueUrl, "dead");
-    await cluster.sqs("ReceiveMessage", { QueueUrl });
-    await cluster.sqs("ReceiveMessage", { QueueUrl });
+    await cluster.withDeadLetters("zz-work", [{ MessageBody: "dead" }]);
     const page = await open();
-    const first = page.locator("#queue-list li").first();
-    await first.filter({ hasText: "dead letters of zz-work" }).waitFor();
+    await page.locator("#queue-list li").first().filter({ hasText: "zz-work-dlq" }).waitFor();
     await page.getByRole("button", { name: /^Show more of \d+$/ }).click();
     await page.locator("#queue-list li").nth(60).waitFor();
     await page.keyboard.press("/");
     await page.keyboard.type("NY-8");
     await page.waitForFunction(() => document.querySelectorAll("#queue-list li").length === 11);
     assert.deepEqual(
-      await page.locator("#queue-list b").allTextContents(),
+      await page.locator("#queue-list .name").allTextContents(),
       [8, 80, 81, 82, 83, 84, 85, 86, 87, 88, 89].map((number) => `many-${number}`),
     );
-    await page.getByLabel("Find a queue").fill("");
-    await page.getByRole("button", { name: /^Dead letters 1$/ }).click();
+    await page.getByLabel("Queue or message id").fill("");
+    await page.getByLabel("Which queues").selectOption("Dead-letter queues (1)");
     await page.waitForFunction(() => document.querySelectorAll("#queue-list li").length === 1);
     await close(page);
   });
@@ -165,16 +146,16 @@ describe("queues", () => {
     });
     assert.ok(made.ok);
     const page = await open();
-    await page.getByLabel("Find a queue").fill("twice");
+    await page.getByLabel("Queue or message id").fill("twice");
     await page.locator("#queue-list a", { hasText: "eu-west-1" }).click();
-    await page.locator("#queue-facts", { hasText: "eu-west-1" }).waitFor();
-    await page.getByText("Send a message").click();
-    await page.getByLabel("Body").fill("over there");
-    await page.getByRole("button", { name: "Send" }).click();
+    await page.locator("#queue-url", { hasText: "eu-west-1" }).waitFor();
+    await press(page, "Send");
+    await inDialog(page, "Body").fill("over there");
+    await confirm(page, "Send");
     await bodies(page).filter({ hasText: "over there" }).waitFor();
     await page.locator("#queue-list a", { hasText: "us-east-1" }).click();
-    await page.locator("#queue-facts", { hasText: "us-east-1" }).waitFor();
-    await page.getByText("The queue is empty.").waitFor();
+    await page.locator("#queue-url", { hasNotText: "eu-west-1" }).waitFor();
+    await page.getByText("No messages.").waitFor();
     await close(page);
   });
 
@@ -183,7 +164,7 @@ describe("queues", () => {
     const QueueUrl = await create(name);
     for (const width of [1280, 390]) {
       const page = await open("queues", { width });
-      await page.getByLabel("Find a queue").fill("payments-of");
+      await page.getByLabel("Queue or message id").fill("payments-of");
       const number = listed(page, name).locator("span.number");
       await number.waitFor();
       const { x, width: wide } = await number.boundingBox();
@@ -197,20 +178,16 @@ describe("queues", () => {
     const load = cluster.load(300);
     const page = await open();
     await page
-      .locator("#queue-list a", { hasText: /deleted per second|are deleted$/ })
+      .locator('#queue-list a[title$="deleted per second"], #queue-list a[title$="are deleted"]')
       .first()
       .click();
+    await press(page, "Metrics");
     // The height of the scale is more than nothing.
     const flows = () => Number(document.querySelectorAll("#rate-curve text")[2]?.textContent) > 1;
     await page.waitForFunction(flows);
     await screenshot(page, "console-rates");
     const before = await page.locator("#rate-curve polyline.sent").getAttribute("points");
-    const leads = /n(\d) leads/.exec(await page.locator("#state").textContent())[1];
     cluster.zonemq("fault", "isolate", "leader", "--for", "2s");
-    await page.waitForFunction(
-      (old) => /n(\d) leads/.exec(document.getElementById("state").textContent)?.[1] !== old,
-      leads,
-    );
     await page.waitForFunction(
       (old) => document.querySelector("#rate-curve polyline.sent").getAttribute("points") !== old,
       before,
@@ -249,7 +226,7 @@ describe("queues", () => {
     // The last one that is free is received too.
     await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 1 });
     await page
-      .locator("#queue-story", {
+      .locator("#queue-reason", {
         hasText: /2 message groups are locked|red is locked for 60 min more/,
       })
       .waitFor();
@@ -260,13 +237,13 @@ describe("queues", () => {
     const QueueUrl = await create("work");
     await create("dead");
     const page = await open("queue=work");
-    await page.getByText("Settings").click();
+    await press(page, "Settings");
     await page.waitForFunction(
       () => document.querySelector("#settings input[name=VisibilityTimeout]").value === "30",
     );
-    await page.getByLabel("Visibility time-out").fill("0");
-    await page.getByLabel("Dead letters to").fill("dead");
-    await page.getByLabel("after so many receives").fill("1");
+    await page.getByLabel("Visibility timeout").fill("0");
+    await page.getByLabel("Dead-letter queue").fill("dead");
+    await page.getByLabel("Maximum receives").fill("1");
     await page.getByRole("button", { name: "Save" }).click();
     await page.getByText("The settings of work are saved.").waitFor();
     const { Attributes } = await cluster.sqs("GetQueueAttributes", {
@@ -280,26 +257,72 @@ describe("queues", () => {
     for (const _ of [1, 2])
       await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 10 });
     const search = async (text) => {
-      await page.getByRole("searchbox", { name: "Messages" }).fill(text);
-      await page.getByRole("button", { name: "Search" }).click();
+      await page.getByLabel("Search messages").fill(text);
+      await page.keyboard.press("Enter");
     };
+    await press(page, "Messages");
     await search("second");
     await page.getByRole("link", { name: "Search its dead letters in dead" }).click();
     await page.getByText("1 of 3 messages contain it").waitFor();
     await search("");
-    await page
-      .locator("#messages td", { hasText: "work delivered it 1×, and nobody deleted it" })
-      .nth(2)
-      .waitFor();
+    await bodies(page).nth(2).waitFor();
     await page.locator("#messages tr", { hasText: "second" }).getByRole("checkbox").check();
-    await page.getByRole("button", { name: "Move 1 selected back" }).click();
-    await page.getByText("1 of 1 messages moved").waitFor();
+    await press(page, "Redrive selected");
+    await page.getByText("1 message redriven.").waitFor();
     await bodies(page).filter({ hasText: "second" }).waitFor({ state: "detached" });
-    await page.getByRole("button", { name: "Move the whole queue back to work" }).click();
+    await press(page, "Redrive all");
     await page.getByText("completed: 2 of 2 messages moved").waitFor();
     await page.goto(cluster.address("/console#queue=work"));
-    await page.locator("#queue-story strong", { hasText: /^3 wait/ }).waitFor();
+    await page.locator("#count-available", { hasText: /^3$/ }).waitFor();
     await close(page);
+  });
+
+  test("the selected messages are deleted, and no others", async () => {
+    const QueueUrl = await create("weeds");
+    for (const body of ["a", "b", "c"]) await send(QueueUrl, body);
+    const page = await open("queue=weeds");
+    await bodies(page).nth(2).waitFor();
+    await page.getByLabel("Select all messages").check();
+    await page.locator("#messages tbody input").nth(1).uncheck();
+    await press(page, "Delete selected");
+    await press(page, "Delete 2?");
+    await page.getByText("2 messages deleted.").waitFor();
+    const left = peek("weeds");
+    assert.deepEqual(
+      left.map(({ body }) => body),
+      ["b"],
+    );
+    await page.getByLabel("Queue or message id").fill(left[0].id);
+    await press(page, "Delete");
+    await press(page, "Delete it?");
+    await page.locator("#life", { hasText: "Deleted by an operator" }).waitFor();
+    await close(page);
+  });
+
+  test("an edited message is no duplicate, is otherwise the same, and its original stays until it is sent", async () => {
+    const MessageBody = `first\r\nsecond ${"é".repeat(150_000)}`;
+    const MessageAttributes = { bytes: { DataType: "Binary.png", BinaryValue: "AAEC/w==" } };
+    const [QueueUrl] = await cluster.withDeadLetters("edits.fifo", [
+      { MessageBody, MessageAttributes, MessageGroupId: "g", MessageDeduplicationId: "same" },
+    ]);
+    const page = await open("queue=edits-dlq.fifo");
+    await bodies(page).click();
+    await press(page, "Edit and send");
+    await inDialog(page, "Message group id").fill("no spaces allowed");
+    await confirm(page, "Send");
+    await page.getByRole("alert").filter({ hasText: "MessageGroupId" }).waitFor();
+    assert.equal(peek("edits-dlq.fifo").length, 1);
+    await inDialog(page, "Message group id").fill("g");
+    await confirm(page, "Send");
+    await page.getByText("The original is deleted.").waitFor();
+    const { Messages } = await cluster.sqs("ReceiveMessage", {
+      QueueUrl,
+      MessageAttributeNames: ["All"],
+    });
+    assert.ok(Messages[0].Body === MessageBody, "the body is whole, with its line ends");
+    assert.deepEqual(Messages[0].MessageAttributes, MessageAttributes);
+    assert.deepEqual(peek("edits-dlq.fifo"), []);
+    await cluster.close(page, 400);
   });
 
   test("a message is found by its text, its attributes or its id", async () => {
@@ -317,8 +340,8 @@ describe("queues", () => {
     await send(QueueUrl, "sharp", { MessageAttributes: { kind } });
     const page = await open("queue=haystack");
     const search = async (text) => {
-      await page.getByRole("searchbox", { name: "Messages" }).fill(text);
-      await page.getByRole("button", { name: "Search" }).click();
+      await page.getByLabel("Search messages").fill(text);
+      await page.keyboard.press("Enter");
       await page.getByText("1 of 131 messages contain it").waitFor();
       return bodies(page).textContent();
     };

@@ -14,6 +14,15 @@ test("the headline tells the verdict, the seed to its last digit, and the line t
   await page.close();
 });
 
+test("faults that missed their plan and queue groups without a leader are told, and RPCs are filtered by purpose", async () => {
+  const page = await open();
+  assert.match(await page.locator("#headline .notice").textContent(), /began 1\.2 s late/);
+  assert.deepEqual(await page.locator("#groups .leaders span").allTextContents(), ["n1", "no leader", "n2"]);
+  assert.deepEqual(await page.locator("#groups td.number").allTextContents(), ["1", "1.00 s"]);
+  assert.deepEqual((await page.locator(".kinds label").allTextContents()).slice(0, 2), ["replication", "elections"]);
+  await page.close();
+});
+
 test("the button copies the line that runs it again, or selects it where a page may not copy", async () => {
   const page = await open();
   const line = await page.locator("#replay").textContent();

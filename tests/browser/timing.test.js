@@ -14,8 +14,7 @@ describe("the screen", () => {
   // How long each of 100 messages takes from its acknowledgement to the screen, the quickest first.
   const measured = (page, name) =>
     page.evaluate(async (queue) => {
-      const shown = () =>
-        Number(/^\d+/.exec(document.querySelector("#queue-story strong").textContent));
+      const shown = () => Number(document.getElementById("count-available").textContent);
       const all = [];
       for (let count = 1; count <= 100; count += 1) {
         await fetch("/", {

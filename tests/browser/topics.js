@@ -1,52 +1,100 @@
-// Topics in the console: who gets what, and who would get an event that nobody sends.
+// Topics in the console: they are created, subscribed to and published to, and the page says who got the message.
 
 const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");
-const { closeQuiet, openAt, screenshot } = require("./browser");
 const { clusterOfSuite } = require("./cluster");
+const { sns } = require("./shop");
 
-const TOPIC = "arn:aws:sns:us-east-1:000000000000:orders";
+const HOSTILE = '<img src=x onerror="window.ran = 1"></td>';
 
 describe("topics", () => {
   const cluster = clusterOfSuite();
 
-  async function sns(Action, parameters) {
-    const body = new URLSearchParams({ Action, Version: "2010-03-31", ...parameters });
-    const answer = await fetch(cluster.address("/"), { method: "POST", body });
-    return { ok: answer.ok, told: await answer.text() };
+  async function submit(page, opener, fields, action) {
+    await page.getByRole("button", { name: opener, exact: true }).click();
+    const dialog = page.getByRole("dialog");
+    for (const [label, value] of Object.entries(fields)) await dialog.getByLabel(label).fill(value);
+    await dialog.getByRole("button", { name: action }).click();
   }
 
-  test("a topic is shown with its subscribers, its contract and what broke it", async () => {
-    await sns("CreateTopic", { Name: "orders" });
-    const queue = "arn:aws:sqs:us-east-1:000000000000:security";
-    const subscribed = await sns("Subscribe", {
-      TopicArn: TOPIC,
-      Protocol: "sqs",
-      Endpoint: queue,
-      "Attributes.entry.1.key": "FilterPolicy",
-      "Attributes.entry.1.value": '{"price": [{"numeric": [">", 100]}]}',
-    });
-    assert.ok(subscribed.ok, subscribed.told);
-    const schema = { type: "object", required: ["id"] };
-    const AttributeValue = JSON.stringify({ mode: "enforce", schema });
-    await sns("SetTopicAttributes", { TopicArn: TOPIC, AttributeName: "Contract", AttributeValue });
-    const refused = await sns("Publish", { TopicArn: TOPIC, Message: "{}" });
-    assert.match(refused.told, /contract of orders, version 1/);
-
-    const page = await openAt(cluster.address("/console#topics"));
-    const orders = page.getByRole("region", { name: "orders" });
-    await orders.getByText("1 message did since this leader started").waitFor();
-    const row = orders.locator("tbody tr");
-    assert.match(await row.textContent(), /security.*numeric.*in attributes.*an envelope/);
-    for (const [price, expected] of [
-      ["500", "gets it"],
-      ["20", "does not"],
-    ]) {
-      await page.getByLabel("Attributes").fill(`price = ${price}`);
-      await page.getByRole("button", { name: "Try" }).click();
-      await row.getByText(expected).waitFor();
+  test("a topic is created and subscribed to, and a publish shows who got it and why the others did not", async () => {
+    const page = await cluster.open("topics");
+    await submit(page, "New topic", { Name: "events" }, "Create");
+    const filters = {
+      audit: "",
+      billing: '{"price": [{"numeric": [">", 100]}]}',
+      mail: JSON.stringify({ [HOSTILE]: [HOSTILE] }),
+      gone: "",
+    };
+    const row = (name) =>
+      page.locator("#subscriptions tbody tr", { has: page.getByRole("link", { name }) });
+    for (const [name, filter] of Object.entries(filters)) {
+      const QueueUrl = await cluster.create(name);
+      await submit(page, "Subscribe", { "Queue name": name, "Filter policy": filter }, "Subscribe");
+      await row(name).waitFor();
+      if (name === "gone") await cluster.sqs("DeleteQueue", { QueueUrl });
     }
-    await screenshot(page, "console-topics-tried", { fullPage: true });
-    await closeQuiet(page, cluster.address("/"));
+    await page.locator("#publish").getByLabel("Body").fill(HOSTILE);
+    await page.getByRole("button", { name: "Add an attribute" }).click();
+    await page.getByLabel("Attribute name").fill("price");
+    await page.getByLabel("Attribute type").selectOption("Number");
+    await page.getByLabel("Attribute value").fill("20");
+    await page.getByRole("button", { name: "Publish" }).click();
+    await page.getByText("It has reached 1 of 4 subscribers.").waitFor();
+    const results = {
+      audit: "Got it",
+      billing: "No: the attribute price does not match the filter policy",
+      mail: `No: the attribute ${HOSTILE} is missing`,
+      gone: "No: the queue does not exist",
+    };
+    for (const [name, result] of Object.entries(results))
+      await row(name).getByText(result).waitFor();
+
+    await page.getByLabel("Attribute value").fill("500");
+    await page.getByRole("button", { name: "Test the filters" }).click();
+    await row("billing").getByText("Would get it").waitFor();
+    const held = (queue) =>
+      JSON.parse(cluster.zonemq("peek", queue, "--json")).messages.map(({ body }) => body);
+    assert.deepEqual([held("audit"), held("billing")], [[HOSTILE], []]);
+    for (const _ of [1, 2]) await row("gone").getByRole("button").click();
+    await row("gone").waitFor({ state: "detached" });
+    assert.equal(await page.locator("img").count(), 0);
+    await cluster.close(page, 404);
+  });
+
+  test("a filter policy that is refused stays in its dialog, with the reason", async () => {
+    const page = await cluster.open("topics");
+    await submit(
+      page,
+      "Subscribe",
+      { "Queue name": "audit", "Filter policy": '{"a": 1}' },
+      "Subscribe",
+    );
+    await page.getByRole("alert").filter({ hasText: "FilterPolicy" }).waitFor();
+    assert.equal(
+      await page.getByRole("dialog").getByLabel("Filter policy").inputValue(),
+      '{"a": 1}',
+    );
+    await cluster.close(page, 400);
+  });
+
+  test("a topic is shown with its contract and what broke it", async () => {
+    const TopicArn = "arn:aws:sns:us-east-1:000000000000:orders";
+    await sns(cluster, "CreateTopic", { Name: "orders" });
+    const AttributeValue = JSON.stringify({
+      mode: "enforce",
+      schema: { type: "object", required: ["id"] },
+    });
+    await sns(cluster, "SetTopicAttributes", {
+      TopicArn,
+      AttributeName: "Contract",
+      AttributeValue,
+    });
+    const page = await cluster.open(`topic=${TopicArn}`);
+    await page.locator("#publish").getByLabel("Body").fill("{}");
+    await page.getByRole("button", { name: "Publish" }).click();
+    await page.locator("#topic-said", { hasText: "contract of orders, version 1" }).waitFor();
+    await page.getByText("1 message did since this leader started").waitFor();
+    await cluster.close(page, 400);
   });
 });

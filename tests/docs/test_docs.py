@@ -100,7 +100,8 @@ def test_the_first_minute_is_as_the_readme_says(reader):
     port = re.search(r"AWS_ENDPOINT_URL_SQS=http://127.0.0.1:(\d+)", told)[1]
     (snippet,) = blocks(README, "python")
     (reader.folder / "snippet.py").write_text(snippet)
-    exports, *rest = commands
+    first, exports, *rest = commands
+    assert "my first message" in reader.types(first)
     said = reader.types("\n".join([exports, "python snippet.py", *rest]).replace("9324", port))
     assert said.count("one pair of shoes") == 2, said
     reader.types(down)

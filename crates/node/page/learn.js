@@ -30,6 +30,7 @@ async function load() {
         element("li", {}, element("a", { href: `#learn=${name}` }, title), element("p", {}, goal)),
       ),
     );
+    drawLearn();
   } catch (error) {
     say(byId("learn-said"), error.message, "bad");
     setTimeout(() => {
