@@ -243,6 +243,7 @@ mod tests {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let docs = std::fs::read_dir(root.join("docs")).expect("pages");
         let docs = docs.map(|page| page.expect("a page").path());
+        let docs = docs.filter(|page| page.extension().is_some_and(|it| it == "md"));
         let mut named = 0;
         for page in docs.chain([root.join("README.md")]) {
             let text = std::fs::read_to_string(&page).expect("a text");
