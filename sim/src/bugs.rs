@@ -142,6 +142,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",
         Bug::AnsweredBeforeCommitted => "leader-in-the-minority",
+        Bug::VoteIgnoresLog => "swarm",
         Bug::LeaderRestored | Bug::RuleWithoutGate | Bug::RaisedByMajority => "leader-restart",
         Bug::ClockOfTheReplica
         | Bug::SnapshotWithoutDeduplication

@@ -59,6 +59,8 @@ bugs! {
     RepairNotKept = "mended-not-kept",
     /// A vote is sent before it is durable: a restarted node can vote twice in one term.
     VoteNotAwaited = "vote-not-awaited",
+    /// A node votes for a candidate whose log is older than its own.
+    VoteIgnoresLog = "vote-ignores-log",
     /// A node whose disk was emptied votes and follows a leader like any other node.
     EmptyNodeVotes = "empty-node-votes",
     /// A node whose disk was rolled back votes and follows a leader like any other node.

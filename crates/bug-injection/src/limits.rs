@@ -16,6 +16,8 @@ pub enum Limit {
     SecondsBetweenDiskTimes,
     /// Bytes that one delivery takes from a channel.
     BytesInADelivery,
+    /// Milliseconds of the election timeout, which a scenario can also raise.
+    ElectionTimeoutMillis,
 }
 
 /// The number of rules that only the simulator's build knows.

@@ -372,7 +372,7 @@ impl Group {
     pub async fn confirm_leadership(&self) -> bool {
         let replies = &self.service.heartbeat_replies;
         replies
-            .confirm_leadership(&self.raft, LEADERSHIP_PROOF_TTL, QUORUM_LEASE)
+            .confirm_leadership(&self.raft, LEADERSHIP_PROOF_TTL.get(), QUORUM_LEASE.get())
             .await
     }
 

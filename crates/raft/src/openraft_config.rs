@@ -13,11 +13,11 @@ pub(crate) fn raft_config() -> Result<Config, ConfigError> {
         enable_tick: false,
         enable_elect: false,
         // The deadline for the answer to a heartbeat.
-        heartbeat_interval: millis(MAX_ROUND_TRIP),
+        heartbeat_interval: millis(MAX_ROUND_TRIP.get()),
         // The deadline for votes that openraft requests itself: after a bootstrap, and for a leadership transfer.
-        election_timeout_min: millis(MAX_ROUND_TRIP) + 1,
+        election_timeout_min: millis(MAX_ROUND_TRIP.get()) + 1,
         // The lease of a leader in openraft, without which it accepts no writes.
-        election_timeout_max: millis(QUORUM_LEASE),
+        election_timeout_max: millis(QUORUM_LEASE.get()),
         // A leader that resumes its term may have lost committed entries, and would reuse their log ids. Never enable
         // this.
         enable_leader_restore: Some(is_injected(Bug::LeaderRestored)),

@@ -82,7 +82,7 @@ impl Group {
         let is_lost = |leader| self.peers().is_lost(leader);
         let hears_leader = || {
             let last_sign = self.service().voter.contact.borrow().last_heard;
-            last_sign.elapsed() < QUORUM_LEASE && !leader.is_some_and(is_lost)
+            last_sign.elapsed() < QUORUM_LEASE.get() && !leader.is_some_and(is_lost)
         };
         // After a restart openraft does not know which entries were committed, but all applied ones were.
         let committed = metrics.cluster_committed.max(metrics.last_applied);
@@ -131,7 +131,7 @@ impl Group {
 
     /// On the leader: whether the replica on this node has responded recently.
     pub fn answers(&self, node: NodeId) -> bool {
-        self.peers().answers_within(node, QUORUM_LEASE)
+        self.peers().answers_within(node, QUORUM_LEASE.get())
             && !self.service().heartbeat_replies.is_refused_by(node)
     }
 
@@ -141,7 +141,8 @@ impl Group {
         if node == self.me() {
             true
         } else if self.members().all().contains(&node) {
-            self.peers().answers_within(node, 3 * HEARTBEAT_INTERVAL)
+            self.peers()
+                .answers_within(node, 3 * HEARTBEAT_INTERVAL.get())
         } else {
             self.peers().answers_requests(node)
         }
@@ -185,7 +186,7 @@ impl Group {
 /// Whether a leader hears a majority, given the number of voters and the time since the last answer. `None` means that
 /// it was just elected.
 pub(crate) fn hears_majority(voters: usize, last_answer: Option<Duration>) -> bool {
-    voters == 1 || last_answer.is_none_or(|since| since < QUORUM_LEASE)
+    voters == 1 || last_answer.is_none_or(|since| since < QUORUM_LEASE.get())
 }
 
 #[cfg(test)]

@@ -95,7 +95,7 @@ pub(super) async fn everywhere<W: World>(
             (StatusCode::INTERNAL_SERVER_ERROR, sentence)
         })?);
     }
-    let election_timeout = timing::millis(timing::ELECTION_TIMEOUT) * 1000;
+    let election_timeout = timing::ELECTION_TIMEOUT.released_millis() * 1000;
     Ok(Json(Recording {
         election_timeout,
         ..merge(&buffers, start, end)

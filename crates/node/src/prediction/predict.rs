@@ -10,9 +10,9 @@ use super::cluster_view::{ClusterView, ProcessState};
 use super::node_names::names;
 
 /// Followers start an election after this time without a heartbeat.
-const ELECTION_TIMEOUT_MILLIS: u64 = timing::millis(timing::ELECTION_TIMEOUT);
+const ELECTION_TIMEOUT_MILLIS: u64 = timing::ELECTION_TIMEOUT.released_millis();
 /// Without responses within this time, a leader accepts no writes.
-const MAX_ROUND_TRIP_MILLIS: u64 = timing::millis(timing::MAX_ROUND_TRIP);
+const MAX_ROUND_TRIP_MILLIS: u64 = timing::MAX_ROUND_TRIP.released_millis();
 /// Slower votes miss the first round of an election.
 const QUICK_VOTE_MILLIS: u64 = 100;
 /// Lost packets are retransmitted. With this loss rate, some packet is lost twice every few seconds, and is late.

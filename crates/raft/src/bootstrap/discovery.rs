@@ -217,7 +217,7 @@ impl Discovery {
             Err(error) => tracing::error!(%error, "the cluster cannot be bootstrapped"),
         }
         // openraft holds the first election by itself.
-        self.voter.defer(CANDIDATE_GRACE);
+        self.voter.defer(CANDIDATE_GRACE.get());
         // This ends the search.
         self.voter.guard.bootstrapped();
     }

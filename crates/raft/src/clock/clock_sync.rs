@@ -93,7 +93,7 @@ impl ClockSync {
             return true;
         }
         let asked = self.ask_one(leader, last_term(&self.raft));
-        match timeout(QUORUM_LEASE, asked).await.ok().flatten() {
+        match timeout(QUORUM_LEASE.get(), asked).await.ok().flatten() {
             Some((
                 TimeReply {
                     queues: Some(time), ..

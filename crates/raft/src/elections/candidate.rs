@@ -141,7 +141,7 @@ impl Candidate {
         let _ = self.raft.trigger().elect(false).await;
         // Another round before that would revoke the votes.
         let decided = self.until_decided(request.vote);
-        let _ = timeout(MAX_TAKEOVER, decided).await;
+        let _ = timeout(MAX_TAKEOVER.get(), decided).await;
         Round::Won
     }
 
@@ -297,7 +297,7 @@ mod tests {
     async fn candidate_abandons_its_election_when_it_hears_from_a_leader() {
         let candidacy = Candidacy::default();
         candidacy.begin(request(5, 1, 9));
-        advance(HEARTBEAT_INTERVAL).await;
+        advance(HEARTBEAT_INTERVAL.get()).await;
         assert!(!candidacy.win(BTreeSet::from([2]), Instant::now()));
         assert!(!candidacy.has_vote_of(2, &request(5, 1, 9)));
         assert!(!candidacy.is_rival_of(&Vote::new(5, 2)));

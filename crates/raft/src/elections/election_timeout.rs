@@ -83,10 +83,10 @@ impl<C: Random> ElectionTimeout<C> {
     /// Waits until this node has reason to believe that there is no leader.
     async fn until_leaderless(&self, leader: Option<NodeId>) {
         let Some(leader) = leader else {
-            return self.silence.lasts(LEADER_LEASE + UNREAD_GRACE).await;
+            return self.silence.lasts(LEADER_LEASE.get() + UNREAD_GRACE).await;
         };
         tokio::select! {
-            () = self.silence.lasts(ELECTION_TIMEOUT) => {}
+            () = self.silence.lasts(ELECTION_TIMEOUT.get()) => {}
             () = self.until_gone(leader) => {}
         }
     }
@@ -96,8 +96,8 @@ impl<C: Random> ElectionTimeout<C> {
         let Candidate { peers, group, .. } = &self.candidate;
         loop {
             peers.gone(leader, *group).await;
-            sleep(LEADER_LEASE + UNREAD_GRACE).await;
-            if self.silence.contact.borrow().last_heard.elapsed() >= LEADER_LEASE {
+            sleep(LEADER_LEASE.get() + UNREAD_GRACE).await;
+            if self.silence.contact.borrow().last_heard.elapsed() >= LEADER_LEASE.get() {
                 return;
             }
         }
@@ -148,7 +148,7 @@ fn others_turns(me: NodeId, leader: Option<NodeId>, others: &[NodeId]) -> Durati
     let before = others
         .iter()
         .filter(|node| **node < me && Some(**node) != leader);
-    before.map(|_| CANDIDATE_STAGGER).sum()
+    before.map(|_| CANDIDATE_STAGGER.get()).sum()
 }
 
 #[cfg(test)]
@@ -174,6 +174,9 @@ mod tests {
             let others: Vec<NodeId> = (1..=5).filter(|node| *node != me).collect();
             others_turns(me, Some(3), &others)
         });
-        assert_eq!(turns, [0, 1, 2, 3].map(|before| CANDIDATE_STAGGER * before));
+        assert_eq!(
+            turns,
+            [0, 1, 2, 3].map(|before| CANDIDATE_STAGGER.get() * before)
+        );
     }
 }

@@ -118,7 +118,7 @@ impl Heartbeats {
         }
         let committed = metrics.cluster_committed.map(|last| last.index);
         let bytes_of = |entries| self.log.latest_bytes(entries);
-        stall.lasts(metrics.last_log_index, committed, bytes_of) > STALL_LIMIT
+        stall.lasts(metrics.last_log_index, committed, bytes_of) > STALL_LIMIT.get()
     }
 
     /// Gives up leadership, so that the other voters elect a new leader.
@@ -130,7 +130,7 @@ impl Heartbeats {
              the nodes may drop large packets: check its MTU"
         );
         self.contact
-            .send_modify(|contact| contact.defer(STEP_DOWN_PAUSE));
+            .send_modify(|contact| contact.defer(STEP_DOWN_PAUSE.get()));
         leave_term(&self.raft, &self.log, &self.membership).await;
     }
 }
@@ -156,10 +156,10 @@ pub(super) async fn leave_term(raft: &Raft, log: &LogStore, membership: &Members
 /// votes for no other node. With four voters or more, a leader that reaches one of them would keep that vote from the
 /// majority that the others need; with three it would not. So it pauses its heartbeats from time to time.
 fn may_send_heartbeat(voters: usize, unanswered_for: Duration) -> bool {
-    let Some(over) = unanswered_for.checked_sub(QUORUM_LEASE) else {
+    let Some(over) = unanswered_for.checked_sub(QUORUM_LEASE.get()) else {
         return true;
     };
-    let turns = over.as_millis() / (2 * QUORUM_LEASE).as_millis();
+    let turns = over.as_millis() / (2 * QUORUM_LEASE.get()).as_millis();
     voters <= 3 || turns % 2 == 1
 }
 
@@ -168,7 +168,7 @@ fn may_send_heartbeat(voters: usize, unanswered_for: Duration) -> bool {
 fn can_be_replaced(metrics: &RaftMetrics, members: &GroupMembers) -> bool {
     let answers = |node: NodeId| {
         let answered = metrics.heartbeat.as_ref().and_then(|all| *all.get(&node)?);
-        node != metrics.id && answered.is_some_and(|at| at.elapsed() < QUORUM_LEASE)
+        node != metrics.id && answered.is_some_and(|at| at.elapsed() < QUORUM_LEASE.get())
     };
     let has_all = |node: NodeId| {
         let matching = metrics
@@ -247,7 +247,7 @@ mod tests {
             let bytes_of = |entries: Range<u64>| entries.count() * bytes;
             let lasts = stall.lasts(Some(last), Some(taken.min(last)), bytes_of);
             longest = longest.max(lasts);
-            advance(HEARTBEAT_INTERVAL).await;
+            advance(HEARTBEAT_INTERVAL.get()).await;
         }
         longest
     }
@@ -255,11 +255,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn stalled_replication_is_detected_even_if_small_entries_are_committed() {
         let second = Duration::from_secs(1);
-        assert!(longest_wait(10, 3 * second, 2, 200).await > STALL_LIMIT);
+        assert!(longest_wait(10, 3 * second, 2, 200).await > STALL_LIMIT.get());
         // On a disk that takes a second for each write, the entries catch up.
-        assert!(longest_wait(10, second, 10, 200).await < STALL_LIMIT / 2);
+        assert!(longest_wait(10, second, 10, 200).await < STALL_LIMIT.get() / 2);
         // A slow network, on which large entries queue up.
-        assert!(longest_wait(10, 3 * second, 1, 1 << 20).await < STALL_LIMIT);
+        assert!(longest_wait(10, 3 * second, 1, 1 << 20).await < STALL_LIMIT.get());
     }
 
     #[test]
@@ -283,9 +283,9 @@ mod tests {
     #[test]
     fn a_leader_without_a_majority_of_many_voters_pauses_heartbeats() {
         let speaks =
-            |voters| [1, 3, 5, 7].map(|turn| may_send_heartbeat(voters, QUORUM_LEASE * turn));
+            |voters| [1, 3, 5, 7].map(|turn| may_send_heartbeat(voters, QUORUM_LEASE.get() * turn));
         assert_eq!(speaks(5), [false, true, false, true]);
         assert_eq!(speaks(3), [true; 4]);
-        assert!(may_send_heartbeat(5, QUORUM_LEASE / 2));
+        assert!(may_send_heartbeat(5, QUORUM_LEASE.get() / 2));
     }
 }

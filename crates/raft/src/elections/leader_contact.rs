@@ -27,7 +27,7 @@ impl LeaderContact {
     /// leader's lease.
     pub(crate) fn at_start(has_voted: bool) -> LeaderContact {
         let now = Instant::now();
-        let long_ago = now.checked_sub(LEADER_LEASE).unwrap_or(now);
+        let long_ago = now.checked_sub(LEADER_LEASE.get()).unwrap_or(now);
         LeaderContact {
             last_heard: if has_voted { now } else { long_ago },
             paused_until: None,
@@ -37,7 +37,7 @@ impl LeaderContact {
 
     /// The leader of an idle group leaves out some heartbeats.
     pub(crate) fn expect_pause(&mut self) {
-        self.paused_until = Some(Instant::now() + IDLE_PAUSE);
+        self.paused_until = Some(Instant::now() + IDLE_PAUSE.get());
     }
 
     /// From when the leader counts as silent. This is in the future during a pause that it has announced.
@@ -138,7 +138,7 @@ mod tests {
     ) -> Duration {
         sender.send_modify(LeaderContact::heard_leader);
         let heard = Instant::now();
-        silence.lasts(ELECTION_TIMEOUT).await;
+        silence.lasts(ELECTION_TIMEOUT.get()).await;
         heard.elapsed()
     }
 
@@ -147,10 +147,10 @@ mod tests {
         let (sender, silence) = silence();
         // The node leads for a minute, and then follows a leader that falls silent.
         advance(Duration::from_mins(1)).await;
-        silence.lasts(ELECTION_TIMEOUT).await;
+        silence.lasts(ELECTION_TIMEOUT.get()).await;
         assert_eq!(
             lasts_after_a_sign(&sender, &silence).await,
-            ELECTION_TIMEOUT
+            ELECTION_TIMEOUT.get()
         );
     }
 
@@ -159,21 +159,21 @@ mod tests {
         let (sender, silence) = silence();
         sender.send_modify(LeaderContact::expect_pause);
         let waited = lasts_after_a_sign(&sender, &silence).await;
-        assert_eq!(waited, IDLE_PAUSE + ELECTION_TIMEOUT);
+        assert_eq!(waited, IDLE_PAUSE.get() + ELECTION_TIMEOUT.get());
         assert_eq!(
             lasts_after_a_sign(&sender, &silence).await,
-            ELECTION_TIMEOUT
+            ELECTION_TIMEOUT.get()
         );
     }
 
     /// Fires the node's timer this much too late, and returns how long the node waits after that.
     async fn waits_on_after(late: Duration, silence: SilenceTimer) -> (Duration, SilenceTimer) {
         let waiting = tokio::spawn(async move {
-            silence.lasts(ELECTION_TIMEOUT).await;
+            silence.lasts(ELECTION_TIMEOUT.get()).await;
             silence
         });
         yield_now().await;
-        advance(ELECTION_TIMEOUT + late).await;
+        advance(ELECTION_TIMEOUT.get() + late).await;
         let woken = Instant::now();
         let silence = waiting.await.unwrap();
         (woken.elapsed(), silence)
@@ -183,10 +183,10 @@ mod tests {
     async fn a_paused_node_restarts_its_election_timeout() {
         let (sender, silence) = silence();
         let (waited, silence) = waits_on_after(Duration::from_mins(10), silence).await;
-        assert_eq!(waited, ELECTION_TIMEOUT);
+        assert_eq!(waited, ELECTION_TIMEOUT.get());
         assert_eq!(
             lasts_after_a_sign(&sender, &silence).await,
-            ELECTION_TIMEOUT
+            ELECTION_TIMEOUT.get()
         );
     }
 
@@ -194,11 +194,11 @@ mod tests {
     async fn election_timeout_returns_to_normal_seconds_after_a_scheduling_delay() {
         let (sender, silence) = silence();
         let (_, silence) = waits_on_after(MAX_EXTRA_TIMEOUT, silence).await;
-        assert!(lasts_after_a_sign(&sender, &silence).await > 2 * ELECTION_TIMEOUT);
+        assert!(lasts_after_a_sign(&sender, &silence).await > 2 * ELECTION_TIMEOUT.get());
         let woken = Instant::now();
-        while lasts_after_a_sign(&sender, &silence).await > ELECTION_TIMEOUT + ELECTION_TIMEOUT / 4
-        {
-        }
+        while lasts_after_a_sign(&sender, &silence).await
+            > ELECTION_TIMEOUT.get() + ELECTION_TIMEOUT.get() / 4
+        {}
         assert!(woken.elapsed() < Duration::from_secs(20));
     }
 

@@ -54,7 +54,7 @@ impl NodeHeartbeats {
     /// The next moment for heartbeats, if it is one in `beats`. All groups use the same moments, so the node wakes up
     /// once, and each peer gets one packet.
     pub(crate) fn next(&self, beats: u64) -> Instant {
-        let interval = beats * millis(HEARTBEAT_INTERVAL);
+        let interval = beats * millis(HEARTBEAT_INTERVAL.get());
         let passed = millis(self.started.elapsed()) / interval;
         self.started + Duration::from_millis((passed + 1) * interval)
     }
@@ -123,19 +123,19 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn groups_that_were_elected_at_different_times_send_heartbeats_together() {
         let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
-        advance(HEARTBEAT_INTERVAL * 7).await;
+        advance(HEARTBEAT_INTERVAL.get() * 7).await;
         for _ in 0..8 {
-            assert_eq!(heartbeats.next(1), started + HEARTBEAT_INTERVAL * 8);
-            assert_eq!(heartbeats.next(5), started + HEARTBEAT_INTERVAL * 10);
-            advance(HEARTBEAT_INTERVAL / 8).await;
+            assert_eq!(heartbeats.next(1), started + HEARTBEAT_INTERVAL.get() * 8);
+            assert_eq!(heartbeats.next(5), started + HEARTBEAT_INTERVAL.get() * 10);
+            advance(HEARTBEAT_INTERVAL.get() / 8).await;
         }
-        assert_eq!(heartbeats.next(1), started + HEARTBEAT_INTERVAL * 9);
+        assert_eq!(heartbeats.next(1), started + HEARTBEAT_INTERVAL.get() * 9);
     }
 
     #[test]
     fn heartbeats_of_busy_groups_are_combined_into_one_for_each_peer() {
         let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
-        let at = |beat| started + HEARTBEAT_INTERVAL * beat;
+        let at = |beat| started + HEARTBEAT_INTERVAL.get() * beat;
         let vote = Vote::new_committed(7, 1);
         for (group, followers, until) in [
             (1, vec![2, 3], 5),

@@ -2,8 +2,30 @@
 
 use std::time::Duration;
 
+use zonemq_bug_injection::{Limit, limit};
+
+/// A time that is proportional to the election timeout, which only the simulator can change. The assertions therefore
+/// hold for every election timeout.
+#[derive(Clone, Copy, Debug)]
+pub struct Scaled(u64);
+
+impl Scaled {
+    /// The time in this process.
+    #[inline]
+    pub fn get(self) -> Duration {
+        let released = usize::try_from(ELECTION_TIMEOUT.0).unwrap_or(usize::MAX);
+        let timeout = limit(Limit::ElectionTimeoutMillis, released) as u64;
+        Duration::from_micros(self.0 * 1_000 * timeout / ELECTION_TIMEOUT.0)
+    }
+
+    /// The time in the released server, in milliseconds.
+    pub const fn released_millis(self) -> u64 {
+        self.0
+    }
+}
+
 /// How often a leader sends heartbeats.
-pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(80);
+pub const HEARTBEAT_INTERVAL: Scaled = Scaled(80);
 
 /// A group that leaves heartbeats to its node still sends one in this many.
 pub(crate) const OWN_HEARTBEAT_ONE_IN: u64 = 9;
@@ -12,39 +34,38 @@ pub(crate) const OWN_HEARTBEAT_ONE_IN: u64 = 9;
 pub(crate) const IDLE_AFTER: Duration = Duration::from_secs(5);
 
 /// The time of the heartbeats that an idle group leaves out. Its followers wait this much longer.
-pub(crate) const IDLE_PAUSE: Duration =
-    Duration::from_millis((OWN_HEARTBEAT_ONE_IN - 1) * millis(HEARTBEAT_INTERVAL));
+pub(crate) const IDLE_PAUSE: Scaled = Scaled((OWN_HEARTBEAT_ONE_IN - 1) * HEARTBEAT_INTERVAL.0);
 
 /// How long a node votes for no other node after it has heard its leader.
-pub const LEADER_LEASE: Duration = Duration::from_millis(200);
+pub const LEADER_LEASE: Scaled = Scaled(200);
 
 /// For this long after it sent a heartbeat that a majority has accepted, a leader answers reads without asking again.
-pub(crate) const LEADERSHIP_PROOF_TTL: Duration = Duration::from_millis(150);
+pub(crate) const LEADERSHIP_PROOF_TTL: Scaled = Scaled(150);
 /// A follower that has heard nothing from its leader for this long starts an election.
-pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(320);
+pub const ELECTION_TIMEOUT: Scaled = Scaled(320);
 
 /// The pause between the candidates for one election: long enough for the first one to win.
-pub(crate) const CANDIDATE_STAGGER: Duration = Duration::from_millis(50);
+pub(crate) const CANDIDATE_STAGGER: Scaled = Scaled(50);
 
 /// When a connection is closed, messages that the leader had sent may still be unread for this long.
 pub(crate) const UNREAD_GRACE: Duration = Duration::from_millis(10);
 
 /// After it has voted, a node gives the candidate this much time to win and to be heard.
-pub(crate) const CANDIDATE_GRACE: Duration = Duration::from_secs(1);
+pub(crate) const CANDIDATE_GRACE: Scaled = Scaled(1_000);
 
 /// The longest time that an elected node may take until it leads, for example because its disk is slow. Other nodes run
 /// after [`CANDIDATE_GRACE`], or after this at the latest if votes take long on their own disks.
-pub(crate) const MAX_TAKEOVER: Duration = Duration::from_secs(5);
+pub(crate) const MAX_TAKEOVER: Scaled = Scaled(5_000);
 
 /// The longest round trip between nodes at which a leader keeps its followers and accepts writes.
-pub const MAX_ROUND_TRIP: Duration = Duration::from_millis(600);
+pub const MAX_ROUND_TRIP: Scaled = Scaled(600);
 
 /// A leader accepts writes for this long after it sent the last heartbeat that a majority answered. During this time it
 /// votes for no other node.
-pub const QUORUM_LEASE: Duration = Duration::from_millis(1_400);
+pub const QUORUM_LEASE: Scaled = Scaled(1_400);
 
 /// A leader steps down if its entries have reached no majority for this long, although its heartbeats do.
-pub(crate) const STALL_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const STALL_LIMIT: Scaled = Scaled(5_000);
 
 /// If a majority accepts this much at once, large packets get through. A new connection transfers less than this in
 /// small packets.
@@ -52,13 +73,13 @@ pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
 
 /// A leader that has stepped down does not run again for this long. The others first have to notice that it is gone,
 /// also on busy machines, and may need several rounds.
-pub(crate) const STEP_DOWN_PAUSE: Duration = Duration::from_secs(5);
+pub(crate) const STEP_DOWN_PAUSE: Scaled = Scaled(5_000);
 
 /// How long a candidate waits for votes in the first round. Each further round is twice as long.
-const FIRST_ROUND: Duration = Duration::from_millis(150);
+const FIRST_ROUND: Scaled = Scaled(150);
 const MAX_DOUBLINGS: u32 = 4;
 /// A candidate pauses for a random time before each further round, which is shorter than the round and than this.
-const MAX_PAUSE: Duration = Duration::from_millis(1_200);
+const MAX_PAUSE: Scaled = Scaled(1_200);
 
 /// On a busy machine, every step between the leader's timer and the follower's state may be late. So a follower whose
 /// own timers fire late waits longer: by this many times the delay, up to the limit below.
@@ -77,7 +98,7 @@ pub(crate) fn extra_timeout(scheduling_delay: Duration) -> Duration {
 /// How long a candidate waits for votes in a round; the first one is 0. A vote is durable before it is sent, so on slow
 /// disks or distant links only a later round is long enough.
 pub(crate) fn round_lasts(round: u32) -> Duration {
-    FIRST_ROUND * (1 << round.min(MAX_DOUBLINGS))
+    FIRST_ROUND.get() * (1 << round.min(MAX_DOUBLINGS))
 }
 
 /// The pause before a round. It is random, so that two candidates that collide do not collide for ever. `random` is any
@@ -86,7 +107,7 @@ pub(crate) fn pause_before(round: u32, random: u64) -> Duration {
     if round == 0 {
         return Duration::ZERO;
     }
-    let longest = round_lasts(round).min(MAX_PAUSE);
+    let longest = round_lasts(round).min(MAX_PAUSE.get());
     Duration::from_millis(random % millis(longest))
 }
 
@@ -97,22 +118,19 @@ pub const fn millis(duration: Duration) -> u64 {
 
 const _: () = {
     // One late or lost heartbeat has no effect.
-    assert!(millis(LEADER_LEASE) > 2 * millis(HEARTBEAT_INTERVAL));
+    assert!(LEADER_LEASE.0 > 2 * HEARTBEAT_INTERVAL.0);
     // No other node leads while a proof is valid, even if the clocks run at different speeds.
-    assert!(millis(LEADER_LEASE) >= millis(LEADERSHIP_PROOF_TTL) * 5 / 4);
+    assert!(LEADER_LEASE.0 >= LEADERSHIP_PROOF_TTL.0 * 5 / 4);
     // When a node runs for leader, the leases of the others have expired.
-    assert!(millis(ELECTION_TIMEOUT) >= millis(LEADER_LEASE) + millis(HEARTBEAT_INTERVAL));
+    assert!(ELECTION_TIMEOUT.0 >= LEADER_LEASE.0 + HEARTBEAT_INTERVAL.0);
     // Answers to heartbeats arrive one round trip apart, and each confirms the time at which its heartbeat was sent.
-    assert!(millis(QUORUM_LEASE) >= 2 * millis(MAX_ROUND_TRIP) + millis(HEARTBEAT_INTERVAL));
+    assert!(QUORUM_LEASE.0 >= 2 * MAX_ROUND_TRIP.0 + HEARTBEAT_INTERVAL.0);
     // A heartbeat that was answered before a delegation keeps the lease until the next one is answered.
-    assert!(
-        millis(QUORUM_LEASE)
-            >= OWN_HEARTBEAT_ONE_IN * millis(HEARTBEAT_INTERVAL) + millis(MAX_ROUND_TRIP)
-    );
+    assert!(QUORUM_LEASE.0 >= OWN_HEARTBEAT_ONE_IN * HEARTBEAT_INTERVAL.0 + MAX_ROUND_TRIP.0);
     // A vote can arrive from the most distant node.
-    assert!((millis(FIRST_ROUND) << MAX_DOUBLINGS) > 2 * millis(MAX_ROUND_TRIP));
-    assert!(millis(STALL_LIMIT) > 2 * millis(QUORUM_LEASE));
-    assert!(millis(STEP_DOWN_PAUSE) > 2 * (millis(ELECTION_TIMEOUT) + millis(MAX_EXTRA_TIMEOUT)));
+    assert!((FIRST_ROUND.0 << MAX_DOUBLINGS) > 2 * MAX_ROUND_TRIP.0);
+    assert!(STALL_LIMIT.0 > 2 * QUORUM_LEASE.0);
+    assert!(STEP_DOWN_PAUSE.0 > 2 * (ELECTION_TIMEOUT.0 + millis(MAX_EXTRA_TIMEOUT)));
 };
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
 use tokio::sync::watch;
+use zonemq_bug_injection::{Bug, is_injected};
 
 use super::candidate::Candidacy;
 use super::leader_contact::{LeaderContact, SchedulingDelay};
@@ -71,7 +72,8 @@ impl Voter {
         // If the leader itself has asked the candidate to take over, its lease does not matter.
         let is_free = request.leadership_transfer
             || !(self.is_led() || self.leads() || self.candidacy.is_rival_of(&request.vote));
-        let granted = is_free && request.vote >= vote && request.last_log_id >= last;
+        let is_up_to_date = request.last_log_id >= last || is_injected(Bug::VoteIgnoresLog);
+        let granted = is_free && request.vote >= vote && is_up_to_date;
         Ok(VoteResponse::new(vote, last, granted))
     }
 
@@ -81,18 +83,23 @@ impl Voter {
         if !refusal.vote_granted {
             return Ok(refusal);
         }
-        self.defer(CANDIDATE_GRACE);
+        self.defer(CANDIDATE_GRACE.get());
         let request = VoteRequest {
             // Otherwise openraft's own lease, which is far longer, would refuse it.
             leadership_transfer: true,
+            last_log_id: if is_injected(Bug::VoteIgnoresLog) {
+                request.last_log_id.max(self.log.last())
+            } else {
+                request.last_log_id
+            },
             ..request
         };
         let voted = self.raft.vote(request).await;
         let response = voted.map_err(|ended| NoVote::Ended(ended.to_string()))?;
         if response.vote_granted {
             // If this disk is slow, the candidate's may be as well, and it has two records to write.
-            let grace = CANDIDATE_GRACE + 2 * self.log.vote_took();
-            self.defer(grace.min(MAX_TAKEOVER));
+            let grace = CANDIDATE_GRACE.get() + 2 * self.log.vote_took();
+            self.defer(grace.min(MAX_TAKEOVER.get()));
         }
         Ok(response)
     }
@@ -111,8 +118,9 @@ impl Voter {
     fn is_led(&self) -> bool {
         let contact = *self.contact.borrow();
         let doubt = extra_timeout(self.scheduling_delay.get());
-        contact.last_heard.elapsed() < LEADER_LEASE
-            || (contact.silent_since().elapsed() < LEADER_LEASE + doubt && !self.is_leader_lost())
+        contact.last_heard.elapsed() < LEADER_LEASE.get()
+            || (contact.silent_since().elapsed() < LEADER_LEASE.get() + doubt
+                && !self.is_leader_lost())
     }
 
     fn is_leader_lost(&self) -> bool {
@@ -125,6 +133,6 @@ impl Voter {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let answered = metrics.last_quorum_acked.map(|at| at.elapsed());
-        metrics.state == ServerState::Leader && answered.is_some_and(|ago| ago < QUORUM_LEASE)
+        metrics.state == ServerState::Leader && answered.is_some_and(|ago| ago < QUORUM_LEASE.get())
     }
 }

@@ -63,8 +63,9 @@ pub(super) fn is_dead_end(request: &AppendRequest, purged_index: Option<u64>) ->
 /// How long the news of a commit may wait for the next entries. Followers then apply an entry later, and no client
 /// waits for that. Slightly longer than the heartbeat interval: heartbeats carry the news as well, and tokio wakes its
 /// own runtime when it sets a timer that is the next one to expire.
-pub(super) const COMMIT_PAUSE: Duration =
-    HEARTBEAT_INTERVAL.saturating_add(Duration::from_millis(20));
+pub(super) fn commit_pause() -> Duration {
+    HEARTBEAT_INTERVAL.get() + Duration::from_millis(20)
+}
 
 /// Returns the next append that is worth sending. An append without entries only reports what is committed, and so does
 /// the next one with entries. So it waits a moment for that one and is dropped if it arrives. Replies are cumulative,
@@ -73,7 +74,7 @@ pub(super) async fn next_to_send(
     requests: &mut (impl Stream<Item = AppendRequest> + Unpin),
 ) -> Option<AppendRequest> {
     let mut latest = requests.next().await?;
-    let until = Instant::now() + COMMIT_PAUSE;
+    let until = Instant::now() + commit_pause();
     while latest.entries.is_empty() {
         match timeout_at(until, requests.next()).await {
             Ok(Some(later)) => latest = later,
@@ -217,7 +218,7 @@ mod tests {
         sender.send(append(&[], 8)).unwrap();
         let sent = next_to_send(&mut stream).await.unwrap();
         assert_eq!(sent.leader_commit.unwrap().index, 8);
-        assert_eq!(began.elapsed(), COMMIT_PAUSE);
+        assert_eq!(began.elapsed(), commit_pause());
         sender.send(append(&[], 9)).unwrap();
         drop(sender);
         let sent = next_to_send(&mut stream).await.unwrap();

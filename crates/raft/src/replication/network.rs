@@ -31,7 +31,7 @@ use crate::membership::members::Membership;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::replication::append_entries;
 use crate::replication::append_stream::{
-    Appending, COMMIT_PAUSE, LAG_PAUSE, decode_reply, failed, is_dead_end, lacks_committed,
+    Appending, LAG_PAUSE, commit_pause, decode_reply, failed, is_dead_end, lacks_committed,
     next_to_send,
 };
 use crate::snapshots::file::Snapshot;
@@ -161,7 +161,7 @@ impl PeerClient {
             let message = message.clone();
             sent.push(self.peers.call(self.target, service, self.group, message));
             // There is at least one call, so this is never `None`.
-            if let Ok(Some(answer)) = timeout(HEARTBEAT_INTERVAL, sent.next()).await {
+            if let Ok(Some(answer)) = timeout(HEARTBEAT_INTERVAL.get(), sent.next()).await {
                 if let Err(RpcError::Refused(..)) = answer {
                     self.heartbeat_replies
                         .note(self.target, HeartbeatReply::Refused);
@@ -275,7 +275,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                         sleep(LAG_PAUSE).await;
                     }
                     if is_dead_end {
-                        sleep(COMMIT_PAUSE).await;
+                        sleep(commit_pause()).await;
                         break;
                     }
                     next = next_to_send(&mut input).await;

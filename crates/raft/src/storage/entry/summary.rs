@@ -35,7 +35,13 @@ pub enum EntryKind {
     /// Empty: the first entry of a leader in its term.
     Blank,
     /// A new membership.
-    Membership { voters: Vec<NodeId> },
+    Membership {
+        /// All voters.
+        voters: Vec<NodeId>,
+        /// The sets of voters, of which there are two during a change.
+        #[serde(skip)]
+        sets: Vec<Vec<NodeId>>,
+    },
     /// A batch of commands.
     Batch {
         /// The leader's stamp, in milliseconds of Unix time.
@@ -70,7 +76,9 @@ impl EntrySummary {
             EntryPayload::Blank => (EntryKind::Blank, 0),
             EntryPayload::Membership(membership) => {
                 let voters = membership.voter_ids().collect();
-                (EntryKind::Membership { voters }, 0)
+                let sets = membership.get_joint_config().iter();
+                let sets = sets.map(|set| set.iter().copied().collect()).collect();
+                (EntryKind::Membership { voters, sets }, 0)
             }
             EntryPayload::Normal(payload) => {
                 let why = |error: EntryError| EntryKind::Unreadable {
@@ -119,7 +127,18 @@ impl EntrySummary {
     pub fn command(&self) -> String {
         match &self.kind {
             EntryKind::Blank => "new term".to_owned(),
-            EntryKind::Membership { .. } => "members".to_owned(),
+            EntryKind::Membership { sets, .. } => {
+                let listed = |set: &Vec<NodeId>| {
+                    set.iter()
+                        .map(ToString::to_string)
+                        .collect::<Vec<_>>()
+                        .join(",")
+                };
+                format!(
+                    "members {}",
+                    sets.iter().map(listed).collect::<Vec<_>>().join(" ")
+                )
+            }
             EntryKind::Batch { commands, .. } => match commands.first() {
                 Some(CommandSummary {
                     name,
