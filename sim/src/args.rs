@@ -39,6 +39,8 @@ pub(crate) enum Args {
     Instructions(InstructionsArgs),
     /// Run all lessons, and check that each one shows what its texts say
     Lecture(LectureArgs),
+    /// Run a lesson or a script of the sandbox, and judge it
+    Play(PlayArgs),
     /// List the bundled scenarios
     List,
     /// Explain what a scenario shows
@@ -272,9 +274,22 @@ pub(crate) struct LectureArgs {
     /// Write the recordings to this folder, from which the next build of zonemq takes them
     #[arg(long, value_name = "FOLDER")]
     pub(crate) out: Option<PathBuf>,
-    /// Only run this lesson, and print its recording
+}
+
+/// A lesson or a script.
+#[derive(Debug, clap::Args)]
+pub(crate) struct PlayArgs {
+    /// Bundled lesson, or a file
+    pub(crate) script: String,
+    /// Switch off this rule of Raft instead of the one in the file, or `nothing`
+    #[arg(long, value_name = "RULE")]
+    pub(crate) without: Option<String>,
+    /// Print the recording and the verdict as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Fail if the nodes have recorded anything else than the simulator has seen
     #[arg(long, hide = true)]
-    pub(crate) print: Option<String>,
+    pub(crate) check_recording: bool,
 }
 
 fn bug(name: &str) -> Result<Bug, String> {

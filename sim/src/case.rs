@@ -21,7 +21,7 @@ const DEFAULT_SEED: u64 = 1;
 pub(crate) type Calls = BTreeMap<String, Vec<(u64, u64)>>;
 
 /// Reads a file or a pipe in any encoding that editors write.
-fn read(file: &str) -> std::io::Result<String> {
+pub(crate) fn read(file: &str) -> std::io::Result<String> {
     const MAX_BYTES: u64 = 256 << 20;
     let (mut limited, mut bytes) = (std::fs::File::open(file)?.take(MAX_BYTES + 1), Vec::new());
     limited.read_to_end(&mut bytes)?;
@@ -134,7 +134,12 @@ impl Case {
 
     /// The command that repeats the run.
     pub(crate) fn replay_line(&self) -> String {
-        let command = "cargo sim replay";
+        // Whoever has installed a package has no clone of the repository.
+        let command = if std::env::var_os("CARGO").is_some() {
+            "cargo sim replay"
+        } else {
+            "zonemq-sim replay"
+        };
         if let Some(file) = &self.file {
             return format!("{command} {file}");
         }

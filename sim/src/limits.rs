@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use rand::Rng;
 use zonemq_bug_injection::Limit;
-use zonemq_scenario::Store;
+use zonemq_scenario::{Scenario, Store};
 
 use crate::world::SimRandom;
 
@@ -30,15 +30,35 @@ const SMALL_DELIVERY_BYTES: RangeInclusive<usize> = 1..=4_000;
 /// The smallest segment size in the scenarios.
 const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 
-/// Chooses the limits of all nodes in a run. Half of the runs have the usual ones. Returns descriptions of the
-/// changed limits.
-pub(crate) fn draw(seed: u64, store: &mut Store, has_channels: bool) -> Vec<String> {
+/// Sets the limits of all nodes in a run. Returns descriptions of those that the seed has made small.
+pub(crate) fn set(
+    scenario: &Scenario,
+    seed: u64,
+    store: &mut Store,
+    has_channels: bool,
+) -> Vec<String> {
+    let (mut limits, mut words) = (BTreeMap::new(), Vec::new());
     let random = SimRandom::new(seed, "limits");
-    let mut small = BTreeMap::new();
-    let mut words = Vec::new();
-    if random.draw(|rng| rng.random_bool(0.5)) {
-        return words;
+    // Half of the runs have the usual ones.
+    if scenario.run.surprises && !random.draw(|rng| rng.random_bool(0.5)) {
+        (limits, words) = draw(&random, store, has_channels);
     }
+    let timeout = scenario
+        .raft
+        .election_timeout_millis
+        .and_then(|millis| usize::try_from(millis).ok());
+    limits.extend(timeout.map(|millis| (Limit::ElectionTimeoutMillis, millis)));
+    let is_first = zonemq_bug_injection::make_small(limits);
+    assert!(is_first, "a process runs one simulation");
+    words
+}
+
+fn draw(
+    random: &SimRandom,
+    store: &mut Store,
+    has_channels: bool,
+) -> (BTreeMap<Limit, usize>, Vec<String>) {
+    let (mut small, mut words) = (BTreeMap::new(), Vec::new());
     for (limit, name, range) in SMALL {
         if let Some(most) = random.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range)))
         {
@@ -55,7 +75,5 @@ pub(crate) fn draw(seed: u64, store: &mut Store, has_channels: bool) -> Vec<Stri
         small.insert(Limit::BytesInADelivery, most);
         words.push(format!("{most} bytes in a delivery"));
     }
-    let is_first = zonemq_bug_injection::make_small(small);
-    assert!(is_first, "a process runs one simulation");
-    words
+    (small, words)
 }

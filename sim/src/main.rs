@@ -55,7 +55,10 @@ fn main() -> ExitCode {
     match dispatch(&Args::parse()) {
         Ok(code) => code,
         Err(error) => {
-            if error.is::<ScenarioError>() || error.is::<Impossible>() {
+            if error.is::<ScenarioError>()
+                || error.is::<Impossible>()
+                || error.is::<lecture::BadScript>()
+            {
                 eprintln!("{error}");
             } else {
                 eprintln!("the simulator itself failed: {error:#}");
@@ -85,6 +88,7 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
         Args::Bugs(args) => bugs::find_bugs(args),
         Args::Instructions(args) => instructions::count(args),
         Args::Lecture(args) => lecture::record(args),
+        Args::Play(args) => lecture::play(args),
         Args::Faults { seed } => kinds::check_kinds(*seed),
         Args::List => {
             for (name, text) in zonemq_scenario::BUNDLED {

@@ -11,7 +11,7 @@ use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::RulesVersion;
 use zonemq_raft::GroupId;
 use zonemq_report::{Fault, Node, Violation};
-use zonemq_scenario::Scenario;
+use zonemq_scenario::{DiskSettings, Scenario};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, QUIET};
 use zonemq_world::World;
@@ -52,6 +52,8 @@ pub(crate) struct Finished {
     pub(crate) verdict: Verdict,
     pub(crate) happened: Vec<LogLine>,
     pub(crate) summary: String,
+    /// Acknowledged messages that are lost.
+    pub(crate) lost: u64,
     /// Requests of clients and their results.
     pub(crate) events: Vec<Event>,
     pub(crate) coverage: BTreeMap<String, u64>,
@@ -107,12 +109,14 @@ pub(crate) fn run(
     let sim = simulation(seed);
     let load = &scenario.workload;
     let (size, mut store) = (scenario.cluster, scenario.store);
-    let small_limits = limits::draw(case.seed, &mut store, case.queue_groups.is_some());
-    let (clients, builds) = (
-        u64::from(size.zones),
-        Builds::draw(case.seed, case.queue_groups.is_some()),
-    );
-    let queue_groups = case.queue_groups.unwrap_or(0);
+    let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
+    let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
+    let clients = u64::from(size.zones);
+    let builds = if scenario.run.surprises {
+        Builds::draw(case.seed, queue_groups > 0)
+    } else {
+        Builds::Newest
+    };
     let layout = Layout {
         store,
         queue_groups,
@@ -132,7 +136,7 @@ pub(crate) fn run(
         Some(seconds) => Duration::try_from_secs_f64(seconds).context("the length of the work")?,
         None => scenario.run.seconds,
     };
-    let mut injector = Injector::new(plan, seed);
+    let mut injector = Injector::new(plan, seed, &scenario.network);
     for limit in small_limits {
         injector.note(Duration::ZERO, format!("a limit is small: {limit}"));
     }
@@ -144,9 +148,12 @@ pub(crate) fn run(
         observer: observer.cloned(),
         time_jumps: (0..=queue_groups).map(GroupId).map(TimeJumps::of).collect(),
         rules: RulesVersion::FIRST,
+        disk: scenario.disk,
+        configured_disks: 0,
+        lost: 0,
         steps: 0,
     };
-    let (verdict, summary) = run.drive(busy)?;
+    let (verdict, summary) = run.drive(busy, scenario.run.surprises)?;
     for host in &run.cluster.hosts {
         let (what, count) = (syncs::counter(&host.name), host.world.disk().syncs());
         run.cluster.coverage.add(&what, count);
@@ -161,6 +168,7 @@ pub(crate) fn run(
         verdict,
         happened: run.injector.log,
         summary,
+        lost: run.lost,
         events,
         coverage: run.cluster.coverage.counts(),
         nodes: run.cluster.hosts.iter().map(node).collect(),
@@ -197,12 +205,18 @@ struct Run {
     time_jumps: Vec<TimeJumps>,
     /// The newest rules version in force.
     rules: RulesVersion,
+    disk: DiskSettings,
+    /// The number of hosts whose disks have these settings. New hosts can join.
+    configured_disks: usize,
+    /// Acknowledged messages that the judge has found lost.
+    lost: u64,
     steps: u64,
 }
 
 impl Run {
     /// Advances the simulation by one step. Returns whether all clients have finished.
     fn step(&mut self) -> anyhow::Result<bool> {
+        self.tend_disks();
         let (is_finished, ended) = self.cluster.step()?;
         determinism::advance(EPOCH + self.cluster.now());
         self.injector.step(&mut self.cluster, ended);
@@ -230,6 +244,18 @@ impl Run {
         Ok(is_finished)
     }
 
+    fn tend_disks(&mut self) {
+        for host in &self.cluster.hosts[self.configured_disks..] {
+            host.world.disk().configure(self.disk);
+        }
+        self.configured_disks = self.cluster.hosts.len();
+        if !self.disk.sync && self.steps.is_multiple_of(self.disk.writeback_millis) {
+            for host in &self.cluster.hosts {
+                host.world.disk().write_back();
+            }
+        }
+    }
+
     /// Records new rules versions in the history. If one node has applied them, all will.
     fn record_rules(&mut self) {
         let groups = self
@@ -246,11 +272,11 @@ impl Run {
         }
     }
 
-    fn drive(&mut self, busy: Duration) -> anyhow::Result<(Verdict, String)> {
+    fn drive(&mut self, busy: Duration, surprises: bool) -> anyhow::Result<(Verdict, String)> {
         while self.cluster.now() < busy {
             self.step()?;
         }
-        self.injector.heal(&mut self.cluster);
+        self.injector.heal(&mut self.cluster, surprises);
         let lost = self.injector.refused().len();
         // A node that refuses undamaged data is a violation itself.
         if lost * 2 >= self.cluster.hosts.len() && self.injector.violations.is_empty() {
@@ -277,7 +303,7 @@ impl Run {
         match judge(&self.pool.recorder.history()?) {
             Judged::Pass(counts) => summary = counts.to_string(),
             Judged::Violated(counts, broken) => {
-                summary = counts.to_string();
+                (summary, self.lost) = (counts.to_string(), counts.lost);
                 judged.extend(broken.into_iter().map(|broken| Violation {
                     promise: broken.invariant.as_str().to_owned(),
                     story: broken.story,

@@ -22,7 +22,8 @@ pub(crate) fn timeline(
 ) -> Timeline {
     let mut left_out = Vec::new();
     let mut calls = calls(&finished.events, &finished.client_zones);
-    let measurements = Measurements::of(&calls, &seen.roles);
+    let mut measurements = Measurements::of(&calls, &seen.roles, &finished.faults);
+    measurements.lost = finished.lost;
     limit(&mut calls, MAX_CALLS, "calls of clients", &mut left_out);
     limit(
         &mut seen.progress,

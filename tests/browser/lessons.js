@@ -22,18 +22,38 @@ const LESSONS = {
   fifo: /received “second”, “third”\./,
   replacement: /n\d is removed; n1, n\d, n4 vote\./,
 };
+// What each lesson breaks without its rule.
+const CONTRASTS = {
+  minority: "✗ An acknowledged message is lost.",
+  election: "✗ An acknowledged message is lost.",
+  power: "✗ An acknowledged message is lost.",
+  vote: "✗ Two nodes led in the same term.",
+};
 // An election and a busy machine.
 const STEP_MILLIS = 40_000;
 
 const button = (page) => page.locator(".lesson button.filled");
 const said = (page) => page.locator(".lesson [role=status]").textContent();
 
+// In the page: skips the replay if one runs, and returns whether the step has a result.
+function skipsToResult() {
+  const pressed = document.querySelector(".lesson button.filled");
+  if (pressed.textContent === "Skip to the result") pressed.click();
+  return /^[✓✗]/.test(document.querySelector(".lesson [role=status]").textContent);
+}
+
+// The number of steps of the open lesson, without the contrast at its end.
+async function stepsOf(page, lesson) {
+  const first = / · 1 of (\d+)$/;
+  const place = page.locator(".lesson .step .quiet").filter({ hasText: first });
+  return Number(first.exec(await place.textContent())[1]) - Number(lesson in CONTRASTS);
+}
+
 // Presses the button of the step; what was seen.
 async function step(page) {
   await button(page).waitFor();
   await button(page).press("Enter");
-  const isDone = () => /^[✓✗]/.test(document.querySelector(".lesson [role=status]").textContent);
-  await page.waitForFunction(isDone, null, { timeout: STEP_MILLIS });
+  await page.waitForFunction(skipsToResult, null, { timeout: STEP_MILLIS });
   const seen = await said(page);
   assert.match(seen, /^✓ /, await page.locator(".lesson h2").textContent());
   return seen;
@@ -48,7 +68,7 @@ async function next(page) {
 
 // Goes through the replay of the last step, event by event; what it says.
 async function replayed(page) {
-  const replay = page.locator(".lesson .played");
+  const replay = page.locator(".lesson > .played");
   const slider = replay.getByRole("slider");
   await slider.press("Home");
   const all = [];
@@ -63,7 +83,7 @@ async function replayed(page) {
 
 // At the end of the replay, exactly the links of these nodes are cut, unless they are null. No receive precedes its request.
 async function assertPictureIsTrue(page, isolated) {
-  const replay = page.locator(".lesson .played");
+  const replay = page.locator(".lesson > .played");
   const story = (await replay.locator("li").allTextContents()).join(" ");
   const [asked, appended] = ["A client asks for messages", "to its log: receive"].map((words) =>
     story.indexOf(words),
@@ -111,9 +131,7 @@ describe("lessons", () => {
     test(`${lesson} is played to its end by its buttons, sees what it teaches, and leaves nothing`, async () => {
       const page = await open("learn");
       await page.locator(`#lessons a[href='#learn=${lesson}']`).click();
-      const first = / · 1 of (\d+)$/;
-      const place = page.locator(".lesson .step .quiet").filter({ hasText: first });
-      const steps = Number(first.exec(await place.textContent())[1]);
+      const steps = await stepsOf(page, lesson);
       const seen = [];
       for (let number = 1; number <= steps; number += 1) {
         // What the page cannot do, it says.
@@ -170,6 +188,7 @@ describe("lessons", () => {
     const [{ ReceiptHandle }] = Messages;
     await cluster.sqs("ChangeMessageVisibility", { QueueUrl, ReceiptHandle, VisibilityTimeout: 0 });
     await button(page).click();
+    await page.getByRole("button", { name: "Skip to the result" }).click();
     await page.getByText("✓ the first consumer received “job”").waitFor();
     await page.getByRole("link", { name: "All lessons" }).click();
     await isLeft();
@@ -187,7 +206,7 @@ describe("lessons", () => {
     cluster.zonemq("fault", "heal");
     await page.waitForFunction(() => {
       const pressed = document.querySelector(".lesson button.filled");
-      if (pressed.textContent === "Try again" && !pressed.hasAttribute("aria-disabled"))
+      if (/^(Try again|Skip)/.test(pressed.textContent) && !pressed.hasAttribute("aria-disabled"))
         pressed.click();
       return pressed.textContent === "Next";
     });
@@ -219,7 +238,7 @@ describe("lessons", () => {
 
   test("an address leads to a step of the recording, and power failures were only recorded", async () => {
     const page = await open("learn=minority/3");
-    await page.getByText("A leader in the minority · 3 of 4").waitFor();
+    await page.getByText("A leader in the minority · 3 of 5").waitFor();
     assert.match(await step(page), /n\d is the leader in term 2; all 3 nodes are in this term/);
     assert.deepEqual(faults(), []);
     await page.evaluate(() => {
@@ -237,7 +256,7 @@ describe("lessons", () => {
       test(`a step runs over no edge, stands out, and is open to all: ${look}`, async () => {
         const page = await open("learn=minority/1", { dark, width });
         for (const state of ["asked", "told"]) {
-          await page.getByText("A leader in the minority · 1 of 4").waitFor();
+          await page.getByText("A leader in the minority · 1 of 5").waitFor();
           if (state === "told") await step(page);
           await settled(page);
           const over = await page.evaluate(
@@ -261,14 +280,12 @@ describe("lessons", () => {
     const lessons = await page
       .locator("#lessons a")
       .evaluateAll((all) => all.map((link) => link.getAttribute("href")));
-    assert.equal(lessons.length, Object.keys(LESSONS).length + 1);
+    assert.equal(lessons.length, Object.keys(LESSONS).length + 2);
     const { recorded } = JSON.parse(await page.locator("#data").textContent());
     for (const lesson of lessons) {
       await page.goto(`${address}${lesson}`);
-      const [, steps] = / · 1 of (\d+)$/.exec(
-        await page.locator(".lesson .step .quiet").first().textContent(),
-      );
-      for (let number = 1; number <= Number(steps); number += 1) {
+      const steps = await stepsOf(page, lesson.slice(1));
+      for (let number = 1; number <= steps; number += 1) {
         await step(page);
         const { nodes, faults } = recorded[lesson.slice(1)][number - 1].recording;
         const active = faults
@@ -281,9 +298,98 @@ describe("lessons", () => {
         const story = await replayed(page);
         assert.notEqual(story, "", `${lesson}, step ${number}`);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);
-        if (number < Number(steps)) await next(page);
+        if (number < steps) await next(page);
+      }
+      if (lesson.slice(1) in CONTRASTS) {
+        await next(page);
+        await page.locator(".contrast").waitFor();
+        assert.equal(await page.locator(".verdict:visible").count(), 0);
+        await step(page);
+        const verdicts = await page.locator(".verdict > p strong").allTextContents();
+        assert.deepEqual(verdicts, ["✓ All guarantees are kept.", CONTRASTS[lesson.slice(1)]]);
+        await screenshot(page, `contrast-${lesson.slice(1)}`, { fullPage: true });
       }
     }
     await closeQuiet(page, address);
+  });
+
+  const openLecture = (hash, options) => {
+    const file = join(cluster.folder, "lecture.html");
+    cluster.lecture(file);
+    return openAt(`${pathToFileURL(file).href}#${hash}`, options);
+  };
+
+  test("the answer appears at the deciding event, and names a wrong guess", async () => {
+    const page = await openLecture("minority/1");
+    await page.getByLabel("Yes, it is the leader").check();
+    await button(page).click();
+    const replay = page.locator(".lesson > .played");
+    await replay.getByRole("slider").press("Home");
+    const answer = page.getByText("✗ You guessed “Yes, it is the leader”. The answer: No.");
+    while (!(await replay.locator(".moment").textContent()).includes("gets no answer")) {
+      assert.equal(await answer.count(), 0);
+      await replay.getByRole("button", { name: "Next event" }).click();
+    }
+    await answer.waitFor();
+    await page.getByText("Clients still reach it.").waitFor();
+    await page.locator(".terms dfn", { hasText: "quorum" }).waitFor();
+    await page.close();
+  });
+
+  test("a presenter's keys and the browser's Back move by steps, and the type grows with the screen", async () => {
+    const page = await openLecture("quorum/1", { width: 1920, height: 1080 });
+    const place = (number) => page.getByText(`Quorum and commit · ${number} of 5`).waitFor();
+    for (const [key, label] of [
+      ["PageDown", "Skip to the result"],
+      [" ", "Next"],
+      ["ArrowRight", "Let it fail, and send"],
+    ]) {
+      await page.keyboard.press(key);
+      await page.getByRole("button", { name: label, exact: true }).waitFor();
+    }
+    await screenshot(page, "lecture-projector");
+    assert.ok((await page.locator(".lesson > .played .stage").boundingBox()).width > 1100);
+    assert.ok(
+      await button(page).evaluate((it) => Number.parseFloat(getComputedStyle(it).fontSize) > 24),
+    );
+    await page.keyboard.press("PageUp");
+    await place(1);
+    await page.goBack();
+    await place(2);
+    await page.close();
+  });
+
+  test("on a phone, the picture, its caption and its controls are in sight during the replay", async () => {
+    const page = await openLecture("minority/1", { width: 390, height: 844 });
+    await step(page);
+    await button(page).scrollIntoViewIfNeeded();
+    const { y, height } = await page.locator(".lesson > .played .screen").boundingBox();
+    assert.ok(y >= 0 && y + height < (await button(page).boundingBox()).y, `${y} + ${height}`);
+    await screenshot(page, "lecture-phone");
+    await page.close();
+  });
+
+  test("lessons about queues draw the timer, the lock and the workers, and joint consensus has two sets", async () => {
+    const page = await openLecture("");
+    const drawnAtTheEnd = {
+      "visibility/2":
+        /job\|hidden: [12]\.\d s\|.*worker 1\|works on “job”\|worker 2\|received nothing/,
+      "duplicate/2": /empty\|worker 1\|its time is up\|worker 2\|deleted “order 1”/,
+      "fifo/4": /first\|hidden: \d+ s\|second\|locked\|third\|locked\|.*n1 down · n2 leader/,
+      "lost-response/5":
+        /letters: standard queue\|empty\|orders.fifo[^|]*\|pay 20\|visible\|worker/,
+      "replacement/3": /vote 1,2,3\|vote 1,2,4\|vote 1,2,4/,
+    };
+    for (const [hash, expected] of Object.entries(drawnAtTheEnd)) {
+      await page.goto(page.url().replace(/#.*/, `#${hash}`));
+      await page.getByText(` · ${hash.at(-1)} of `).waitFor();
+      await step(page);
+      assert.match(
+        (await page.locator(".lesson > .played .stage text").allTextContents()).join("|"),
+        expected,
+      );
+      await screenshot(page, `lesson-${hash.replace("/", "-")}`);
+    }
+    await page.close();
   });
 });

@@ -28,7 +28,7 @@ const LOOKS = [
 
 // In the page: the stage as a file of its own.
 function drawing(looks) {
-  const stage = document.querySelector(".lesson .stage");
+  const stage = document.querySelector(".lesson > .played .stage");
   const copy = stage.cloneNode(true);
   const originals = stage.querySelectorAll("*");
   copy.querySelectorAll("*").forEach((node, at) => {
@@ -75,14 +75,15 @@ async function main(docs) {
     await start();
     const page = await openAt(`${pathToFileURL(lecture).href}#minority/1`);
     await page.locator(".lesson button.filled").click();
-    const replay = page.locator(".lesson .played");
+    const replay = page.locator(".lesson > .played");
     const slider = replay.getByRole("slider");
+    await replay.getByRole("button", { name: "Pause" }).click();
     await slider.press("Home");
     while (!(await replay.locator(".moment").textContent()).endsWith("hat."))
       await replay.getByRole("button", { name: "Next event" }).click();
     // Until the messages have come as far as the cut.
     const isNear = () =>
-      Number(document.querySelector(".lesson .message:not(.small)")?.getAttribute("cy")) > 185;
+      Number(document.querySelector(".lesson .message:not(.small)")?.getAttribute("cy")) > 124;
     while (!(await page.evaluate(isNear))) await slider.press("ArrowRight");
     writeFileSync(join(docs, "replay.svg"), `${await page.evaluate(drawing, LOOKS)}\n`);
     await drawConsole(join(docs, "console.png"));

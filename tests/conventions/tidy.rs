@@ -84,6 +84,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq",
         &[
+            "zonemq-bug-injection",
             "zonemq-bench",
             "zonemq-contracts",
             "zonemq-history",

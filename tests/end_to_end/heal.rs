@@ -72,6 +72,7 @@ fn start_clients(cluster: &TestCluster, seed: u64) -> (ClientPool, JoinSet<()>) 
         senders: 4,
         receivers: 4,
         send_pause_millis: 15,
+        ..Load::default()
     };
     let start = Instant::now();
     let pool = ClientPool::new(

@@ -62,10 +62,13 @@ async fn lesson_requires_a_terminal_or_demo_mode_and_a_healthy_cluster() {
     let unknown = cluster.zonemq(&["learn", "juggling", "--demo"]);
     assert_refused(
         &unknown,
-        "invalid value 'juggling' for '[LESSON]' [possible values: quorum, leader-loss,",
+        "invalid value 'juggling' for '[LESSON]...' [possible values: quorum, leader-loss,",
     );
     let simulated = cluster.zonemq(&["learn", "power", "--demo"]);
-    assert_refused(&simulated, "run `zonemq learn --lecture lecture.html`");
+    assert_refused(
+        &simulated,
+        "run `zonemq learn power --lecture lecture.html`",
+    );
     cluster.fault_json("slow n1-n2 --latency 1ms --no-watch");
     let broken = cluster.zonemq(&["learn", "quorum", "--demo"]);
     assert_refused(&broken, "`zonemq fault heal` repairs it");

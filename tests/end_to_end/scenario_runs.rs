@@ -235,7 +235,7 @@ fn invalid_scenario_file_is_rejected_with_its_line_number() {
 }
 
 #[test]
-fn sim_engine_runs_the_simulator_program_or_explains_how_to_build_it() {
+fn sim_engine_runs_the_simulator_program_or_explains_how_to_get_it() {
     let home = tempfile::tempdir().expect("a folder");
     // A copy in its own target folder has no simulator next to it.
     let alone = home.path().join("release/zonemq");
@@ -253,8 +253,14 @@ fn sim_engine_runs_the_simulator_program_or_explains_how_to_build_it() {
     let refused = run("/nowhere");
     assert_refused(
         &refused,
-        &["`cargo build --profile simulator -p zonemq-sim`"],
+        &[
+            "install the package zonemq-sim",
+            "`cargo install --locked --profile simulator --path sim`",
+        ],
     );
+
+    let real = binary::run(&["run", "smoke", "--plant", "sync-skipped"]);
+    assert_refused(&real, &["the real server contains no bugs to inject"]);
 
     // Any program with that name is run. This one prints its arguments.
     for place in ["simulator/zonemq-sim", "release/zonemq-sim"] {

@@ -3,7 +3,7 @@
 mod counting;
 mod deduplication;
 mod fifo;
-mod loss;
+pub(crate) mod loss;
 mod one_queue;
 mod phantom;
 mod resurrection;

@@ -111,6 +111,8 @@ pub struct Summary {
     pub redeliveries: u64,
     /// Messages whose result is certain, because their queue was drained.
     pub accounted_for: u64,
+    /// Acknowledged messages that are lost. The verdict lists only the first ones.
+    pub lost: u64,
 }
 
 impl fmt::Display for Summary {
@@ -152,7 +154,10 @@ pub fn judge(history: &History) -> Verdict {
 }
 
 fn summary(messages: &Messages<'_>) -> Summary {
-    let mut summary = Summary::default();
+    let mut summary = Summary {
+        lost: invariants::loss::lost(messages).count() as u64,
+        ..Summary::default()
+    };
     for call in messages.history.calls() {
         *match call.end {
             End::Ok(_) => &mut summary.answered,

@@ -1,62 +1,103 @@
 //! The parts of a lesson.
 
-use serde::Serialize;
+use std::fmt;
 
-/// A lesson.
-#[derive(Clone, Copy, Debug, Serialize)]
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::Rule;
+
+/// A lesson, or a script of the sandbox, which is a lesson without texts.
+#[derive(Clone, Debug, Serialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Lesson {
     /// The name in commands: `quorum`.
-    pub name: &'static str,
-    pub title: &'static str,
+    pub name: String,
+    pub title: String,
     /// The learning goal in one sentence.
-    pub goal: &'static str,
+    pub goal: String,
     /// The number of voters that the lesson requires; `None` allows any number.
     pub nodes: Option<usize>,
     /// Whether only the simulator can run it. Everybody else shows its recording.
     pub is_simulated: bool,
+    pub picture: Picture,
+    /// The seed of the simulation.
+    #[serde(skip)]
+    pub seed: u64,
+    /// The rule that is switched off.
+    #[serde(skip)]
+    pub without: Option<Rule>,
+    /// The end of the lesson, which repeats its steps without a rule.
+    pub contrast: Option<Contrast>,
     /// The queues that exist when the lesson begins.
-    pub queues: &'static [Queue],
+    pub queues: Vec<Queue>,
     /// Questions that the learner answers before a step shows the answer.
-    pub questions: &'static [Question],
-    pub steps: &'static [Step],
+    pub questions: Vec<Question>,
+    pub steps: Vec<Step>,
+}
+
+/// What the player draws.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Picture {
+    /// The nodes, their messages and their logs.
+    #[default]
+    Cluster,
+    /// The queue, its workers, timers and locks.
+    Queue,
+}
+
+/// The steps of a lesson with and without a rule, side by side.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Contrast {
+    /// The rule that is switched off on one side.
+    pub without: Rule,
+    /// The text before the replay.
+    #[serde(default)]
+    pub says: String,
+    /// The explanation of the difference.
+    #[serde(default)]
+    pub why: String,
 }
 
 /// A question about the result of a step.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Question {
     /// The number of the step, from 1.
     pub step: usize,
-    pub asks: &'static str,
-    pub answers: &'static [&'static str],
+    pub asks: String,
+    pub answers: Vec<String>,
     /// The index of the right one.
     pub right: usize,
 }
 
 impl Lesson {
     /// The question before this step, if there is one. The first step is 1.
-    pub fn question(&self, step: usize) -> Option<&'static Question> {
+    pub fn question(&self, step: usize) -> Option<&Question> {
         self.questions.iter().find(|question| question.step == step)
     }
 }
 
 /// A step: an action and its result.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Step {
     /// The headline: one sentence.
-    pub title: &'static str,
+    pub title: String,
     /// The text below it, before the action.
-    pub says: &'static str,
+    pub says: String,
     pub act: Action,
+    /// The id of the node that receives the requests, if the step names one.
+    #[serde(skip)]
+    pub via: Option<u64>,
     pub check: Check,
     /// The explanation of the result.
-    pub why: &'static str,
+    pub why: String,
 }
 
 /// An action.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Action {
@@ -69,6 +110,12 @@ pub enum Action {
     /// Undoes all faults.
     #[serde(rename = "mend")]
     Heal,
+    /// Starts stopped nodes again.
+    Restart { who: Target },
+    /// Repairs all links of nodes.
+    Reconnect { who: Target },
+    /// Lets time pass.
+    Wait { millis: u64 },
     /// Starts a new node, which joins the cluster. This is not possible in a browser.
     AddNode,
     /// Replaces a voter with a node that does not vote, and removes it. It never removes the leader, or the node that
@@ -80,12 +127,12 @@ pub enum Action {
     SendAll {
         queue: Queue,
         /// The bodies, in this order.
-        bodies: &'static [&'static str],
+        bodies: Vec<String>,
     },
     /// Receives messages.
     Receive(Receive),
     /// Deletes the message with this body, with the receipt handle of its last delivery.
-    Delete { queue: Queue, body: &'static str },
+    Delete { queue: Queue, body: String },
 }
 
 /// A fault of a lesson.
@@ -93,7 +140,7 @@ pub enum Action {
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Fault {
-    /// Isolates a node: its process is killed if possible, or else its network is cut.
+    /// Kills the process of a node. The console cannot, and cuts its links instead.
     #[serde(rename = "take_away")]
     Kill { who: Target },
     /// Cuts a node off from all others. Clients still reach it.
@@ -107,21 +154,47 @@ pub enum Fault {
     /// Cuts the power of this many machines, the leader's first, and returns it a moment later. Only the simulator can
     /// do this.
     PowerFailure { machines: usize },
+    /// Cuts the link between two nodes.
+    Cut { one: Target, other: Target },
+    /// Cuts the power of machines until they are restarted.
+    CutPower { who: Target },
+    /// Cuts the power of a machine right after its next vote. Its disk is slow until then.
+    CutPowerAfterVote { who: Target },
 }
 
-/// A node with this role at the time of the action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
+/// The nodes that an action concerns. Roles are those at the time of the action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
     /// The leader.
     Leader,
     /// A follower without faults.
     Follower,
+    /// The node with this id.
+    Node(u64),
+    /// All nodes.
+    All,
+}
+
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Target::Leader => f.write_str("leader"),
+            Target::Follower => f.write_str("follower"),
+            Target::Node(id) => write!(f, "n{id}"),
+            Target::All => f.write_str("all"),
+        }
+    }
+}
+
+impl Serialize for Target {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
 }
 
 /// A queue of a lesson, whose name has a prefix.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(into = "Facts")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "Facts", rename_all = "kebab-case")]
 pub enum Queue {
     /// `letters`: a standard queue.
     Standard,
@@ -138,12 +211,12 @@ struct Facts {
 }
 
 /// A message to send.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub struct Message {
     /// The queue.
     pub queue: Queue,
     /// The body. If a deduplication id is needed, it is the body with dashes instead of spaces.
-    pub body: &'static str,
+    pub body: String,
     /// The node that receives the request.
     pub through: EntryNode,
 }
@@ -152,7 +225,7 @@ pub struct Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EntryNode {
-    /// The node that was the leader before the last fault.
+    /// The node that was the leader when the step began.
     #[serde(rename = "former")]
     FormerLeader,
     /// Another node without faults.
@@ -183,14 +256,14 @@ pub enum Receive {
 }
 
 /// An expected result.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Check {
     /// There is a leader, and all other nodes have its committed entries.
     #[serde(rename = "whole")]
     Converged,
-    /// The action succeeded. No further check is needed.
+    /// No particular result is expected.
     Done,
     /// A node that does not vote has all committed entries.
     Joined,
@@ -208,31 +281,54 @@ pub enum Check {
     UpToDateLeader,
     /// Exactly these messages were received, in this order.
     #[serde(rename = "came")]
-    ReceivedExactly { bodies: &'static [&'static str] },
+    ReceivedExactly { bodies: Vec<String> },
     /// These messages were received. The last message without acknowledgement may also have been.
     #[serde(rename = "came_at_least")]
-    ReceivedAtLeast { bodies: &'static [&'static str] },
+    ReceivedAtLeast { bodies: Vec<String> },
     /// No message was received.
     #[serde(rename = "nothing_came")]
     ReceivedNothing,
     /// The first consumer received this message, and the second none.
     #[serde(rename = "one_got")]
-    ReceivedByOne { body: &'static str },
+    ReceivedByOne { body: String },
     /// The received message has this receive count.
     #[serde(rename = "came_again")]
     Redelivered {
-        body: &'static str,
+        body: String,
         /// The receive count, including this delivery.
         times: u64,
     },
 }
 
-impl Message {
-    pub(crate) const fn new(queue: Queue, body: &'static str, through: EntryNode) -> Message {
-        Message {
-            queue,
-            body,
-            through,
+impl Action {
+    /// The queue that the action uses, if it makes a request.
+    pub fn queue(&self) -> Option<Queue> {
+        match self {
+            Action::Send(message)
+            | Action::Fault {
+                send: Some(message),
+                ..
+            } => Some(message.queue),
+            Action::Receive(how) => Some(how.queue()),
+            Action::SendAll { queue, .. } | Action::Delete { queue, .. } => Some(*queue),
+            _ => None,
+        }
+    }
+
+    /// Whether the terminal and the console cannot carry it out.
+    pub(crate) fn needs_simulator(&self) -> bool {
+        match self {
+            Action::Fault { fault, .. } => !matches!(
+                fault,
+                Fault::Kill {
+                    who: Target::Leader | Target::Follower
+                } | Fault::Isolate {
+                    who: Target::Leader | Target::Follower
+                } | Fault::SwapSides
+                    | Fault::LoseResponses
+            ),
+            Action::Restart { .. } | Action::Reconnect { .. } | Action::Wait { .. } => true,
+            _ => false,
         }
     }
 }

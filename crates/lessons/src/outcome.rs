@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use crate::Check;
+use serde::{Deserialize, Serialize};
+
+use crate::{Action, Check, EntryNode, Message};
 
 /// What is known before and after a step.
 #[derive(Clone, Debug, Default)]
 pub struct Notes {
-    /// The node that led before the last fault.
+    /// The node that led before the last fault, or before the last send to the leader.
     pub former: u64,
     /// Its term.
     pub former_term: u64,
@@ -28,6 +30,8 @@ pub struct ClientNotes {
     pub sent: Vec<Sent>,
     /// Its requests for messages, the last one at the end.
     pub asked: Vec<Asked>,
+    /// Its deletes and extensions, the last one at the end.
+    pub changes: Vec<Change>,
     /// The messages that were received last, in their order.
     pub received: Vec<Received>,
     /// The messages that the second of two consumers received.
@@ -42,7 +46,7 @@ pub struct ClientNotes {
 pub struct Sent {
     /// The name of its queue in requests.
     pub queue: String,
-    pub body: &'static str,
+    pub body: String,
     /// The node that received the request.
     pub through: u64,
     pub answer: Answer,
@@ -55,6 +59,10 @@ pub struct Sent {
 /// A request for messages.
 #[derive(Clone, Debug)]
 pub struct Asked {
+    /// The name of its queue in requests.
+    pub queue: String,
+    /// Whether the request failed.
+    pub failed: bool,
     /// The node that received the request.
     pub through: u64,
     /// The bodies of the received messages.
@@ -63,6 +71,28 @@ pub struct Asked {
     pub began: Duration,
     /// When the response arrived.
     pub ended: Duration,
+}
+
+/// A successful request about a received message.
+#[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "plain data")]
+pub struct Change {
+    pub kind: ChangeKind,
+    /// The name of its queue in requests.
+    pub queue: String,
+    pub body: String,
+    /// When the response arrived.
+    pub ended: Duration,
+}
+
+/// What a worker did with a received message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ChangeKind {
+    /// It deleted the message.
+    Delete,
+    /// It extended the visibility timeout.
+    Extend,
 }
 
 /// The response that a sender received.
@@ -165,9 +195,42 @@ impl Notes {
         }
     }
 
-    /// Records how far the log is committed.
-    pub fn note_committed(&mut self, nodes: &[NodeView]) {
+    /// Records the state before a step.
+    pub fn begin(&mut self, act: &Action, nodes: &[NodeView]) {
+        if let Action::Fault { .. }
+        | Action::SendAll { .. }
+        | Action::Send(Message {
+            through: EntryNode::FormerLeader,
+            ..
+        }) = act
+        {
+            self.note_leader(nodes);
+        }
         self.committed = committed(nodes);
+    }
+
+    /// Describes the result of a step that expects nothing in particular.
+    pub fn describe(&self, act: &Action, nodes: &[NodeView]) -> String {
+        let check = match act {
+            Action::Send(_) | Action::SendAll { .. } | Action::Fault { send: Some(_), .. } => {
+                Check::Acknowledged
+            }
+            Action::Receive(_) => Check::ReceivedAtLeast { bodies: Vec::new() },
+            Action::Delete { .. } => Check::Done,
+            _ => {
+                let leaders = nodes
+                    .iter()
+                    .filter(|node| node.role == "leader")
+                    .map(|node| format!("n{} leads in term {}", node.id, node.term));
+                let leaders: Vec<String> = leaders.collect();
+                return if leaders.is_empty() {
+                    "there is no leader.".to_owned()
+                } else {
+                    leaders.join(", and ") + "."
+                };
+            }
+        };
+        self.client.look(&check).unwrap_or_else(|seen| seen)
     }
 
     /// Checks a result.
@@ -269,15 +332,12 @@ impl ClientNotes {
         let is_expected = |is_so: bool, seen: String| if is_so { Ok(seen) } else { Err(seen) };
         let received = self.received.as_slice();
         let description = format!("received {}.", listed(received));
-        let has = |body: &&str| received.iter().any(|it| it.body == *body);
+        let has = |body: &String| received.iter().any(|it| it.body == *body);
         match check {
             Check::Acknowledged => self.answer(true),
             Check::NotAcknowledged => self.answer(false),
             Check::ReceivedExactly { bodies } => {
-                let is_so = received
-                    .iter()
-                    .map(|it| it.body.as_str())
-                    .eq(bodies.iter().copied());
+                let is_so = received.iter().map(|it| &it.body).eq(bodies);
                 is_expected(is_so, description)
             }
             Check::ReceivedAtLeast { bodies } => is_expected(bodies.iter().all(has), description),
@@ -368,7 +428,7 @@ mod tests {
         let mut client = ClientNotes::default();
         client.sent.push(Sent {
             queue: "letters".to_owned(),
-            body: "hat",
+            body: "hat".to_owned(),
             through: 1,
             answer: Answer::Unknown,
             began: Duration::from_secs(3),

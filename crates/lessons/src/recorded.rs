@@ -1,16 +1,44 @@
-//! Recordings of the lessons, which the simulator makes. They are shown where no fault can be injected.
+//! The recording of a lesson, which the simulator makes.
 
 use serde::{Deserialize, Serialize};
+
+use crate::ChangeKind;
+
+/// A run of a lesson or script. `R` is the recording of the nodes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Story<R> {
+    /// What each step did.
+    pub steps: Vec<RecordedStep<R>>,
+    /// The verdict, after all faults were healed and all queues were drained.
+    pub broken: Vec<BrokenGuarantee>,
+}
+
+/// A guarantee of the queue or an invariant of Raft that was broken.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BrokenGuarantee {
+    /// Its name, for example `no loss`.
+    pub guarantee: String,
+    /// The events that prove it.
+    pub evidence: String,
+    /// The step in which the nodes broke it, from 1; `None` if it showed afterwards.
+    pub step: Option<usize>,
+}
 
 /// A recorded step of a lesson. `R` is the recording of the nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecordedStep<R> {
     /// What was seen, in one sentence.
     pub seen: String,
+    /// Whether that was not what the step expects.
+    pub missed: bool,
+    /// The start of its recording, in microseconds since the start of the simulation.
+    pub start: u64,
     /// The messages that were sent during the step.
     pub sends: Vec<RecordedSend>,
     /// The requests for messages during the step.
     pub receives: Vec<RecordedReceive>,
+    /// The deletes and extensions during the step.
+    pub changes: Vec<RecordedChange>,
     /// What the nodes did.
     pub recording: R,
 }
@@ -34,6 +62,10 @@ pub struct RecordedSend {
 /// A request for messages during a step. Times are microseconds since the start of its recording.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecordedReceive {
+    /// The name of the queue.
+    pub queue: String,
+    /// Whether the request failed.
+    pub failed: bool,
     /// The id of the node that received the request.
     pub through: u64,
     /// The bodies of the received messages.
@@ -44,44 +76,13 @@ pub struct RecordedReceive {
     pub ended: u64,
 }
 
-macro_rules! recordings {
-    ($($name:literal),* $(,)?) => {
-        [$(($name, include_str!(concat!("../recorded/", $name, ".json")))),*]
-    };
-}
-
-const RECORDINGS: [(&str, &str); 10] = recordings![
-    "quorum",
-    "leader-loss",
-    "minority",
-    "election",
-    "visibility",
-    "duplicate",
-    "lost-response",
-    "fifo",
-    "power",
-    "replacement",
-];
-
-/// The recorded steps of a lesson, as JSON.
-pub fn recording(lesson: &str) -> Option<&'static str> {
-    let mut all = RECORDINGS.iter();
-    all.find(|(name, _)| *name == lesson).map(|(_, text)| *text)
-}
-
-#[cfg(test)]
-mod tests {
-    use serde::de::IgnoredAny;
-
-    use super::*;
-    use crate::COURSE;
-
-    #[test]
-    fn each_step_of_each_lesson_is_recorded() {
-        for lesson in COURSE.lessons {
-            let text = recording(lesson.name).expect("a recording");
-            let steps: Vec<RecordedStep<IgnoredAny>> = serde_json::from_str(text).expect("steps");
-            assert_eq!(steps.len(), lesson.steps.len(), "{}", lesson.name);
-        }
-    }
+/// A received message was deleted, or its visibility timeout was extended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
+pub struct RecordedChange {
+    pub kind: ChangeKind,
+    pub queue: String,
+    pub body: String,
+    /// When the response arrived, in microseconds since the start of the recording.
+    pub ended: u64,
 }

@@ -77,7 +77,12 @@ async function ask(queue, most, seconds, room) {
     AttributeNames: ["All"],
   };
   const within = WITHIN_MILLIS + seconds * 1000;
-  const asked = { through: room.node("other"), began: performance.now(), requests: 1 };
+  const asked = {
+    queue: room.queueName(queue),
+    through: room.node("other"),
+    began: performance.now(),
+    requests: 1,
+  };
   const { Messages } = await room.call("other", "ReceiveMessage", input, within);
   asked.ended = performance.now();
   asked.bodies = (Messages ?? []).map(({ Body }) => Body);
@@ -101,11 +106,16 @@ function joinReceives(room, first) {
   });
 }
 
+function noteChange(kind, queue, body, room) {
+  room.changes.push({ kind, queue: room.queueName(queue), body, ended: performance.now() });
+}
+
 async function remove({ queue, body }, room) {
   const ReceiptHandle = room.handles.get(body)?.pop();
   if (ReceiptHandle === undefined) throw new Error(`“${body}” was not received`);
   const input = { QueueUrl: room.queues.get(queue.name), ReceiptHandle };
   await room.call("other", "DeleteMessage", input, WITHIN_MILLIS);
+  noteChange("delete", queue, body, room);
 }
 
 async function take(queue, most, seconds, room) {
@@ -126,6 +136,7 @@ async function receiveSlowly(queue, room) {
         VisibilityTimeout: queue.visibility_seconds,
       };
       await room.call("other", "ChangeMessageVisibility", input, WITHIN_MILLIS);
+      noteChange("extend", queue, body, room);
     }
     room.rival.push(...(await ask(queue, 1, 0, room)));
   }

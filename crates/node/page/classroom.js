@@ -51,6 +51,7 @@ export class Classroom {
     // All messages of the lesson with their times, and the names of their entries, for the replay.
     this.sends = [];
     this.receives = [];
+this.changes = [];
     this.names = new Map();
     this.received = [];
     this.rival = [];

@@ -43,8 +43,7 @@ async function load() {
 const canBreak = () => own()?.faults_enabled && !isSharded();
 
 async function recordingOf(name) {
-  if (!recorded.has(name))
-    recorded.set(name, new RecordedLesson(await get(`/console/${name}.json`)));
+  if (!recorded.has(name)) recorded.set(name, await get(`/console/${name}.json`));
   return recorded.get(name);
 }
 
@@ -71,7 +70,6 @@ async function open() {
   const isLive = canBreak() && !lesson?.is_simulated && step === undefined;
   await leave();
   if (opened !== wanted || lesson === undefined) return;
-  const number = Math.min(lesson.steps.length, Math.max(1, Number(step) || 1)) - 1;
   const following = course.lessons[course.lessons.indexOf(lesson) + 1];
   const next = {
     title: following === undefined ? undefined : `Next: ${following.title}`,
@@ -92,12 +90,14 @@ async function open() {
       ` · Recorded by the simulator${isSharded() ? ", because this cluster has queue groups" : ""}`,
     );
   try {
-    const given = isLive ? new LiveLesson(course, lesson) : await recordingOf(name);
+    const given = isLive
+      ? new LiveLesson(course, lesson)
+      : new RecordedLesson(lesson, await recordingOf(name));
     if (opened !== wanted) return;
     giver = given;
     // A live lesson begins with its first step.
     const addressOf = (at) => (isLive ? null : `#learn=${name}/${at}`);
-    await view.open(lesson, given, number, { next, other, addressOf });
+    await view.open(course, lesson, given, step, { next, other, addressOf, recorded: recordingOf });
   } catch (error) {
     say(byId("learn-said"), error.message, "bad");
   }
@@ -119,6 +119,8 @@ addEventListener("pagehide", () => {
 export const learnView = {
   open(address) {
     wanted = address.get("learn");
+    // The steps of a recording change the address without opening it.
+    if (giver instanceof RecordedLesson) shown = null;
   },
   draw: drawLearn,
 };

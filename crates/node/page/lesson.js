@@ -1,5 +1,6 @@
 // One step of a lesson at a time: what it says on the left, and what it has caused on the right.
 
+import { ContrastView } from "./contrast.js";
 import { element, say } from "./elements.js";
 import { Player } from "./player.js";
 import { Question } from "./question.js";
@@ -10,6 +11,9 @@ const FAULT_LABELS = {
   swap_sides: "Cut the leader off",
   lose_answers: "Lose its answers",
   power_failure: "Cut the power",
+  cut: "Cut the link",
+  cut_power: "Cut the power",
+  cut_power_after_vote: "Prepare the power failure",
 };
 
 const DEED_LABELS = {
@@ -19,6 +23,9 @@ const DEED_LABELS = {
   delete: "Delete",
   add_node: "Let it join",
   replace_node: "Replace it",
+  restart: "Start again",
+  reconnect: "Connect it",
+  wait: "Wait",
 };
 
 // What the button of a step says, before it is done.
@@ -34,6 +41,18 @@ function labelOf({ act }) {
   }
 }
 
+// The time of the event that decides a step: the response to its last request, or else its last event.
+const decidingTime = ({ calls }) =>
+  calls.length === 0 ? undefined : Math.max(...calls.map(({ to }) => to));
+
+// The keys of a presenter's remote control: 1 for forwards, -1 for backwards, or 0. Controls keep their own keys.
+export function presenterKey({ key, target, ctrlKey, metaKey, altKey }) {
+  if (ctrlKey || metaKey || altKey) return 0;
+  if (key.startsWith("Arrow") && target.closest("input, select")) return 0;
+  if (key === " " && target.closest("input, select, button, summary")) return 0;
+  return { ArrowRight: 1, PageDown: 1, " ": 1, ArrowLeft: -1, PageUp: -1 }[key] ?? 0;
+}
+
 export class LessonView {
   constructor(parent) {
     this.place = element("p", { class: "quiet" });
@@ -42,121 +61,210 @@ export class LessonView {
     this.asks = element("div");
     this.why = element("p");
     this.deed = element("p", { class: "quiet" });
+    this.back = element("button", { type: "button", click: () => this.goBack() }, "Back");
     this.button = element("button", { type: "button", class: "filled", click: () => this.press() });
     this.said = element("p", { role: "status" });
+    this.terms = element("div", { class: "terms" });
     this.other = element("p", { class: "quiet" });
-    const stage = element("div", { class: "played" });
-    const { place, title, says, asks, why, deed, said, button, other } = this;
-    const parts = [place, title, says, asks, why, deed, said, button, other];
-    const step = element("div", { class: "step" }, ...parts);
+    this.stage = element("div", { class: "played" });
+    this.contrast = new ContrastView();
+    const { place, title, says, asks, why, deed, said, terms, other } = this;
+    const moves = element("div", { class: "moves" }, this.button, this.back);
+    const step = element(
+      "div",
+      { class: "step" },
+      place,
+      title,
+      says,
+      asks,
+      why,
+      deed,
+      said,
+      moves,
+      terms,
+      other,
+    );
     this.node = element(
       "section",
       { class: "lesson", "aria-label": "Lesson", hidden: true },
       step,
-      stage,
+      this.stage,
+      this.contrast.node,
     );
-    this.player = new Player(stage);
+    this.player = new Player(this.stage);
     parent.append(this.node);
     this.giver = null;
+    addEventListener("keydown", (event) => {
+      const direction = this.node.offsetParent === null ? 0 : presenterKey(event);
+      if (direction === 0) return;
+      event.preventDefault();
+      if (direction > 0) this.press();
+      else this.goBack();
+    });
   }
 
-  // Shows a step of a lesson. The giver carries it out: on the cluster, or from a recording.
-  async open(lesson, giver, number, { next, other, addressOf }) {
-    this.lesson = lesson;
-    this.giver = giver;
-    this.next = next;
-    this.addressOf = addressOf;
+  // Shows a step of a lesson, counted from 1. The giver carries it out: on the cluster, or from a recording.
+  // `recorded(name)` resolves with a recording, and `addressOf(step)` is null if steps have no addresses.
+  async open(course, lesson, giver, step, { next, other, addressOf, recorded }) {
+    Object.assign(this, { course, lesson, giver, next, addressOf, recorded });
     this.node.hidden = false;
     this.other.replaceChildren(...other);
-    this.ask(number);
-    await this.showBefore();
+    const number = Math.min(this.count, Math.max(1, Math.trunc(Number(step)) || 1));
+    // Whoever copies the address shares this step.
+    if (addressOf(number) !== null) history.replaceState(null, "", addressOf(number));
+    await this.ask(number - 1);
   }
 
   close() {
     this.node.hidden = true;
     this.giver = null;
+    this.turn = null;
     this.player.toggle(false);
+    this.contrast.close();
+  }
+
+  get count() {
+    return this.lesson.steps.length + (this.lesson.contrast === null ? 0 : 1);
+  }
+
+  get isContrast() {
+    return this.number === this.lesson.steps.length;
   }
 
   get step() {
-    return this.lesson.steps[this.number];
+    const { steps, contrast } = this.lesson;
+    return this.isContrast
+      ? {
+          ...contrast,
+          title: `What if the rule “${this.course.rules[contrast.without]}” is removed?`,
+        }
+      : steps[this.number];
+  }
+
+  // Defines the terms that the texts on the screen use.
+  define() {
+    const text =
+      ` ${[this.title, this.says, this.why].map(({ textContent }) => textContent).join(" ")}`.toLowerCase();
+    const used = this.isContrast
+      ? []
+      : this.course.glossary.filter(({ term }) => text.includes(` ${term.toLowerCase()}`));
+    this.terms.replaceChildren(
+      ...used.map(({ term, means }) => element("p", {}, element("dfn", {}, term), `: ${means}`)),
+    );
   }
 
   // The step before it is done.
-  ask(number) {
-    this.number = number;
-    this.isDone = false;
-    const { steps, title, questions } = this.lesson;
-    // Whoever copies the address shares this step.
-    const address = this.addressOf(number + 1);
-    if (address !== null) history.replaceState(null, "", address);
-    say(this.place, `${title} · ${number + 1} of ${steps.length}`);
-    say(this.title, this.step.title);
+  async ask(number) {
+    // What arrives for an earlier turn is dropped.
+    const turn = {};
+    Object.assign(this, { number, turn, phase: "loading" });
+    const { title, questions, name } = this.lesson;
+    say(this.place, `${title} · ${number + 1} of ${this.count}`);
+    say(this.title, this.step.title || `Step ${number + 1}`);
     say(this.says, this.step.says);
     say(this.why, "");
+    this.define();
     const asked = questions.find((question) => question.step === number + 1);
     this.question = asked === undefined ? null : new Question(asked);
     this.asks.replaceChildren(...(this.question === null ? [] : [this.question.node]));
-    const command = this.giver.commandFor?.(this.step) ?? null;
+    const command = this.isContrast ? null : (this.giver.commandFor?.(this.step) ?? null);
     const where = "Run this in a terminal, in the folder in which you started the cluster:";
     this.deed.replaceChildren(...(command === null ? [] : [where, element("pre", {}, command)]));
     say(this.said, "", "");
-    say(this.button, this.giver.labelOf?.(this.step) ?? labelOf(this.step));
-  }
-
-  async showBefore() {
-    const giver = this.giver;
+    say(
+      this.button,
+      this.isContrast ? "Play both" : (this.giver.labelOf?.(this.step) ?? labelOf(this.step)),
+    );
+    this.back.hidden = number === 0 || this.addressOf(number) === null;
+    this.stage.hidden = this.isContrast;
+    this.player.toggle(false);
+    this.contrast.close();
     try {
-      const { recording, at } = await giver.before(this.number);
-      if (giver === this.giver && !this.isDone) this.player.preview(recording, at);
+      if (this.isContrast) {
+        const runs = await Promise.all([name, `${name}-without`].map(this.recorded));
+        if (turn !== this.turn) return;
+        this.contrast.open(this.lesson, ...runs);
+        this.contrast.decided.then(
+          () =>
+            turn === this.turn && this.tell("The simulator has run both sides from the same seed."),
+        );
+        this.phase = "asked";
+      } else {
+        this.phase = "asked";
+        const { recording, at } = await this.giver.before(number);
+        if (turn === this.turn && this.phase === "asked") this.player.preview(recording, at);
+      }
     } catch (error) {
-      if (giver === this.giver) say(this.said, error.message, "bad");
+      if (turn === this.turn) say(this.said, error.message, "bad");
     }
   }
 
-  async press() {
-    if (this.isBusy) return;
-    if (this.isDone) return this.goOn();
-    const giver = this.giver;
-    this.isBusy = true;
+  press() {
+    if (this.phase === "told") this.goOn();
+    else if (this.phase === "playing") (this.isContrast ? this.contrast : this.player).finish();
+    else if (this.phase === "asked" && this.isContrast) {
+      this.play();
+      this.contrast.playFrom(0);
+    } else if (this.phase === "asked") this.perform();
+  }
+
+  async perform() {
+    const { turn } = this;
+    this.phase = "busy";
     this.button.setAttribute("aria-disabled", "true");
     say(this.said, "…", "quiet");
-    try {
-      const { isSo, seen, recording } = await giver.perform(this.number);
-      if (giver !== this.giver) return;
-      if (recording !== null) this.player.show(recording);
-      if (isSo) this.tell(seen);
-      else this.refuse(seen);
-    } catch (error) {
-      if (giver === this.giver) this.refuse(error.message);
-    } finally {
-      this.isBusy = false;
-      this.button.removeAttribute("aria-disabled");
-    }
+    const failed = (error) => ({ isSo: false, seen: error.message, recording: null });
+    const { isSo, seen, recording } = await this.giver.perform(this.number).catch(failed);
+    this.button.removeAttribute("aria-disabled");
+    if (turn !== this.turn) return;
+    if (recording !== null) this.player.show(recording);
+    if (!isSo) return this.refuse(seen);
+    // The cluster is left as it was, however long the learner watches.
+    if (this.number + 1 === this.lesson.steps.length)
+      this.giver.leave().catch((error) => say(this.said, error.message, "bad"));
+    this.play();
+    if ((await this.player.reached(decidingTime(recording))) && turn === this.turn) this.tell(seen);
+  }
+
+  // The step while its replay has not reached the answer.
+  play() {
+    this.phase = "playing";
+    this.question?.close();
+    this.deed.replaceChildren();
+    say(this.said, "", "");
+    say(this.button, "Skip to the result");
   }
 
   refuse(why) {
+    this.phase = "asked";
     say(this.said, `✗ Not yet: ${why}`, "bad");
     say(this.button, "Try again");
   }
 
   // The step after it is done.
   tell(seen) {
-    this.isDone = true;
+    this.phase = "told";
     this.question?.reveal();
-    say(this.says, "");
     say(this.why, this.step.why);
-    this.deed.replaceChildren();
+    this.define();
     say(this.said, `✓ ${seen}`, "quiet");
-    const isLast = this.number + 1 === this.lesson.steps.length;
-    if (isLast) this.giver.leave().catch((error) => say(this.said, error.message, "bad"));
-    say(this.button, isLast ? (this.next.title ?? "All lessons") : "Next");
+    say(this.button, this.number + 1 === this.count ? (this.next.title ?? "All lessons") : "Next");
   }
 
   goOn() {
-    if (this.number + 1 === this.lesson.steps.length) return this.next.open();
-    this.ask(this.number + 1);
+    if (this.number + 1 === this.count) this.next.open();
+    else this.goTo(this.number + 1);
+  }
+
+  goBack() {
+    if (!this.back.hidden) this.goTo(this.number - 1);
+  }
+
+  // Each step with an address is an entry in the history of the browser.
+  goTo(number) {
+    const address = this.addressOf(number + 1);
+    if (address !== null) history.pushState(null, "", address);
+    this.ask(number);
     this.title.focus();
-    return this.showBefore();
   }
 }

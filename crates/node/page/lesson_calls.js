@@ -28,7 +28,7 @@ function nameEntries(appended, sends, names) {
     if (send === undefined) continue;
     named.add(send);
     names.set(key, send.body);
-    send.appended ??= entry.at;
+    send.entry ??= entry;
   }
 }
 
@@ -43,31 +43,32 @@ export function addCalls(recording, { sends, receives }, names) {
     const node = recording.nodes.findIndex(({ name }) => name === `n${through}`);
     if (node >= 0 && call.to >= 0) recording.calls.push({ node, ...call });
   };
-  for (const { body, through, answer, began, ended, appended } of sends) {
+  for (const { body, through, answer, began, ended, entry } of sends) {
     const isGood = answer === "acknowledged";
     const took = Math.max(1, Math.round((ended - began) / 1000));
     add(through, {
       text: quoted(body),
-      from: Math.max(1, Math.min(began, (appended ?? Infinity) - 1)),
+      from: Math.max(1, Math.min(began, (entry?.at ?? Infinity) - 1)),
       to: ended,
       answer: isGood ? `confirmed after ${took} ms` : (ANSWERS[answer] ?? "rejected"),
       isGood,
       asks: `A client sends ${quoted(body)}.`,
       told: isGood
         ? `${quoted(body)} is confirmed.`
-        : `The client of ${quoted(body)} gets no answer.`,
+        : `The client of ${quoted(body)} gets ${answer === "unknown" ? "no answer" : "an error"}.`,
+      isSend: true,
     });
   }
-  for (const { bodies, through, began, ended } of receives) {
+  for (const { bodies, failed, through, began, ended } of receives) {
     const answer = bodies.length === 0 ? "nothing" : bodies.map(quoted).join(", ");
     add(through, {
       text: "receive",
       from: Math.max(1, began),
       to: ended,
-      answer,
-      isGood: true,
+      answer: failed ? "fails" : answer,
+      isGood: !failed,
       asks: "A client asks for messages.",
-      told: `It receives ${answer}.`,
+      told: failed ? "Its request fails." : `It receives ${answer}.`,
     });
   }
   recording.calls.sort((one, other) => one.from - other.from);

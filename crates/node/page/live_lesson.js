@@ -3,7 +3,9 @@
 import { perform } from "./acts.js";
 import { look } from "./checks.js";
 import { Classroom, hindrance } from "./classroom.js";
+import { committed } from "./cluster.js";
 import { addCalls } from "./lesson_calls.js";
+import { QueueStory } from "./queue_story.js";
 import { record } from "./recording.js";
 
 // Before the step: everything that it causes is in the recording.
@@ -29,6 +31,10 @@ export class LiveLesson {
     this.course = course;
     this.lesson = lesson;
     this.room = null;
+    this.story = lesson.picture === "queue" ? new QueueStory(lesson.queues) : null;
+
+    // The number of log entries from before the lesson, which are not shown.
+    this.hiddenEntries = 0;
     // The step that has broken something already: only its result is looked at again.
     this.broken = null;
   }
@@ -67,6 +73,7 @@ export class LiveLesson {
     const room = new Classroom(this.course);
     this.room = room;
     room.noteLeader();
+    this.hiddenEntries = committed();
     try {
       await room.createQueues(this.lesson.queues);
       // The recording of the first step begins after them.
@@ -92,12 +99,15 @@ export class LiveLesson {
           began: at(call.began),
           ended: call.ended < since ? -1 : at(call.ended),
         }));
-    const { sends, receives, names } = this.room ?? { sends: [], receives: [], names: new Map() };
-    addCalls(
-      recording,
-      { sends: told(sends), receives: onNodesClock(told(receives), recording, this.room) },
-      names,
-    );
+    const { sends = [], receives = [], changes = [], names = new Map() } = this.room ?? {};
+    const calls = {
+      sends: told(sends),
+      receives: onNodesClock(told(receives), recording, this.room),
+      changes: told(changes),
+    };
+    addCalls(recording, calls, names);
+    this.story?.add(recording, asked * 1000 - recording.end, calls);
+    recording.hiddenEntries = this.room === null ? Infinity : this.hiddenEntries;
     return recording;
   }
 

@@ -31,18 +31,19 @@ export function deed(command) {
 // Whether an entry is about the cluster itself. Nobody has asked for it, so it is only shown where there is nothing else.
 export const isSetup = (command) => command !== FIRST && deed(command) === SETUP;
 
-function ofRoles(recording) {
+export function ofRoles(recording) {
   return recording.roles.flatMap((roles, node) =>
     roles.slice(1).flatMap((now, place) => {
       const before = roles[place];
       const name = recording.name(node);
-      if (now.role === "leader" && before.role !== "leader")
-        return [
-          {
-            at: now.at,
-            words: `${name} has a majority of the votes: it leads in term ${now.term}.`,
-          },
-        ];
+      if (now.role === "leader" && before.role !== "leader") {
+        const votes = recording.votes(node, "vote", now.at);
+        const has =
+          votes > 1
+            ? `${votes} of ${recording.voters(now.at)} votes, a quorum`
+            : "a quorum of the votes";
+        return [{ at: now.at, words: `${name} has ${has}: it leads in term ${now.term}.` }];
+      }
       if (now.role === "follower" && before.role === "leader")
         return [{ at: now.at, words: `${name} hears of term ${now.term}, and is a follower now.` }];
       return [];
@@ -61,14 +62,25 @@ function ofVotes(recording) {
     if (!isVote) continue;
     const [sender, receiver] = [recording.name(from), recording.name(to)];
     if (kind === "prevote")
-      tell(`${from}`, sent, `${sender} hears no leader: it asks whether it could win an election.`);
-    if (kind === "vote") tell(`${from} ${term}`, sent, `${sender} asks for votes in term ${term}.`);
-    const last = (node) => recording.positions(node, sent).last;
-    if (isReply && words === "refused" && received !== null && last(from) > last(to))
       tell(
-        `${from} ${to}`,
+        `${from}`,
         sent,
-        `${sender} does not vote for ${receiver}, because the log of ${sender} is newer.`,
+        `${sender} hears no leader: in a pre-vote, it asks whether it could win an election.`,
+      );
+    if (kind === "vote") tell(`${from} ${term}`, sent, `${sender} asks for votes in term ${term}.`);
+    if (!isReply || received === null) continue;
+    if (kind === "vote answer" && words === "granted")
+      tell(`${sent} ${from}`, sent, `${sender} votes for ${receiver}.`);
+    const [own, other] = [from, to].map((node) =>
+      recording.entry(node, recording.positions(node, sent).last, sent),
+    );
+    const isNewer =
+      own?.term > 0 && other?.term > 0 && (own.term - other.term || own.index - other.index) > 0;
+    if (words === "refused" && isNewer)
+      tell(
+        `${from} refuses ${to}`,
+        sent,
+        `${sender} does not vote for ${receiver}: its own log ends with entry ${own.index} of term ${own.term}, and that of ${receiver} with entry ${other.index} of term ${other.term}.`,
       );
   }
   return [...told.values()];
@@ -77,6 +89,13 @@ function ofVotes(recording) {
 // What the words of a fault mean, at its beginning and at its end.
 const FAULTS = [
   [/^isolate (n\d+)$/, "WHO is cut off from the other nodes", "WHO is connected again"],
+  [/^cut (n\d+-n\d+)$/, "The link WHO is cut", "The link WHO works again"],
+  [/^kill (n\d+)$/, "WHO crashes", "WHO starts again"],
+  [
+    /^power failure after the vote of (n\d+)$/,
+    "The power will fail at WHO after its next vote",
+    null,
+  ],
   [/^power failure on (.+)$/, "The power fails at WHO", "The power returns at WHO"],
   [
     /^lose-responses (n\d+)$/,
@@ -85,16 +104,48 @@ const FAULTS = [
   ],
 ];
 
-function ofFaults(recording) {
-  return recording.faults.flatMap(({ words, from, to }) => {
-    const unknown = [/^(.+)$/, "A fault begins: WHO", "The fault has ended: WHO"];
-    const known = [...FAULTS, unknown].find(([pattern]) => pattern.test(words));
-    const tell = (text) => `${text.replace("WHO", known[0].exec(words)[1])}.`;
-    return [
-      { at: from, words: tell(known[1]) },
-      ...(to === null ? [] : [{ at: to, words: tell(known[2]) }]),
-    ];
-  });
+export function ofFaults(recording) {
+  const unknown = [/^(.+)$/, "A fault begins: WHO", "The fault has ended: WHO"];
+  // The same at several nodes at once is one sentence.
+  const told = new Map();
+  for (const { words, from, to } of recording.faults) {
+    const [pattern, begins, ends] = [...FAULTS, unknown].find(([known]) => known.test(words));
+    for (const [at, text] of [
+      [from, begins],
+      [to, ends],
+    ]) {
+      if (at === null || text === null) continue;
+      const key = text.startsWith("WHO") ? `${at} ${words}` : `${at} ${text}`;
+      told.set(key, { at, text, who: [...(told.get(key)?.who ?? []), pattern.exec(words)[1]] });
+    }
+  }
+  return [...told.values()].map(({ at, text, who }) => ({
+    at,
+    words: `${text.replace("WHO", who.sort().join(", "))}.`,
+  }));
+}
+
+// Messages that a node had in its log before it was down, and no longer has afterwards.
+function ofForgotten(recording) {
+  return recording.progress.flatMap((all, node) =>
+    all.slice(1).flatMap((now, place) => {
+      const before = all[place];
+      const wasDown = recording.roles[node].some(
+        ({ role, at }) => role === "down" && at >= before.at && at <= now.at,
+      );
+      const lost = Array.from(
+        { length: wasDown ? Math.max(0, before.last - now.last) : 0 },
+        (_, at) => recording.entry(node, now.last + 1 + at, before.at),
+      );
+      const names = lost.flatMap(
+        (entry) => recording.names.get(`${entry?.term}:${entry?.index}`) ?? [],
+      );
+      return names.map((name) => ({
+        at: now.at,
+        words: `The disk of ${recording.name(node)} does not have “${name}”.`,
+      }));
+    }),
+  );
 }
 
 // Entries of a former leader that gave way to those of the new one.
@@ -152,26 +203,18 @@ function ofEntries(recording) {
         at: entry.at,
         words: `${recording.name(node)} appends entry ${entry.index} to its log: ${what}.`,
       });
-      const committed = recording.progress
-        .flat()
-        .filter(
-          (now) =>
-            now.committed >= entry.index &&
-            now.at >= entry.at &&
-            recording.entry(now.node, entry.index, now.at)?.term === entry.term,
-        );
-      const first = committed.sort((a, b) => a.at - b.at)[0];
-      if (first !== undefined && !recording.isCommitted(entry, recording.start))
+      const committedAt = recording.committedAt(entry);
+      if (committedAt !== undefined && !recording.isCommitted(entry, recording.start))
         told.push({
-          at: first.at,
-          words: `Entry ${entry.index} is committed: a majority has it on disk.`,
+          at: committedAt,
+          words: `Entry ${entry.index} is committed: a quorum has confirmed it.`,
         });
     }
   });
   return told;
 }
 
-function ofCalls(recording) {
+export function ofCalls(recording) {
   return recording.calls.flatMap(({ from, to, asks, told }) => [
     { at: from, words: asks },
     { at: to, words: told },
@@ -185,9 +228,15 @@ export function momentsOf(recording) {
     ...ofVotes(recording),
     ...ofRoles(recording),
     ...ofReplaced(recording),
+    ...ofForgotten(recording),
     ...ofEntries(recording),
     ...ofCalls(recording),
   ];
+  return inOrder(recording, told);
+}
+
+// The moments within a recording, ordered by time.
+export function inOrder(recording, told) {
   const ordered = told
     .filter((moment) => moment.at > recording.start && moment.at <= recording.end)
     .sort((a, b) => a.at - b.at);
@@ -205,7 +254,8 @@ export function momentsOf(recording) {
 // millisecond, and nothing happens for seconds.
 export class Pace {
   constructor(recording, moments, from, to) {
-    const messages = recording.messages
+    // The picture of a queue has no messages between nodes.
+    const messages = (recording.queueStory ? [] : recording.messages)
       .filter((rpc) => rpc.entries !== null || rpc.isVote)
       .slice(-MOST_MESSAGES);
     const busy = messages.flatMap((rpc) => [rpc.sent, rpc.received ?? rpc.sent]);

@@ -2,18 +2,32 @@
 
 import { drawn, element, say } from "./elements.js";
 import { momentsOf, Pace } from "./moments.js";
+import { drawQueues, queueMoments } from "./queue_stage.js";
 import { drawStage } from "./stage.js";
 
 // Before the first moment and after the last one, in microseconds.
 const MARGIN = 250_000;
+const SPEEDS = [0.5, 1, 2, 4];
+const LEGENDS = {
+  cluster:
+    "Boxes are entries of the logs, solid when they are committed. “term 2” is the first entry of the leader in that term, and … stands for entries that are left out. Colours are terms. A ring shows how long a follower still waits for its leader.",
+  queue:
+    "A dashed message is hidden until its timer runs out, and “2×” counts its deliveries. A line leads to the worker that has received it.",
+};
 
 export class Player {
   constructor(parent) {
+    this.speed = element(
+      "select",
+      { "aria-label": "Speed of the replay" },
+      ...SPEEDS.map((speed) =>
+        element("option", { value: speed, selected: speed === 1 }, `${speed}×`),
+      ),
+    );
     this.svg = drawn("svg", {
       class: "stage",
       role: "img",
-      "aria-label":
-        "The nodes, their logs, and the messages between them; the sentence below tells what happens",
+      "aria-label": "The replay; the sentence below tells what happens",
     });
     this.words = element("p", { class: "moment", "aria-live": "polite" });
     this.clock = element("span", { class: "quiet" });
@@ -43,24 +57,27 @@ export class Player {
       ),
       this.slider,
       this.clock,
+      this.speed,
     );
-    this.note = element(
-      "p",
-      { class: "quiet" },
-      "Boxes are entries of the logs, solid when a majority has them on disk; “term 2” is the first entry of the leader in that term, and others about the cluster itself are left out. Colours are terms. A ring shows how long a follower still waits for its leader.",
-    );
+    this.note = element("p", { class: "quiet" });
     // The same story for those who do not see it.
     this.list = element("ol");
     this.all = element("details", {}, element("summary", {}, "All events as a list"), this.list);
-    parent.replaceChildren(this.svg, this.words, this.controls, this.all, this.note);
+    parent.replaceChildren(
+      element("div", { class: "screen" }, this.svg, this.words, this.controls),
+      this.all,
+      this.note,
+    );
+    // Who waits for the replay to reach a moment: { millis, done }.
+    this.waiting = [];
     this.isPlaying = false;
     new ResizeObserver(() => this.draw()).observe(this.svg);
   }
 
   // Shows a recording from its first moment on. It plays by itself unless the reader prefers still pictures.
   show(recording) {
-    this.recording = recording;
-    this.moments = momentsOf(recording);
+    this.load(recording);
+    this.moments = recording.queueStory ? queueMoments(recording) : momentsOf(recording);
     const first = this.moments[0]?.at ?? recording.start;
     const last = this.moments.at(-1)?.at ?? recording.end;
     const from = Math.max(recording.start, first - MARGIN);
@@ -74,11 +91,31 @@ export class Player {
   // Shows how things stood at the start or the end of a recording, and tells nothing yet.
   preview(recording, at) {
     this.toggle(false);
-    this.recording = recording;
+    this.load(recording);
     this.moments = [];
     this.pace = new Pace(recording, [], recording.start, recording.end);
     this.tells(false);
     this.seek(at === "start" ? 0 : this.pace.length);
+  }
+
+  load(recording) {
+    this.recording = recording;
+    say(this.note, LEGENDS[recording.queueStory ? "queue" : "cluster"]);
+    for (const { done } of this.waiting.splice(0)) done(false);
+  }
+
+  // Resolves when the replay has reached a time of the recording, or else its last event: with true, or with false if
+  // another recording is shown before.
+  reached(time = this.moments.at(-1)?.at ?? 0) {
+    const millis = this.pace.toReplay(time);
+    return new Promise((done) =>
+      millis <= this.at ? done(true) : this.waiting.push({ millis, done }),
+    );
+  }
+
+  finish() {
+    this.toggle(false);
+    this.seek(this.pace.length);
   }
 
   // Whether there is something to play.
@@ -91,6 +128,8 @@ export class Player {
   seek(millis) {
     this.at = Math.max(0, Math.min(this.pace.length, millis));
     this.draw();
+    for (const { millis: due, done } of this.waiting) if (due <= this.at) done(true);
+    this.waiting = this.waiting.filter((waiter) => waiter.millis > this.at);
   }
 
   // To the next moment, or to the one before.
@@ -119,7 +158,7 @@ export class Player {
     if (!this.isPlaying || !this.svg.isConnected) return;
     const passed = Math.min(50, Math.max(0, now - this.drawnAt));
     this.drawnAt = now;
-    this.seek(this.at + passed);
+    this.seek(this.at + passed * Number(this.speed.value));
     if (this.at >= this.pace.length) this.toggle(false);
     else requestAnimationFrame((next) => this.frame(next));
   }
@@ -128,7 +167,8 @@ export class Player {
     if (this.recording === undefined) return;
     // Half a microsecond later: what happens at a moment is seen at it.
     const time = this.pace.toRecording(this.at) + 0.5;
-    drawStage(this.svg, this.recording, this.pace, time);
+    const drawPicture = this.recording.queueStory ? drawQueues : drawStage;
+    drawPicture(this.svg, this.recording, this.pace, time);
     const told = this.moments.findLast((moment) => moment.at <= time);
     say(this.words, told?.words ?? "");
     this.slider.value = String(Math.round((this.at / this.pace.length) * 1000));

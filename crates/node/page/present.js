@@ -69,8 +69,8 @@ class Present {
       : null;
   }
 
-  votes() {
-    return 1;
+  campaign() {
+    return null;
   }
 
   state(a, b) {

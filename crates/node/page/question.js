@@ -19,12 +19,17 @@ export class Question {
     );
   }
 
+  // The step has begun: it is too late to guess.
+  close() {
+    for (const option of this.options) option.disabled = true;
+  }
+
   // The step has shown what is right.
   reveal() {
     const chosen = this.options.findIndex((option) => option.checked);
-    for (const option of this.options) option.disabled = true;
     const right = this.answers[this.right];
     if (chosen === this.right) say(this.said, `✓ You were right: ${right}.`, "good");
-    else say(this.said, `The answer: ${right}.`, "");
+    else if (chosen < 0) say(this.said, `The answer: ${right}.`, "");
+    else say(this.said, `✗ You guessed “${this.answers[chosen]}”. The answer: ${right}.`, "bad");
   }
 }

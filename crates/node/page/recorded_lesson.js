@@ -1,16 +1,20 @@
 // A lesson as the simulator has recorded it: each step shows what it has caused then.
 
 import { addCalls } from "./lesson_calls.js";
+import { QueueStory } from "./queue_story.js";
 import { Recording } from "./recording.js";
 
 export class RecordedLesson {
-  // The recorded steps: { seen, sends, receives, recording }.
-  constructor(steps) {
+  // The recorded steps: { seen, start, sends, receives, changes, recording }.
+  constructor(lesson, steps) {
     const names = new Map();
-    this.steps = steps.map(({ seen, sends, receives, recording }) => {
-      const played = new Recording(recording);
-      addCalls(played, { sends, receives }, names);
-      return { seen, recording: played };
+    const story = lesson.picture === "queue" ? new QueueStory(lesson.queues) : null;
+    this.steps = steps.map((step, number) => {
+      const recording = new Recording(step.recording);
+      const calls = { ...step, sends: structuredClone(step.sends) };
+      addCalls(recording, calls, names);
+      story?.add(recording, step.start, calls, number);
+      return { seen: step.seen, recording };
     });
   }
 

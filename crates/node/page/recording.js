@@ -43,6 +43,7 @@ export class Recording {
         entries: entriesOf(rpc.words),
         term: Number(/term (\d+)/.exec(rpc.words)?.[1] ?? 0),
       }));
+    this.ballots = this.messages.filter((rpc) => rpc.isVote);
     // When each follower heard from a leader.
     this.heard = data.nodes.map((_, node) =>
       this.messages
@@ -110,19 +111,52 @@ export class Recording {
     return Math.max(0, 1 - since / this.electionTimeout);
   }
 
-  // Votes that a candidate has, with its own.
-  votes(node, time) {
-    const since = this.role(node, time).at;
-    const granted = this.messages.filter(
-      (rpc) =>
-        rpc.to === node &&
-        rpc.kind === "vote answer" &&
-        rpc.words === "granted" &&
-        rpc.received !== null &&
-        rpc.received <= time &&
-        rpc.received >= since,
+  // The votes that a node has in its last round of this kind, with its own.
+  votes(node, kind, time) {
+    const own = this.ballots.filter((rpc) => rpc.sent <= time);
+    const requests = own.filter((rpc) => rpc.from === node && rpc.kind === kind);
+    // A candidate repeats its request in the same term, and keeps its votes. Each pre-vote starts anew.
+    const asked =
+      kind === "vote"
+        ? requests.find(({ term }) => term === requests.at(-1).term)
+        : requests.at(-1);
+    if (asked === undefined) return null;
+    const isGranted = (rpc) =>
+      rpc.to === node &&
+      rpc.kind === `${kind} answer` &&
+      rpc.words === "granted" &&
+      rpc.received !== null &&
+      rpc.received <= time &&
+      rpc.received >= asked.sent;
+    return 1 + new Set(own.filter(isGranted).map((rpc) => rpc.from)).size;
+  }
+
+  // The election that a node holds: { isTrial, votes }, or null. It ends when the node leads, or hears a leader.
+  campaign(node, time) {
+    const asked = this.ballots.findLast(
+      (rpc) => rpc.from === node && !rpc.isReply && rpc.sent <= time,
     );
-    return 1 + new Set(granted.map((rpc) => rpc.from)).size;
+    const { role, at } = this.role(node, time);
+    const heard = this.heard[node][countUntil(this.heard[node], time) - 1]?.at ?? 0;
+    if (asked === undefined || heard > asked.sent || role === "leader" || role === "down")
+      return null;
+    if (role !== "candidate" && at > asked.sent) return null;
+    return { isTrial: asked.kind === "prevote", votes: this.votes(node, asked.kind, time) };
+  }
+
+  voters(time) {
+    return this.nodes.filter((_, node) => this.role(node, time).role !== "learner").length;
+  }
+
+  // When an entry was committed; undefined if that did not happen during the recording.
+  committedAt({ index, term, at }) {
+    const knows = (now) =>
+      now.committed >= index && now.at >= at && this.entry(now.node, index, now.at)?.term === term;
+    const times = this.progress
+      .flat()
+      .filter(knows)
+      .map((now) => now.at);
+    return times.sort((a, b) => a - b)[0];
   }
 
   isCut(from, to, time) {

@@ -1,95 +1,106 @@
 // Draws the cluster at one moment of a recording: nodes in their zones, their logs, and the messages between them.
 
 import { drawn } from "./elements.js";
-import { deed, FIRST, isSetup } from "./moments.js";
+import { drawLogs, shortened, termColour } from "./log_grid.js";
 
 const RADIUS = 34;
 const RING = 42;
-const BOX = { width: 66, height: 36, gap: 4 };
-// How many entries of each log are shown, and among how many they are chosen.
-const ENTRIES = 3;
-const LOOKED_AT = 60;
-const LOG_WIDTH = ENTRIES * (BOX.width + BOX.gap);
 // A message that does not arrive is seen for so long, in milliseconds of the replay.
 const LOST_MILLIS = 1500;
-const TERM_COLOURS = 4;
+
 // The height of a node on a narrow screen.
-const ROW = 156;
+const ROW = 124;
 
-const colour = (term) => (term === 0 ? "old" : `term-${term % TERM_COLOURS}`);
-
-// More than three nodes lie on a ring, so that no link runs behind another node. Their logs are outside.
+// More than three nodes lie on a ring, so that no link runs behind another node.
 function ring(count) {
-  const [across, down] = [165, 60 + 18 * count];
-  const middle = down + 145;
+  const [across, down] = [165, 40 + 14 * count];
+  const middle = down + 90;
   const places = Array.from({ length: count }, (_, at) => {
     const angle = (2 * Math.PI * at) / count - Math.PI / 2;
     const [x, y] = [430 + across * Math.cos(angle), middle + down * Math.sin(angle)];
     const [left, right] = [x - RING - 12, x + RING + 12];
-    const call = [right, y + 5, "start"];
-    if (Math.abs(Math.cos(angle)) < 0.1) {
-      const isTop = y < middle;
-      const name = [x, isTop ? y - 128 : y + 66, "middle"];
-      return { x, y, name, log: [x - LOG_WIDTH / 2, isTop ? y - 86 : y + 106], call };
-    }
-    if (x > 430)
+    if (Math.abs(Math.cos(angle)) < 0.1)
       return {
         x,
         y,
-        name: [right, y - 20, "start"],
-        log: [right, y + 22],
-        call: [right, y - 42, "start"],
+        name: [x, y < middle ? y - 70 : y + 66, "middle"],
+        call: [right, y + 5, "start"],
       };
-    const log = [left - LOG_WIDTH + BOX.gap, y + 22];
-    return { x, y, name: [left, y - 20, "end"], log, call: [left, y - 42, "end"] };
+    const [side, anchor] = x > 430 ? [right, "start"] : [left, "end"];
+    return { x, y, name: [side, y + 4, anchor], call: [side, y - 18, anchor] };
   });
-  return { width: 860, height: middle + down + (count % 2 === 0 ? 150 : 70), places };
+  return { width: 860, height: middle + down + (count % 2 === 0 ? 96 : 60), places };
 }
 
-// The places of nodes and of their logs. Narrow screens have one node below the other.
+const TRIANGLE = {
+  width: 860,
+  height: 292,
+  places: [
+    {
+      x: 430,
+      y: 60,
+      name: [484, 62, "start"],
+      call: [364, 56, "end"],
+      box: [374, 6, 330, 108],
+      label: [694, 26, "end"],
+    },
+    {
+      x: 274,
+      y: 230,
+      name: [220, 232, "end"],
+      call: [4, 166, "start"],
+      box: [0, 176, 330, 108],
+      label: [10, 196, "start"],
+    },
+    {
+      x: 586,
+      y: 230,
+      name: [640, 232, "start"],
+      call: [856, 166, "end"],
+      box: [530, 176, 330, 108],
+      label: [850, 196, "end"],
+    },
+  ],
+};
+
+// It has no room beside the nodes, so the requests of clients stand below them.
+const NARROW_TRIANGLE = {
+  width: 460,
+  height: 306,
+  calls: [230, 300, "middle"],
+  places: [
+    { x: 230, y: 84, name: [230, 18, "middle"], box: [110, 0, 240, 132], label: [342, 122, "end"] },
+    {
+      x: 112,
+      y: 186,
+      name: [112, 244, "middle"],
+      box: [0, 140, 224, 128],
+      label: [8, 160, "start"],
+    },
+    {
+      x: 348,
+      y: 186,
+      name: [348, 244, "middle"],
+      box: [236, 140, 224, 128],
+      label: [452, 160, "end"],
+    },
+  ],
+};
+
+// The places of the nodes. On a narrow screen, more than three lie below each other.
 function layout(count, isNarrow) {
-  if (isNarrow) {
-    const places = Array.from({ length: count }, (_, at) => ({
-      x: 70,
-      y: 92 + ROW * at,
-      name: [128, 62 + ROW * at, "start"],
-      call: [4, 34 + ROW * at, "start"],
-      log: [128, 108 + ROW * at],
-      box: [0, ROW * at + 4, 380, ROW - 8],
-      label: [370, ROW * at + 24, "end"],
-      bend: 1,
-    }));
-    return { width: 380, height: ROW * count, places };
-  }
-  if (count === 3) {
-    const below = (x, call, label) => ({
-      box: [x - 120, 276, 240, 212],
-      label,
-      x,
-      y: 330,
-      name: [x, 398, "middle"],
-      log: [x - LOG_WIDTH / 2, 440],
-      call,
-    });
-    return {
-      width: 860,
-      height: 490,
-      places: [
-        {
-          x: 430,
-          y: 92,
-          name: [492, 66, "start"],
-          log: [524, 118],
-          call: [368, 60, "end"],
-          box: [376, 24, 372, 146],
-          label: [738, 44, "end"],
-        },
-        below(170, [4, 268, "start"], [60, 296, "start"]),
-        below(690, [856, 268, "end"], [800, 296, "end"]),
-      ],
-    };
-  }
-  return ring(count);
+  if (count === 3) return isNarrow ? NARROW_TRIANGLE : TRIANGLE;
+  if (!isNarrow) return ring(count);
+  const places = Array.from({ length: count }, (_, at) => ({
+    x: 80,
+    y: 62 + ROW * at,
+    name: [138, 40 + ROW * at, "start"],
+    call: [138, 104 + ROW * at, "start"],
+    box: [0, ROW * at + 4, 460, ROW - 8],
+    label: [450, ROW * at + 24, "end"],
+    bend: 1,
+  }));
+  return { width: 460, height: ROW * count, places };
 }
 
 // A point of the way between two nodes. Where nodes lie below each other, ways pass those between them.
@@ -150,7 +161,7 @@ function drawLinks(svg, recording, places, time) {
 // What a message says, as short as possible; "" for one that only says that somebody is there.
 function label(recording, message) {
   if (message.isVote) {
-    if (!message.isReply) return "vote for me?";
+    if (!message.isReply) return message.kind === "prevote" ? "pre-vote?" : "vote?";
     return message.words === "granted" ? "yes" : "no";
   }
   if (message.kind === "append answer") return "on disk";
@@ -196,7 +207,9 @@ function drawMessages(svg, recording, pace, places, time) {
     if (way.isHeld && held.has(key)) continue;
     if (way.isHeld) held.add(key);
     const { x, y } = between(places, from, to, way.share);
-    const what = message.isVote ? "vote" : colour(message.term || recording.role(from, time).term);
+    const what = message.isVote
+      ? "vote"
+      : termColour(message.term || recording.role(from, time).term);
     svg.append(
       drawn("circle", {
         class: `message ${isSmall ? "small" : what}`,
@@ -225,7 +238,7 @@ const isOldLeader = (recording, node, time) =>
 const ROLES = {
   leader: "leader",
   follower: "follower",
-  candidate: "asks for votes",
+  candidate: "candidate",
   learner: "has no vote",
   down: "no answer",
 };
@@ -236,7 +249,7 @@ function drawNode(svg, recording, place, node, time) {
   const [x, y] = [place.x, place.y];
   svg.append(
     drawn("circle", {
-      class: `body ${role} ${colour(term)}`,
+      class: `body ${role} ${termColour(term)}`,
       "data-node": recording.name(node),
       cx: x,
       cy: y,
@@ -269,8 +282,7 @@ function drawNode(svg, recording, place, node, time) {
     ),
   );
   const [nameX, nameY, anchor] = place.name;
-  const votes =
-    role === "candidate" ? `: ${recording.votes(node, time)} of ${recording.nodes.length}` : "";
+  const campaign = recording.campaign(node, time);
   const isOld = role === "leader" && isOldLeader(recording, node, time);
   const isNew = term === 0 && role === "follower";
   const shown = isAlone
@@ -284,7 +296,9 @@ function drawNode(svg, recording, place, node, time) {
     drawn(
       "text",
       { class: "title", x: nameX, y: nameY, "text-anchor": anchor },
-      `${shown}${votes}`,
+      campaign === null
+        ? shown
+        : `${campaign.isTrial ? "pre-vote" : "votes"}: ${campaign.votes} of ${recording.voters(time)}`,
     ),
     drawn(
       "text",
@@ -299,113 +313,52 @@ function drawNode(svg, recording, place, node, time) {
   );
 }
 
-// Short enough for a box.
-const fit = (words) => (words.length > 7 ? `${words.slice(0, 6)}…` : words);
+// What a client waits for, or what it has got.
+export function drawCall(svg, { text, to, answer, isGood }, time, [x, y, anchor], prefix = "") {
+  const isOver = time >= to;
+  const state = isOver ? (isGood ? "good" : "bad") : "";
+  const words = shortened(`${prefix}${text}: ${isOver ? answer : "waits …"}`, 44);
+  svg.append(drawn("text", { class: `call ${state}`, x, y, "text-anchor": anchor }, words));
+}
 
-// The latest entries that somebody has asked for.
-function shownIndexes(recording, last, time) {
-  let newest = 0;
-  const isShown = (index) => {
-    const entries = recording.nodes.map((_, node) => recording.entry(node, index, time));
-    const known = entries.filter((entry) => entry !== null);
-    if (known.some(({ command }) => command !== FIRST && !isSetup(command))) return true;
-    // The first entry of a term says nothing new once there is a later one, unless it replaces another entry.
-    const terms = known.filter(({ command }) => command === FIRST).map(({ term }) => term);
-    const isNewest = terms.some((term) => term > newest);
-    newest = Math.max(newest, ...terms);
-    return isNewest || (terms.length > 0 && known.some(({ term }) => term !== terms[0]));
+// The last two requests of clients, at the node that they ask, or in one place for all.
+function drawCalls(svg, recording, places, common, time) {
+  const begun = recording.calls.filter((call) => call.from <= time);
+  const draw = (calls, [x, y, anchor]) => {
+    for (const [line, call] of calls.slice(-2).reverse().entries())
+      drawCall(
+        svg,
+        call,
+        time,
+        [x, y - 18 * line, anchor],
+        common ? `${recording.name(call.node)} ` : "",
+      );
   };
-  const length = Math.min(last, recording.knownEntries ?? LOOKED_AT);
-  const latest = Array.from({ length }, (_, at) => last - at);
-  const shown = [];
-  for (const index of latest) {
-    if (shown.length < ENTRIES && isShown(index)) shown.push(index);
-  }
-  // A new cluster has nothing else.
-  if (shown.length === 0) shown.push(...latest.slice(0, ENTRIES));
-  return shown.sort((a, b) => a - b);
+  if (common) return draw(begun, common);
+  for (const [node, { call: place }] of places.entries())
+    draw(
+      begun.filter((call) => call.node === node),
+      place,
+    );
 }
 
-function drawLogs(svg, recording, places, time) {
-  const positions = places.map((_, node) => recording.positions(node, time));
-  const indexes = shownIndexes(recording, Math.max(...positions.map(({ last }) => last)), time);
-  places.forEach(({ log: [start, top], name: [, , anchor] }, node) => {
-    if (recording.isUnknown?.(node)) return;
-    const free = (ENTRIES - indexes.length) * (BOX.width + BOX.gap);
-    const left = start + free * { start: 0, middle: 0.5, end: 1 }[anchor];
-    for (const [at, index] of indexes.entries()) {
-      const x = left + at * (BOX.width + BOX.gap);
-      const entry = recording.entry(node, index, time);
-      const isCommitted = entry !== null && recording.isCommitted(entry, time);
-      const state =
-        entry === null ? "missing" : `${colour(entry.term)} ${isCommitted ? "committed" : ""}`;
-      svg.append(
-        drawn(
-          "text",
-          { class: "note", x: x + BOX.width / 2, y: top - 5, "text-anchor": "middle" },
-          String(index),
-        ),
-        drawn("rect", {
-          class: `entry ${state}`,
-          x,
-          y: top,
-          width: BOX.width,
-          height: BOX.height,
-          rx: 7,
-        }),
-      );
-      if (entry === null) continue;
-      const isFirst = entry.command === FIRST;
-      const name =
-        recording.names.get(`${entry.term}:${index}`) ??
-        (isFirst ? `term ${entry.term}` : deed(entry.command));
-      svg.append(
-        drawn(
-          "text",
-          { class: "command", x: x + BOX.width / 2, y: top + 23, "text-anchor": "middle" },
-          fit(name),
-        ),
-      );
-    }
-  });
-}
-
-// What clients wait for, at the node that they ask: the last two.
-function drawCalls(svg, recording, places, time) {
-  for (const [node, { call: place }] of places.entries()) {
-    const [x, y, anchor] = place;
-    const begun = recording.calls.filter((call) => call.node === node && call.from <= time);
-    for (const [line, { text, to, answer, isGood }] of begun.slice(-2).reverse().entries()) {
-      const isOver = time >= to;
-      const state = isOver ? (isGood ? "good" : "bad") : "";
-      const words = `${text}: ${isOver ? answer : "waits …"}`;
-      const at = { x, y: y - 19 * line, "text-anchor": anchor };
-      svg.append(drawn("text", { class: `call ${state}`, ...at }, words));
-    }
-  }
-}
+// It has no width yet when it is drawn before it is shown.
+export const isNarrowStage = (svg) => (svg.clientWidth || innerWidth) < 520;
 
 // Draws a moment of a recording, or the present, which is a recording without messages.
 export function drawStage(svg, recording, pace, time) {
-  const {
-    width,
-    height,
-    places: free,
-  } = layout(
-    recording.nodes.length,
-    // It has no width yet when it is drawn before it is shown.
-    (svg.clientWidth || innerWidth) < 560,
-  );
+  const { width, height, calls, places: free } = layout(recording.nodes.length, isNarrowStage(svg));
   // Nodes of a zone lie beside each other.
   const { nodes } = recording;
   const byZone = [...nodes].sort((a, b) => a.zone.localeCompare(b.zone));
   const places = nodes.map((node) => free[byZone.indexOf(node)]);
-  svg.setAttribute("viewBox", `0 0 ${width} ${height}`);
+
   svg.replaceChildren();
   drawZones(svg, nodes, places);
   drawLinks(svg, recording, places, time);
   drawMessages(svg, recording, pace, places, time);
   for (const [node, place] of places.entries()) drawNode(svg, recording, place, node, time);
-  drawLogs(svg, recording, places, time);
-  drawCalls(svg, recording, places, time);
+  drawCalls(svg, recording, places, calls, time);
+  const bottom = drawLogs(svg, recording, time, { top: height, width });
+  svg.setAttribute("viewBox", `0 0 ${width} ${bottom}`);
 }

@@ -52,7 +52,7 @@ pub use config::{
     Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, PlainHttp,
     TopicSignatures,
 };
-pub use console::lecture_page;
+pub use console::{lecture_of, lecture_page, sandbox_page};
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use zonemq_plot::{Axis, Chart, Curve, escaped};
 
-use crate::figures::{FIGURES, millis, rounded, seconds};
+use crate::figures::{millis, rounded, seconds, shown};
 use crate::html::{self, Table};
 use crate::measurements::{Gap, Period};
 use crate::timeline::Timeline;
@@ -21,7 +21,7 @@ impl Comparison {
             [title.to_owned()].into_iter().chain(cells).collect()
         };
         let mut rows = vec![row("Verdict", &|run| run.verdict.name().to_owned())];
-        for figure in FIGURES {
+        for figure in shown(&self.0.iter().map(|(_, run)| &run.measurements)) {
             rows.push(row(figure.title, &|run| {
                 rounded((figure.value)(&run.measurements))
             }));
@@ -77,13 +77,15 @@ impl Comparison {
 
 /// The figures and charts in the report of a single run, as HTML.
 pub(crate) fn single(run: &Timeline) -> String {
-    let figures = FIGURES.map(|figure| {
-        let value = rounded((figure.value)(&run.measurements));
-        format!("<div><dt>{}</dt><dd>{value}</dd></div>", figure.title)
-    });
+    let figures = shown(&[&run.measurements].into_iter())
+        .into_iter()
+        .map(|figure| {
+            let value = rounded((figure.value)(&run.measurements));
+            format!("<div><dt>{}</dt><dd>{value}</dd></div>", figure.title)
+        });
     format!(
         "<dl class=\"facts\">{}</dl>\n<div class=\"plots\">{}</div>",
-        figures.concat(),
+        figures.collect::<String>(),
         charts(run, &[run])
     )
 }

@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::measurements::{Gap, Measurements, Period};
 
 /// A number that describes a run.
+#[derive(Clone, Copy)]
 pub(crate) struct Figure {
     /// Its name in JSON and CSV, which is stable.
     pub(crate) key: &'static str,
@@ -13,7 +14,26 @@ pub(crate) struct Figure {
     pub(crate) value: fn(&Measurements) -> Option<f64>,
 }
 
-pub(crate) const FIGURES: [Figure; 6] = [
+/// The number of figures that every run has. The others are shown only if something has happened.
+pub(crate) const COMMON: usize = 6;
+
+/// The keys of all figures.
+pub fn figure_keys() -> impl Iterator<Item = &'static str> {
+    FIGURES.iter().map(|figure| figure.key)
+}
+
+/// The figures that are worth showing for these runs.
+pub(crate) fn shown<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone)) -> Vec<Figure> {
+    let (common, rare) = FIGURES.split_at(COMMON);
+    let has_happened = |figure: &&Figure| runs.clone().any(|run| (figure.value)(run) > Some(0.0));
+    common
+        .iter()
+        .chain(rare.iter().filter(has_happened))
+        .copied()
+        .collect()
+}
+
+pub(crate) const FIGURES: [Figure; 8] = [
     Figure {
         key: "sends_per_second",
         title: "Sends per second",
@@ -44,6 +64,16 @@ pub(crate) const FIGURES: [Figure; 6] = [
         title: "Elections",
         value: |run| Some(float(run.elections)),
     },
+    Figure {
+        key: "failover_millis",
+        title: "Failover, ms",
+        value: |run| run.failover.map(millis),
+    },
+    Figure {
+        key: "lost_messages",
+        title: "Lost messages",
+        value: |run| Some(float(run.lost)),
+    },
 ];
 
 impl Measurements {
@@ -64,12 +94,13 @@ impl Measurements {
             self.unacknowledged.into(),
         );
         figures.insert("elections".to_owned(), self.elections.into());
+        figures.insert("lost_messages".to_owned(), self.lost.into());
         figures.into()
     }
 
     /// The main figures in one line.
     pub fn summary(&self) -> String {
-        let [rate, p50, p99, gap, _, elections] =
+        let [rate, p50, p99, gap, _, elections, ..] =
             FIGURES.map(|figure| rounded((figure.value)(self)));
         format!(
             "{rate} sends/s, p50 {p50} ms, p99 {p99} ms, longest gap {gap} ms, elections: {elections}"

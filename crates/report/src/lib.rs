@@ -42,10 +42,11 @@ mod sweep;
 mod timeline;
 
 pub use comparison::Comparison;
+pub use figures::figure_keys;
 pub use group_leaders::{GroupLeaders, LeaderChange};
 pub use html::Table;
 pub use measurements::Measurements;
 pub use page::{read, render};
-pub use sweep::{Sweep, SweepRun};
+pub use sweep::{Plot, Sweep, SweepRun};
 pub use timeline::{Call, CallEnd, Fault, LogLine, Timeline, Verdict, Violation};
 pub use zonemq_recording::{Node, Progress, Role, RoleChange, Rpc};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use zonemq_recording::{Role, RoleChange};
 
-use crate::timeline::{Call, CallEnd};
+use crate::timeline::{Call, CallEnd, Fault};
 
 const MIN_INTERVAL: u64 = 200_000;
 /// Longer runs have longer intervals.
@@ -27,6 +27,12 @@ pub struct Measurements {
     /// The most by which a fault began or ended later than planned. Simulated faults are never late.
     #[serde(default)]
     pub fault_delay: u64,
+    /// The longest time from a fault of the leader to the first send that was acknowledged under another leader.
+    #[serde(default)]
+    pub(crate) failover: Option<u64>,
+    /// Acknowledged messages that the judge found lost.
+    #[serde(default)]
+    pub lost: u64,
 }
 
 /// The sends that were acknowledged in a period. A batch counts once.
@@ -46,8 +52,8 @@ pub(crate) struct Gap {
 }
 
 impl Measurements {
-    /// Measures a run by the requests of its clients and the roles of its nodes.
-    pub fn of(calls: &[Call], roles: &[RoleChange]) -> Measurements {
+    /// Measures a run by the requests of its clients, the roles of its nodes, and its faults.
+    pub fn of(calls: &[Call], roles: &[RoleChange], faults: &[Fault]) -> Measurements {
         let is_send = |call: &&Call| call.operation.starts_with("SendMessage");
         let sends: Vec<&Call> = calls.iter().filter(is_send).collect();
         let all = Sends::new(&sends);
@@ -69,6 +75,11 @@ impl Measurements {
             gaps: gaps.collect(),
             elections: terms.len().saturating_sub(1) as u64,
             fault_delay: 0,
+            failover: faults
+                .iter()
+                .filter_map(|fault| all.failover(fault, roles))
+                .max(),
+            lost: 0,
         }
     }
 }
@@ -124,6 +135,30 @@ impl Sends {
         starts
             .map(|from| self.period(from, from + length))
             .collect()
+    }
+
+    /// `None` if the fault did not hit the leader, or if the leader outlasted it. If no send is acknowledged
+    /// afterwards, the failover counts until the sends and the fault have ended.
+    fn failover(&self, fault: &Fault, roles: &[RoleChange]) -> Option<u64> {
+        let elected = roles.iter().filter(|change| change.role == Role::Leader);
+        let old = elected
+            .clone()
+            .filter(|change| change.at <= fault.from)
+            .max_by_key(|change| change.term)?;
+        let new = elected
+            .clone()
+            .find(|change| change.at > fault.from && change.term > old.term)?;
+        // A leader that is killed and restarted at once is replaced after the end of its fault.
+        let was_down = roles.iter().any(|it| {
+            it.node == old.node
+                && it.role == Role::Down
+                && (fault.from..=fault.to + MIN_INTERVAL).contains(&it.at)
+        });
+        if !fault.nodes.contains(&old.node) || (new.at > fault.to && !was_down) {
+            return None;
+        }
+        let first = self.acknowledged.iter().find(|(at, _)| *at >= new.at);
+        Some(first.map_or(self.to.max(fault.to).max(new.at), |(at, _)| *at) - fault.from)
     }
 
     fn longest_gap(&self) -> Gap {

@@ -62,7 +62,7 @@ pub fn read(page: &str) -> Option<Timeline> {
     let mut run: Timeline = serde_json::from_str(data).ok()?;
     // Reports of version 0.1 contain only the requests.
     if run.measurements == Measurements::default() {
-        run.measurements = Measurements::of(&run.calls, &run.roles);
+        run.measurements = Measurements::of(&run.calls, &run.roles, &run.faults);
     }
     Some(run)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use zonemq_plot::{Axis, Chart, Curve, Spread, escaped, picture};
 
-use crate::figures::{FIGURES, Figure, float, millis, rounded};
+use crate::figures::{COMMON, FIGURES, Figure, float, millis, rounded, shown};
 use crate::html::{self, Table};
 use crate::measurements::{Gap, Measurements};
 use crate::timeline::Verdict;
@@ -20,7 +20,19 @@ pub struct Sweep {
     pub teaches: String,
     /// The keys that vary. The first is the horizontal axis, and each combination of the others is a curve.
     pub keys: Vec<String>,
+    /// The keys of the figures in tables and plots; empty for all.
+    pub figures: Vec<String>,
+    pub plot: Plot,
     pub runs: Vec<SweepRun>,
+}
+
+/// How the runs with the same values are drawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Plot {
+    /// As their median and range, over the values of the first key.
+    Medians,
+    /// As their cumulative distribution, with a curve for each combination of values.
+    Distributions,
 }
 
 /// One run of a sweep.
@@ -49,11 +61,20 @@ impl SweepRun {
 }
 
 impl Sweep {
+    fn shown(&self) -> Vec<Figure> {
+        if self.figures.is_empty() {
+            return shown(&self.runs.iter().map(|run| &run.measurements));
+        }
+        let named = |key: &String| FIGURES.into_iter().find(|figure| figure.key == key);
+        self.figures.iter().filter_map(named).collect()
+    }
+
     /// A row for each combination of values, with the median and range of each figure.
     pub fn table(&self) -> Table {
+        let figures = self.shown();
         let rows = self.distinct(|run| &run.values).into_iter().map(|values| {
-            let cells = FIGURES.map(|figure| {
-                let Some(spread) = self.spread(&figure, |run| run.values == *values) else {
+            let cells = figures.iter().map(|figure| {
+                let Some(spread) = self.spread(figure, |run| run.values == *values) else {
                     return rounded(None);
                 };
                 let [least, median, most] = [spread.least, spread.median, spread.most]
@@ -65,11 +86,11 @@ impl Sweep {
                     format!("{median} ({least}–{most})")
                 }
             });
-            [&values[..], &cells].concat()
+            values.iter().cloned().chain(cells).collect()
         });
-        let titles = FIGURES.map(|figure| figure.title.to_owned());
+        let titles = figures.iter().map(|figure| figure.title.to_owned());
         Table {
-            header: [&self.keys[..], &titles].concat(),
+            header: self.keys.iter().cloned().chain(titles).collect(),
             rows: rows.collect(),
         }
     }
@@ -89,22 +110,27 @@ impl Sweep {
             .collect();
         let mut header = self.keys.clone();
         header.extend(["seed", "verdict"].map(str::to_owned));
-        header.extend(FIGURES.map(|figure| figure.key.to_owned()));
+        // Programs may read columns by position, so these come last.
+        let (common, rare) = FIGURES.split_at(COMMON);
+        header.extend(common.iter().map(|figure| figure.key.to_owned()));
         header.extend(
             zones
                 .iter()
                 .map(|zone| format!("longest_gap_millis_{zone}")),
         );
         header.push("fault_delay_millis".to_owned());
+        header.extend(rare.iter().map(|figure| figure.key.to_owned()));
         let rows = self.runs.iter().map(|run| {
-            let figures = FIGURES.map(|figure| (figure.value)(&run.measurements));
+            let value = |figure: &Figure| (figure.value)(&run.measurements);
             let gaps = zones
                 .iter()
                 .map(|zone| run.measurements.gaps.get(*zone).map(Gap::millis));
-            let numbers = figures
-                .into_iter()
+            let numbers = common
+                .iter()
+                .map(value)
                 .chain(gaps)
-                .chain([Some(millis(run.measurements.fault_delay))]);
+                .chain([Some(millis(run.measurements.fault_delay))])
+                .chain(rare.iter().map(value));
             let mut cells = run.values.clone();
             cells.extend([run.seed.to_string(), run.verdict.name().to_owned()]);
             cells
@@ -125,15 +151,21 @@ impl Sweep {
 
     /// A page with the charts, the table, and a link to the report of each run.
     pub fn page(&self) -> String {
-        let medians = self.table();
+        let (medians, figures) = (self.table(), self.shown());
         let rows = self.runs.iter().zip(1_u64..).map(|(run, number)| {
             let first = [
                 format!("Run {number}"),
                 run.seed.to_string(),
                 run.verdict.name().to_owned(),
             ];
-            let figures = FIGURES.map(|figure| rounded((figure.value)(&run.measurements)));
-            [&first[..], &run.values, &figures].concat()
+            let figures = figures
+                .iter()
+                .map(|figure| rounded((figure.value)(&run.measurements)));
+            first
+                .into_iter()
+                .chain(run.values.clone())
+                .chain(figures)
+                .collect()
         });
         let first = ["Report", "Seed", "Verdict"].map(str::to_owned);
         let runs = Table {
@@ -159,14 +191,65 @@ impl Sweep {
         } else {
             format!("{seeds} seeds")
         };
-        format!(
-            "Medians of {seeds}, with bars from the lowest to the highest value. {}",
-            self.verdicts()
-        )
+        let verdicts = self.verdicts();
+        match self.plot {
+            Plot::Medians => format!(
+                "Medians of {seeds}, with bars from the lowest to the highest value. {verdicts}"
+            ),
+            Plot::Distributions => format!(
+                "Distributions over {seeds}: the share of runs with at most this value. {verdicts}"
+            ),
+        }
     }
 
     /// Figures that are zero in all runs have no chart.
     fn charts(&self) -> Vec<Chart> {
+        let mut figures = self.shown();
+        figures.retain(|figure| {
+            self.values(figure, |_| true)
+                .iter()
+                .any(|value| *value > 0.0)
+        });
+        match self.plot {
+            Plot::Medians => self.medians(&figures),
+            Plot::Distributions => figures
+                .iter()
+                .map(|figure| self.distributions(figure))
+                .collect(),
+        }
+    }
+
+    fn distributions(&self, figure: &Figure) -> Chart {
+        let curves = self.distinct(|run| &run.values).into_iter().map(|values| {
+            let mut measured = self.values(figure, |run| run.values == *values);
+            measured.sort_by(f64::total_cmp);
+            let percent = |count: usize| 100.0 * float(count as u64) / float(measured.len() as u64);
+            let steps = measured.iter().enumerate();
+            let first = self.x_title.iter().chain(self.keys.first()).take(1);
+            let name = first
+                .chain(self.keys.iter().skip(1))
+                .zip(values)
+                .map(|(key, value)| format!("{key}={value}"));
+            Curve {
+                name: name.collect::<Vec<_>>().join(", "),
+                points: steps
+                    .flat_map(|(below, value)| {
+                        [(*value, percent(below)), (*value, percent(below + 1))]
+                    })
+                    .collect(),
+                bars: Vec::new(),
+            }
+        });
+        let axis = Axis::linear(self.values(figure, |_| true));
+        Chart::new(
+            &format!("{}: % of runs", figure.title),
+            figure.title,
+            axis,
+            curves.collect(),
+        )
+    }
+
+    fn medians(&self, figures: &[Figure]) -> Vec<Chart> {
         let names = self.distinct(SweepRun::x);
         let numbers: Option<Vec<f64>> = names.iter().map(|name| name.parse().ok()).collect();
         let (axis, positions) = match &numbers {
@@ -204,24 +287,24 @@ impl Sweep {
             .as_ref()
             .or(self.keys.first())
             .map_or("", String::as_str);
-        let charts = FIGURES.iter().map(|figure| {
+        let charts = figures.iter().map(|figure| {
             let curves = self
                 .distinct(SweepRun::curve)
                 .into_iter()
                 .map(|values| curve(figure, values));
             Chart::new(figure.title, x_title, axis.clone(), curves.collect())
         });
-        charts
-            .filter(|chart| chart.values().any(|value| value > 0.0))
-            .collect()
+        charts.collect()
     }
 
     fn spread(&self, figure: &Figure, is_included: impl Fn(&SweepRun) -> bool) -> Option<Spread> {
+        Spread::of(self.values(figure, is_included))
+    }
+
+    fn values(&self, figure: &Figure, is_included: impl Fn(&SweepRun) -> bool) -> Vec<f64> {
         let runs = self.runs.iter().filter(|run| is_included(run));
-        Spread::of(
-            runs.filter_map(|run| (figure.value)(&run.measurements))
-                .collect(),
-        )
+        runs.filter_map(|run| (figure.value)(&run.measurements))
+            .collect()
     }
 
     /// The different values of a property, in the order of the runs.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Deserializer};
 
 use crate::kind::{Amount, Kind};
 use crate::links::Links;
+use crate::settings::{DiskSettings, Network, RaftSettings};
 use crate::workload::Load;
 
 /// A cluster, its clients, and the faults that happen to it.
@@ -21,6 +22,12 @@ pub struct Scenario {
     pub teaches: String,
     #[serde(default)]
     pub cluster: Size,
+    #[serde(default)]
+    pub network: Network,
+    #[serde(default)]
+    pub disk: DiskSettings,
+    #[serde(default)]
+    pub raft: RaftSettings,
     /// Sizes of stored files.
     #[serde(default)]
     pub store: Store,
@@ -36,7 +43,7 @@ pub struct Scenario {
     pub random: Option<RandomFaults>,
 }
 
-/// Number of zones, and of nodes in each.
+/// Number of zones, of nodes in each, and of queue groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "WrittenSize")]
 pub struct Size {
@@ -44,6 +51,8 @@ pub struct Size {
     pub zones: u8,
     /// Nodes in each zone.
     pub nodes_per_zone: u8,
+    /// The number of queue groups, if the cluster has any.
+    pub queue_groups: Option<u32>,
 }
 
 /// The form in the file, before it is checked.
@@ -52,6 +61,7 @@ pub struct Size {
 struct WrittenSize {
     zones: Option<u8>,
     nodes_per_zone: Option<u8>,
+    queue_groups: Option<u32>,
 }
 
 impl TryFrom<WrittenSize> for Size {
@@ -65,9 +75,13 @@ impl TryFrom<WrittenSize> for Size {
         if zones > 26 || nodes == 0 || nodes > 15 {
             return Err("a cluster has 1 to 26 zones and 1 to 15 nodes");
         }
+        if written.queue_groups > Some(64) {
+            return Err("a cluster has at most 64 queue groups");
+        }
         Ok(Size {
             zones,
             nodes_per_zone,
+            queue_groups: written.queue_groups.filter(|count| *count > 0),
         })
     }
 }
@@ -77,6 +91,7 @@ impl Default for Size {
         Size {
             zones: 3,
             nodes_per_zone: 1,
+            queue_groups: None,
         }
     }
 }
@@ -105,17 +120,20 @@ impl Default for Store {
 
 /// The time in which clients send and faults happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(default, deny_unknown_fields)]
 pub struct RunLength {
     /// Its length.
     #[serde(deserialize_with = "seconds")]
     pub seconds: Duration,
+    /// Whether the seed of a simulation also chooses small limits, old builds, and nodes that stay dead.
+    pub surprises: bool,
 }
 
 impl Default for RunLength {
     fn default() -> Self {
         RunLength {
             seconds: Duration::from_secs(20),
+            surprises: true,
         }
     }
 }

@@ -25,6 +25,9 @@ pub enum Impossible {
         /// The nodes and zones that there are.
         places: String,
     },
+    /// A latency is given for something that is not a link between zones.
+    #[error("{pair} is not a pair of zones such as a-b: the cluster has {places}")]
+    NoZones { pair: String, places: String },
     /// It begins when the run is over.
     #[error(
         "{kind} of {target} begins after {} s, but the run ends after {} s: use a longer run",
@@ -105,6 +108,18 @@ impl ClusterNames {
 impl Scenario {
     /// Checks that the targets of all faults exist in a cluster with these nodes and zones.
     pub fn check_targets(&self, places: &ClusterNames) -> Result<(), Impossible> {
+        let is_pair = |pair: &&String| {
+            let zones = pair.split_once('-');
+            zones.is_some_and(|(one, other)| {
+                one != other && places.zones.contains(one) && places.zones.contains(other)
+            })
+        };
+        if let Some(pair) = self.network.pairs().into_iter().find(|pair| !is_pair(pair)) {
+            return Err(Impossible::NoZones {
+                pair: pair.clone(),
+                places: places.names(),
+            });
+        }
         let places = self.with_newcomers(places);
         let strange = self.fault.iter().find(|fault| !places.have(&fault.target));
         strange.map_or(Ok(()), |fault| {

@@ -1,7 +1,11 @@
 //! The workloads of a scenario: each has queues and clients that test certain guarantees.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Deserializer, de};
 use zonemq_history::event::{DeadLetters, Settings};
+
+use crate::settings::within;
 
 const VISIBILITY_MILLIS: u64 = 3_000;
 /// More clients would exceed the ports of a simulated machine, or the time of a real one.
@@ -225,6 +229,30 @@ pub struct Load {
     pub receivers: u64,
     /// Pause between two sends of a sender.
     pub send_pause_millis: u64,
+    /// A fixed rate of all senders of a workload together, which replaces the pause.
+    #[serde(deserialize_with = "rate")]
+    pub sends_per_second: Option<u32>,
+    /// The size of message bodies; 0 for the shortest ones.
+    #[serde(deserialize_with = "message_bytes")]
+    pub message_bytes: usize,
+}
+
+/// When a sender sends its next request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pace {
+    /// This long after the last response.
+    Pause(Duration),
+    /// This long after the last request was due.
+    Interval(Duration),
+}
+
+fn rate<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u32>, D::Error> {
+    within(from, 1..=100_000).map(|rate| u32::try_from(rate).ok())
+}
+
+fn message_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<usize, D::Error> {
+    // The limit of SNS. A batch of three is within that of SQS.
+    usize::try_from(within(from, 0..=256 << 10)?).map_err(de::Error::custom)
 }
 
 fn lanes<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Workload>, D::Error> {
@@ -262,11 +290,21 @@ impl Default for Load {
             senders: 2,
             receivers: 2,
             send_pause_millis: 20,
+            sends_per_second: None,
+            message_bytes: 0,
         }
     }
 }
 
 impl Load {
+    /// The pace of each sender.
+    pub fn pace(&self) -> Pace {
+        match self.sends_per_second {
+            Some(rate) => Pace::Interval(Duration::from_secs(self.senders) / rate),
+            None => Pace::Pause(Duration::from_millis(self.send_pause_millis)),
+        }
+    }
+
     /// The workload and role of every client.
     pub fn roles(&self) -> Vec<(Workload, Role)> {
         let mut roles = Vec::new();

@@ -71,8 +71,7 @@ pub struct ClientConfig<N, C> {
 pub struct ClientPool {
     /// Records their requests.
     pub recorder: Recorder,
-    workloads: Vec<Workload>,
-    send_pause: Duration,
+    load: Load,
     phase: watch::Sender<Phase>,
 }
 
@@ -81,8 +80,7 @@ impl ClientPool {
     pub fn new(load: &Load, recorder: Recorder) -> ClientPool {
         ClientPool {
             recorder,
-            workloads: load.workloads.clone(),
-            send_pause: Duration::from_millis(load.send_pause_millis),
+            load: load.clone(),
             phase: watch::Sender::new(Phase::Work),
         }
     }
@@ -106,8 +104,9 @@ impl ClientPool {
             random: config.random,
             names: config.names,
             permits: Permits::new(config.kept, phases.clone()),
+            body_bytes: self.load.message_bytes,
         };
-        Worker::new(client, workload, phases, self.send_pause)
+        Worker::new(client, workload, phases, self.load.pace())
     }
 
     /// Stops senders. Receivers that received nothing for as long as `quiet` declare their queues empty.
@@ -118,7 +117,12 @@ impl ClientPool {
 
     /// Records that all queues are empty.
     pub fn note_drained(&self) {
-        for (queue, _) in self.workloads.iter().flat_map(|workload| workload.queues()) {
+        for (queue, _) in self
+            .load
+            .workloads
+            .iter()
+            .flat_map(|workload| workload.queues())
+        {
             let queue = queue.to_owned();
             self.recorder.note(EventKind::Drained { queue });
         }

@@ -16,6 +16,7 @@ use crate::topic::opened;
 
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 const RECEIVE_WAIT_SECONDS: u64 = 1;
+const PADDING: &str = "_";
 
 /// A client whose requests are recorded.
 pub struct RecordedClient<N: Network, C> {
@@ -31,6 +32,8 @@ pub struct RecordedClient<N: Network, C> {
     pub names: Names,
     /// The calls that it may make.
     pub permits: Permits,
+    /// Shorter bodies are filled up to this size in requests. The history has them without the padding.
+    pub body_bytes: usize,
 }
 
 /// Translates names of queues from the history to requests.
@@ -207,7 +210,7 @@ impl<N: Network, C> RecordedClient<N, C> {
             messages: messages.clone(),
         };
         if let [message] = messages.as_slice() {
-            let mut input = send_input(message);
+            let mut input = send_input(message, self.body_bytes);
             input["QueueUrl"] = json!(self.names.url(queue));
             let read = |answer: &Value| Outcome::Sent {
                 messages: vec![Ok(accepted(answer))],
@@ -215,7 +218,7 @@ impl<N: Network, C> RecordedClient<N, C> {
             return self.call(operation, "SendMessage", input, read).await.0;
         }
         let entries = messages.iter().enumerate().map(|(number, message)| {
-            let mut entry = send_input(message);
+            let mut entry = send_input(message, self.body_bytes);
             entry["Id"] = json!(number.to_string());
             entry
         });
@@ -360,8 +363,18 @@ impl<N: Network, C> RecordedClient<N, C> {
     }
 }
 
-fn send_input(message: &NewMessage) -> Value {
-    let mut input = json!({ "MessageBody": message.body });
+/// The body in a request.
+pub(crate) fn padded(body: &str, bytes: usize) -> String {
+    body.to_owned() + &PADDING.repeat(bytes.saturating_sub(body.len()))
+}
+
+/// The body in the history.
+pub(crate) fn unpadded(body: &str) -> &str {
+    body.trim_end_matches(PADDING)
+}
+
+fn send_input(message: &NewMessage, body_bytes: usize) -> Value {
+    let mut input = json!({ "MessageBody": padded(&message.body, body_bytes) });
     if let Some(group) = &message.group {
         input["MessageGroupId"] = json!(group);
     }
@@ -391,21 +404,21 @@ fn entry<'a>(answer: &'a Value, list: &str, number: usize) -> Option<&'a Value> 
         .find(|entry| entry["Id"] == id.as_str())
 }
 
-fn accepted(answer: &Value) -> Accepted {
+pub(crate) fn accepted(answer: &Value) -> Accepted {
     Accepted {
         message_id: text(answer, "MessageId"),
         sequence_number: some_text(answer, "SequenceNumber"),
     }
 }
 
-fn delivery(message: &Value, names: &Names) -> Delivery {
+pub(crate) fn delivery(message: &Value, names: &Names) -> Delivery {
     let attributes = &message["Attributes"];
     let count = attributes["ApproximateReceiveCount"].as_str();
     let source = attributes["DeadLetterQueueSourceArn"].as_str();
     Delivery {
         message_id: text(message, "MessageId"),
         handle: text(message, "ReceiptHandle"),
-        body: text(message, "Body"),
+        body: unpadded(message["Body"].as_str().unwrap_or_default()).to_owned(),
         receive_count: count.and_then(|count| count.parse().ok()).unwrap_or(0),
         group: some_text(attributes, "MessageGroupId"),
         sequence_number: some_text(attributes, "SequenceNumber"),

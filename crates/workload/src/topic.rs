@@ -9,7 +9,7 @@ use zonemq_history::event::{Accepted, Delivery, NewMessage, Operation, Outcome};
 use zonemq_world::Network;
 
 use crate::client::CallError;
-use crate::recorded_client::{CALL_TIMEOUT, CallResult, RecordedClient};
+use crate::recorded_client::{CALL_TIMEOUT, CallResult, RecordedClient, padded, unpadded};
 
 /// The message text as recorded for one of the queues.
 fn copy_in(queue: &str, text: &str) -> String {
@@ -23,7 +23,7 @@ pub(crate) fn opened(queue: &str, delivery: Delivery) -> Delivery {
     let text = |member: &str| envelope[member].as_str();
     match (text("Message"), text("MessageId")) {
         (Some(body), Some(message_id)) => Delivery {
-            body: copy_in(queue, body),
+            body: copy_in(queue, unpadded(body)),
             message_id: copy_in(queue, message_id),
             sequence_number: text("SequenceNumber").map(str::to_owned),
             ..delivery
@@ -99,7 +99,10 @@ impl<N: Network, C> RecordedClient<N, C> {
             .map(|send| self.recorder.invoke(&self.name, send));
         let calls: Vec<u64> = calls.collect();
         let arn = self.names.topic_arn(topic);
-        let mut call = format!("Action=Publish&TopicArn={arn}&Message={}", message.body);
+        let mut call = format!(
+            "Action=Publish&TopicArn={arn}&Message={}",
+            padded(&message.body, self.body_bytes)
+        );
         if let (Some(group), Some(id)) = (&message.group, &message.deduplication_id) {
             let _ = write!(call, "&MessageGroupId={group}&MessageDeduplicationId={id}");
         }

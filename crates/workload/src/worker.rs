@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use zonemq_history::event::{Delivery, NewMessage};
-use zonemq_scenario::{Role, Workload};
+use zonemq_scenario::{Pace, Role, Workload};
 use zonemq_world::{Network, Random};
 
 use crate::Phase;
@@ -31,7 +31,9 @@ pub struct Worker<N: Network, C> {
     client: RecordedClient<N, C>,
     workload: Workload,
     phases: watch::Receiver<Phase>,
-    send_pause: Duration,
+    pace: Pace,
+    /// The time of the next send at a fixed rate.
+    next_send: Option<Instant>,
 }
 
 impl<N: Network, C: Random> Worker<N, C> {
@@ -39,14 +41,15 @@ impl<N: Network, C: Random> Worker<N, C> {
         client: RecordedClient<N, C>,
         workload: Workload,
         phases: watch::Receiver<Phase>,
-        send_pause: Duration,
+        pace: Pace,
     ) -> Self {
         Worker {
             stale: VecDeque::new(),
             client,
             workload,
             phases,
-            send_pause,
+            pace,
+            next_send: None,
         }
     }
 
@@ -99,6 +102,23 @@ impl<N: Network, C: Random> Worker<N, C> {
         }
     }
 
+    /// Waits until the next send is due. At a fixed rate, a sender that is late catches up.
+    async fn pause(&mut self) {
+        match self.pace {
+            Pace::Pause(pause) => sleep(pause).await,
+            Pace::Interval(interval) => {
+                // A random phase, so that the senders do not all send at the same moment.
+                let phase = || {
+                    Instant::now() + interval * (self.client.random.next_u64() % 1000) as u32 / 1000
+                };
+                let due = self.next_send.unwrap_or_else(phase);
+                self.next_send = Some(due + interval);
+                let over = self.phases.wait_for(|phase| *phase != Phase::Work);
+                let _ = tokio::time::timeout_at(due, over).await;
+            }
+        }
+    }
+
     fn names(&self) -> Vec<&'static str> {
         let queues = self.workload.queues().into_iter();
         queues.map(|(name, _)| name).collect()
@@ -120,7 +140,7 @@ impl<N: Network, C: Random> Worker<N, C> {
                 retries += 1;
                 result = self.client.publish(topic, &queues, &message).await;
             }
-            sleep(self.send_pause).await;
+            self.pause().await;
         }
     }
 
@@ -152,7 +172,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             if result == CallResult::Done {
                 sent.extend(messages);
             }
-            sleep(self.send_pause).await;
+            self.pause().await;
         }
     }
 

@@ -11,7 +11,9 @@ use crate::lab::check::CheckArgs;
 use crate::lab::compare::CompareArgs;
 use crate::lab::fault::FaultArgs;
 use crate::lab::learn::LearnArgs;
+use crate::lab::play::PlayArgs;
 use crate::lab::run::RunArgs;
+use crate::lab::sandbox::SandboxArgs;
 use crate::lab::sweep::SweepArgs;
 use crate::operate::backup::{BackupArgs, RestoreArgs};
 use crate::operate::check_store::CheckStoreArgs;
@@ -54,7 +56,7 @@ pub(crate) const GROUPS: [(&str, &str); 7] = [
     ),
     (
         "for experiments and learning",
-        "learn fault bench run sweep compare check",
+        "learn sandbox play fault bench run sweep compare check",
     ),
     ("for your shell", "completions"),
 ];
@@ -119,6 +121,10 @@ pub(crate) enum Command {
     Bench(BenchArgs),
     /// Learn how a replicated queue works, in lessons on the local cluster
     Learn(LearnArgs),
+    /// Break a simulated cluster in the browser, with or without a rule of Raft
+    Sandbox(SandboxArgs),
+    /// Run a script of the sandbox, and judge whether all guarantees were kept
+    Play(PlayArgs),
     /// Run a scenario of clients and faults, and judge whether all guarantees were kept
     Run(RunArgs),
     /// Repeat a scenario with different values, and plot rate, latency and gaps

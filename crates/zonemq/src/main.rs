@@ -101,6 +101,8 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Ca(args) => operate::ca::run(args).await,
         Command::Bench(args) => lab::bench::run(args).await,
         Command::Learn(args) => lab::learn::run(args).await,
+        Command::Sandbox(args) => lab::sandbox::run(args).await,
+        Command::Play(args) => return Ok(lab::play::run(&args).await),
         Command::Check(args) => return Ok(lab::check::run(&args)),
         Command::Health(args) => operate::health::run(args).await,
         Command::Completions { shell } => {

@@ -60,6 +60,7 @@ impl SetupHandle {
                     random: SimRandom::new(seed, &host.name),
                     names: Names::default(),
                     permits: Permits::new(None, phases),
+                    body_bytes: 0,
                 },
                 number: 0,
             };

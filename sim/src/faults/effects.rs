@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
-use zonemq_scenario::{Fault, Kind, Links, Members};
+use zonemq_scenario::{Fault, Kind, Links, Members, Network};
 use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::injector::Injector;
@@ -114,6 +114,30 @@ impl Injector {
             .into_iter()
             .map(|(from, to)| (ips(from), ips(to), rule));
         ruled.collect()
+    }
+}
+
+/// A link without faults. Clients are not affected by the distances between zones.
+pub(super) fn healthy_link(
+    network: &Network,
+    cluster: &Cluster,
+    from: IpAddr,
+    to: IpAddr,
+) -> LinkRule {
+    let zone = |ip| {
+        cluster
+            .hosts
+            .iter()
+            .find(|host| host.ip == ip)
+            .map(|host| &host.zone)
+    };
+    match (zone(from), zone(to)) {
+        (Some(from), Some(to)) if from != to => LinkRule {
+            latency_millis: network.latency_millis(from, to),
+            jitter_millis: network.jitter_millis,
+            ..LinkRule::default()
+        },
+        _ => LinkRule::default(),
     }
 }
 

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
+use zonemq_scenario::Network;
 use zonemq_scenario::{Kind, Planned};
 use zonemq_world::World;
-use zonemq_world::faulty::LinkRule;
 
+use super::effects::healthy_link;
 use super::effects::{LinkFault, disk_faults, millis, whole};
 use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
@@ -67,12 +68,14 @@ pub(crate) struct Injector {
     pub(crate) faults: Vec<zonemq_report::Fault>,
     pub(crate) violations: Vec<String>,
     links_are_stale: bool,
+    /// The links between zones without faults.
+    network: Network,
     /// Earlier states of disks, if one will be rolled back.
     pub(super) disk_histories: Option<DiskHistories>,
 }
 
 impl Injector {
-    pub(crate) fn new(plan: Vec<Planned>, seed: u64) -> Injector {
+    pub(crate) fn new(plan: Vec<Planned>, seed: u64, network: &Network) -> Injector {
         let goes_back = |planned: &Planned| planned.fault.kind == Kind::DiskRolledBack;
         Injector {
             disk_histories: plan.iter().any(goes_back).then(DiskHistories::default),
@@ -88,7 +91,8 @@ impl Injector {
             log: Vec::new(),
             faults: Vec::new(),
             violations: Vec::new(),
-            links_are_stale: false,
+            links_are_stale: *network != Network::default(),
+            network: network.clone(),
         }
     }
 
@@ -419,7 +423,7 @@ impl Injector {
             cluster.host(index).world.disk().set_faults(|now| {
                 let mut faults = faults;
                 faults.misdirects_next_write = now.misdirects_next_write;
-                faults.syncs_lie = now.syncs_lie;
+
                 *now = faults;
             });
             let is_kept_down = self
@@ -440,7 +444,7 @@ impl Injector {
         let addresses: Vec<IpAddr> = cluster.node_ips().chain(cluster.client_ips()).collect();
         for &from in &addresses {
             for &to in addresses.iter().filter(|to| **to != from) {
-                let mut rule = LinkRule::default();
+                let mut rule = healthy_link(&self.network, cluster, from, to);
                 for (senders, receivers, more) in self.active.iter().flat_map(|a| &a.links) {
                     if senders.contains(&from) && receivers.contains(&to) {
                         rule = rule.and(*more);

@@ -10,9 +10,9 @@ use crate::builds::Builds;
 use crate::cluster::{Cluster, Crash, HostIndex};
 
 impl Injector {
-    /// Undoes all faults and injects no more. In a third of the runs, some nodes remain down for ever, if there is a
-    /// majority without them.
-    pub(crate) fn heal(&mut self, cluster: &mut Cluster) {
+    /// Undoes all faults and injects no more. With `surprises`, some nodes remain down for ever in a third of the runs,
+    /// if there is a majority without them.
+    pub(crate) fn heal(&mut self, cluster: &mut Cluster, surprises: bool) {
         self.waiting.clear();
         for fault in std::mem::take(&mut self.active) {
             self.end(cluster, &fault);
@@ -24,7 +24,7 @@ impl Injector {
         self.restarts.clear();
         self.kills_leader_in_joint = false;
         self.upgrade(cluster);
-        if self.random.draw(|rng| rng.random_ratio(1, 3)) {
+        if surprises && self.random.draw(|rng| rng.random_ratio(1, 3)) {
             self.leave_dead(cluster);
         }
         self.apply(cluster, now);

@@ -96,8 +96,8 @@ impl Operator {
         Operator::start(
             seed,
             Size {
-                zones: 3,
                 nodes_per_zone,
+                ..Size::default()
             },
             Layout {
                 store,

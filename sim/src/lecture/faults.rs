@@ -1,222 +1,245 @@
 //! The faults of lessons.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::Context;
-use zonemq_lessons::{Check, Fault, Target};
 use zonemq_recording::{Fault as RecordedFault, Recording, Role, RoleChange, micros};
+use zonemq_world::World;
 use zonemq_world::faulty::{LinkRule, Passage};
 
-use super::runner::LessonRunner;
 use crate::cluster::{Cluster, Crash, HostIndex};
-use crate::script::Scripted;
 use crate::world::disk::PowerLoss;
 
-/// How long machines have no power.
-const WITHOUT_POWER: Duration = Duration::from_millis(1500);
+/// The delay of a disk whose power is cut after a vote. Otherwise, it would store the vote before the vote has reached
+/// the candidate, whether or not its node waits for it.
+const SLOW_DISK: Duration = Duration::from_millis(10);
+/// The time in which a vote reaches the candidate.
+const VOTE_TRAVELS: Duration = Duration::from_millis(3);
 
-/// An injected fault.
+/// What a fault does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    Isolated(HostIndex),
+    Cut(HostIndex, HostIndex),
+    /// The responses of this node to clients get lost.
+    Mute(HostIndex),
+    Crashed(HostIndex),
+    Dark(HostIndex),
+    /// The power is cut after the next vote of this node.
+    AwaitsVote(HostIndex),
+}
+
+impl Effect {
+    /// The node that does not run.
+    pub(super) fn stopped(self) -> Option<HostIndex> {
+        match self {
+            Effect::Crashed(host) | Effect::Dark(host) => Some(host),
+            _ => None,
+        }
+    }
+
+    /// Whether it cuts the link between two nodes.
+    pub(super) fn cuts(self, one: HostIndex, other: HostIndex) -> bool {
+        let ends = [one, other];
+        one != other
+            && match self {
+                Effect::Isolated(host) => ends.contains(&host),
+                Effect::Cut(from, to) => ends.contains(&from) && ends.contains(&to) && from != to,
+                _ => false,
+            }
+    }
+
+    fn words(self, cluster: &Cluster) -> String {
+        let name = |host| &cluster.host(host).name;
+        match self {
+            Effect::Isolated(host) => format!("isolate {}", name(host)),
+            Effect::Cut(one, other) => format!("cut {}-{}", name(one), name(other)),
+            Effect::Mute(host) => format!("lose-responses {}", name(host)),
+            Effect::Crashed(host) => format!("kill {}", name(host)),
+            Effect::Dark(host) => format!("power failure on {}", name(host)),
+            Effect::AwaitsVote(host) => format!("power failure after the vote of {}", name(host)),
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 struct Injected {
-    words: String,
+    effect: Effect,
     from: Duration,
     to: Option<Duration>,
-    /// The node whose links are cut.
-    isolated: Option<HostIndex>,
-    /// Machines without power, with their terms.
-    dark: Vec<(HostIndex, u64)>,
+    /// The term of its node when it began.
+    term: u64,
 }
 
 /// All faults since the start of a lesson.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
     all: Vec<Injected>,
-    /// Nodes that are cut off.
-    away: BTreeSet<u64>,
-    /// The node whose answers to clients get lost.
-    mute: Option<u64>,
+    /// Nodes that have voted, with the times at which they lose power.
+    doomed: Vec<(HostIndex, Duration)>,
 }
 
 /// Loses the answers of a node to clients, or lets them pass.
-pub(super) fn lose_answers(node: u64, are_lost: bool, cluster: &Cluster) {
-    let rule = if are_lost {
-        LinkRule::passing(Passage::Swallowed)
+pub(super) fn lose_answers(host: HostIndex, are_lost: bool, cluster: &Cluster) {
+    let rule = LinkRule::passing(if are_lost {
+        Passage::Swallowed
     } else {
-        LinkRule::default()
-    };
-    for host in cluster.hosts_of(&[node]) {
-        for client in cluster.client_ips() {
-            cluster.fabric.set(cluster.host(host).ip, client, rule);
-        }
+        Passage::Open
+    });
+    for client in cluster.client_ips() {
+        cluster.fabric.set(cluster.host(host).ip, client, rule);
     }
 }
 
 impl Faults {
-    /// Whether a node is cut off from the others.
-    pub(super) fn is_away(&self, id: u64) -> bool {
-        self.away.contains(&id)
+    pub(super) fn active(&self) -> impl Iterator<Item = Effect> {
+        self.all
+            .iter()
+            .filter(|fault| fault.to.is_none())
+            .map(|fault| fault.effect)
     }
 
-    /// The node whose answers to clients get lost.
-    pub(super) fn answers_lost_by(&self) -> Option<u64> {
-        self.mute
+    pub(super) fn has(&self, effect: Effect) -> bool {
+        self.active().any(|active| active == effect)
     }
 
-    pub(super) fn inject(&mut self, fault: Fault, runner: &mut LessonRunner) -> anyhow::Result<()> {
-        let leader = runner.notes.former;
-        match fault {
-            Fault::Kill { who } | Fault::Isolate { who } => {
-                let node = match who {
-                    Target::Leader => Some(leader),
-                    Target::Follower => {
-                        let mut followers = runner.followers().into_iter();
-                        followers.find(|id| !self.is_away(*id))
-                    }
-                };
-                let node = node.context("there is no follower")?;
-                self.isolate(node, &runner.cluster);
-                runner.notes.behind.get_or_insert(node);
-            }
-            Fault::SwapSides => {
-                let follower = runner.notes.behind.context("no follower is cut off")?;
-                self.isolate(leader, &runner.cluster);
-                self.connect(follower, &runner.cluster);
-            }
-            Fault::LoseResponses => {
-                self.mute = Some(leader);
-                self.begin(format!("lose-responses n{leader}"), &runner.cluster);
-            }
-            Fault::PowerFailure { machines } => self.cut_power(machines, runner)?,
+    /// Injects a fault, unless it is active.
+    pub(super) fn begin(&mut self, effect: Effect, cluster: &mut Cluster) {
+        if self.has(effect) {
+            return;
         }
-        Ok(())
-    }
-
-    fn begin(&mut self, words: String, cluster: &Cluster) -> &mut Injected {
+        let term = |host| cluster.status(host).map(|status| status.vote_term);
+        let term = match effect {
+            Effect::Crashed(host) | Effect::Dark(host) | Effect::AwaitsVote(host) => {
+                let earlier = self
+                    .all
+                    .iter()
+                    .rfind(|fault| fault.effect.stopped() == Some(host));
+                term(host).or(earlier.map(|fault| fault.term))
+            }
+            _ => None,
+        };
         self.all.push(Injected {
-            words,
+            effect,
             from: cluster.now(),
             to: None,
-            isolated: None,
-            dark: Vec::new(),
+            term: term.unwrap_or(0),
         });
-        let last = self.all.len() - 1;
-        &mut self.all[last]
+        match effect {
+            Effect::Crashed(host) => cluster.crash(host, Crash::Process),
+            Effect::Dark(host) => {
+                // The writes of a process that has crashed before are still in the memory of its machine.
+                let was_up = cluster.host(host).is_up;
+                cluster.crash(host, Crash::Power(PowerLoss::LosesUnsynced));
+                if !was_up {
+                    cluster
+                        .host(host)
+                        .world
+                        .disk()
+                        .lose_power(PowerLoss::LosesUnsynced);
+                }
+            }
+            _ => {}
+        }
+        self.apply(cluster);
     }
 
-    fn isolate(&mut self, id: u64, cluster: &Cluster) {
-        self.away.insert(id);
-        self.apply(cluster);
-        let host = cluster.hosts_of(&[id]).first().copied();
-        self.begin(format!("isolate n{id}"), cluster).isolated = host;
-    }
-
-    fn connect(&mut self, id: u64, cluster: &Cluster) {
-        self.away.remove(&id);
-        self.apply(cluster);
-        let host = cluster.hosts_of(&[id]).first().copied();
-        for fault in &mut self.all {
-            if fault.to.is_none() && fault.isolated == host {
-                fault.to = Some(cluster.now());
+    /// Undoes the active faults that `ends` selects.
+    pub(super) fn end(&mut self, cluster: &mut Cluster, ends: impl Fn(Effect) -> bool) {
+        for fault in self
+            .all
+            .iter_mut()
+            .filter(|fault| fault.to.is_none() && ends(fault.effect))
+        {
+            fault.to = Some(cluster.now());
+            match fault.effect {
+                Effect::Crashed(host) | Effect::Dark(host) => cluster.restart(host),
+                Effect::Mute(host) => lose_answers(host, false, cluster),
+                Effect::AwaitsVote(host) => self.doomed.retain(|(doomed, _)| *doomed != host),
+                Effect::Isolated(_) | Effect::Cut(..) => {}
             }
         }
+        self.apply(cluster);
     }
 
-    /// Cuts the links of all nodes that are away, and opens all others.
-    fn apply(&self, cluster: &Cluster) {
-        for one in &cluster.hosts {
-            for other in &cluster.hosts {
-                let is_cut = self.is_away(one.id) || self.is_away(other.id);
-                let rule = if is_cut && one.id != other.id {
-                    LinkRule::passing(Passage::Held)
-                } else {
-                    LinkRule::default()
-                };
-                cluster.fabric.set(one.ip, other.ip, rule);
+    /// Sets all links and disks as the active faults require.
+    pub(super) fn apply(&self, cluster: &Cluster) {
+        for one in cluster.indexes() {
+            for other in cluster.indexes() {
+                let is_cut = self.active().any(|effect| effect.cuts(one, other));
+                let rule = LinkRule::passing(if is_cut { Passage::Held } else { Passage::Open });
+                cluster
+                    .fabric
+                    .set(cluster.host(one).ip, cluster.host(other).ip, rule);
+            }
+            let delay = if self.has(Effect::AwaitsVote(one)) {
+                SLOW_DISK
+            } else {
+                Duration::ZERO
+            };
+            cluster
+                .host(one)
+                .world
+                .disk()
+                .set_faults(|faults| faults.delay = delay);
+        }
+    }
+
+    /// Cuts the power of the machines that have just voted.
+    pub(super) fn watch_votes(&mut self, cluster: &mut Cluster) {
+        for fault in self.all.iter().filter(|fault| fault.to.is_none()) {
+            if let Effect::AwaitsVote(host) = fault.effect
+                && cluster
+                    .status(host)
+                    .is_some_and(|status| status.vote_term > fault.term)
+                && self.doomed.iter().all(|(doomed, _)| *doomed != host)
+            {
+                self.doomed.push((host, cluster.now() + VOTE_TRAVELS));
             }
         }
-    }
-
-    /// Undoes all faults.
-    pub(super) fn mend(&mut self, cluster: &Cluster) {
-        self.away.clear();
-        self.apply(cluster);
-        if let Some(node) = self.mute.take() {
-            lose_answers(node, false, cluster);
+        while let Some(&(host, _)) = self.doomed.first().filter(|(_, at)| *at <= cluster.now()) {
+            self.begin(Effect::Dark(host), cluster);
+            self.end(cluster, |effect| effect == Effect::AwaitsVote(host));
         }
-        for fault in &mut self.all {
-            fault.to.get_or_insert(cluster.now());
-        }
-    }
-
-    /// Cuts the power of some machines, the leader's first, and returns it.
-    fn cut_power(&mut self, machines: usize, runner: &mut LessonRunner) -> anyhow::Result<()> {
-        let mut ids = vec![runner.notes.former];
-        ids.extend(runner.followers());
-        ids.truncate(machines);
-        ids.sort_unstable();
-        let hosts = runner.cluster.hosts_of(&ids);
-        let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
-        let dark = hosts.iter().map(|host| {
-            let status = runner.cluster.status(*host);
-            (*host, status.map_or(0, |status| status.term))
-        });
-        let dark = dark.collect();
-        let words = format!("power failure on {}", names.join(", "));
-        self.begin(words, &runner.cluster).dark = dark;
-        for host in &hosts {
-            let crash = Crash::Power(PowerLoss::LosesUnsynced);
-            runner.cluster.crash(*host, crash);
-        }
-        if machines == 1 {
-            runner.look(&Check::NewLeader)?;
-        }
-        runner.pass(WITHOUT_POWER)?;
-        for host in hosts {
-            runner.cluster.restart(host);
-        }
-        if let Some(fault) = self.all.last_mut() {
-            fault.to = Some(runner.cluster.now());
-        }
-        Ok(())
     }
 
     /// Adds all faults to a recording that begins at `start`.
     pub(super) fn add_to(&self, recording: &mut Recording, start: Duration, cluster: &Cluster) {
         let at = |time: Duration| micros(time.saturating_sub(start));
-        let names: Vec<String> = recording
-            .nodes
-            .iter()
-            .map(|node| node.name.clone())
-            .collect();
         let place = |host: HostIndex| {
-            let name = &cluster.host(host).name;
-            names.iter().position(|known| known == name)
+            recording
+                .nodes
+                .iter()
+                .position(|node| node.name == cluster.host(host).name)
         };
-        for fault in &self.all {
-            if fault.to.is_some_and(|to| to < start) {
-                continue;
-            }
-            let cut = fault.isolated.and_then(&place).map(|node| {
-                let others = 0..recording.nodes.len();
-                let others = others.filter(move |other| *other != node);
-                others.flat_map(move |other| [(node, other), (other, node)])
-            });
+        for fault in self
+            .all
+            .iter()
+            .filter(|fault| fault.to.is_none_or(|to| to >= start))
+        {
+            let links = cluster
+                .indexes()
+                .flat_map(|one| cluster.indexes().map(move |other| (one, other)));
+            let cut = links.filter(|(one, other)| fault.effect.cuts(*one, *other));
             recording.faults.push(RecordedFault {
-                words: fault.words.clone(),
-                cut: cut.into_iter().flatten().collect(),
+                words: fault.effect.words(cluster),
+                cut: cut
+                    .filter_map(|(one, other)| place(one).zip(place(other)))
+                    .collect(),
                 from: at(fault.from),
                 to: fault.to.map(at),
             });
-            let dark = fault.dark.iter();
-            recording.roles.extend(dark.filter_map(|(host, term)| {
-                Some(RoleChange {
-                    at: at(fault.from),
-                    node: place(*host)?,
-                    role: Role::Down,
-                    term: *term,
-                })
-            }));
+            recording.roles.extend(
+                fault
+                    .effect
+                    .stopped()
+                    .and_then(place)
+                    .map(|node| RoleChange {
+                        at: at(fault.from),
+                        node,
+                        role: Role::Down,
+                        term: fault.term,
+                    }),
+            );
         }
         recording.roles.sort_by_key(|change| change.at);
     }

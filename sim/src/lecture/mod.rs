@@ -1,37 +1,38 @@
-//! Records the lessons: each runs on a simulated cluster of its own, and fails if it does not show what its texts say.
+//! Runs lessons and scripts of the sandbox, each on a simulated cluster of its own.
 //!
-//! The recordings are those of the nodes themselves. They are also compared with what the simulator has seen: messages,
-//! roles and logs.
+//! `play` runs one of them and judges it. `lecture` plays all bundled lessons, and fails if one does not show what its
+//! texts say. The recordings are those of the nodes themselves, and `lecture` also compares them with what the
+//! simulator has seen: messages, roles and logs.
 
+mod actions;
+mod client;
 mod faults;
 mod nodes;
+mod play;
 mod runner;
 
 use std::process::{Command, ExitCode};
 use std::sync::Mutex;
 
-use anyhow::{Context, bail};
-use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::util::SubscriberInitExt;
-use zonemq_lessons::{COURSE, Lesson, RecordedStep, named};
+use anyhow::{Context, bail, ensure};
+use zonemq_lessons::{Course, Lesson, Rule, Story, named};
 use zonemq_recording::Recording;
 
-use self::runner::LessonRunner;
+pub(crate) use self::play::play;
 use crate::args::LectureArgs;
-use crate::observer::Observer;
+
+/// A script cannot be run, for a reason that its author can correct.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct BadScript(String);
 
 /// Runs lessons, and writes their recordings.
 pub(crate) fn record(args: &LectureArgs) -> anyhow::Result<ExitCode> {
-    if let Some(name) = &args.print {
-        let steps = run(lesson(name)?)?;
-        println!("{}", serde_json::to_string(&steps)?);
-        return Ok(ExitCode::SUCCESS);
-    }
-    let lessons: Vec<&Lesson> = match args.lessons.as_slice() {
-        [] => COURSE.lessons.iter().collect(),
+    let lessons: Vec<Lesson> = match args.lessons.as_slice() {
+        [] => Course::bundled().lessons,
         names => names
             .iter()
-            .map(|name| lesson(name))
+            .map(|name| named(name).with_context(|| format!("there is no lesson {name}")))
             .collect::<anyhow::Result<_>>()?,
     };
     let waiting = Mutex::new(lessons.iter());
@@ -39,9 +40,9 @@ pub(crate) fn record(args: &LectureArgs) -> anyhow::Result<ExitCode> {
     let next = || waiting.lock().ok()?.next();
     let work = || {
         while let Some(lesson) = next() {
-            let name = lesson.name;
+            let name = &lesson.name;
             match record_one(args, lesson) {
-                Ok(bytes) => println!("{name}: shows what it says ({bytes} bytes)"),
+                Ok(()) => println!("{name}: shows what it says"),
                 Err(error) => {
                     println!("{name}: {error:#}");
                     if let Ok(mut failed) = failed.lock() {
@@ -61,36 +62,64 @@ pub(crate) fn record(args: &LectureArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::from(u8::from(is_failed)))
 }
 
-fn lesson(name: &str) -> anyhow::Result<&'static Lesson> {
-    named(name).with_context(|| format!("there is no lesson {name}"))
+fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
+    let write = |name: &str, json: String| {
+        let Some(path) = args
+            .out
+            .as_ref()
+            .map(|folder| folder.join(format!("{name}.json")))
+        else {
+            return Ok(());
+        };
+        std::fs::write(&path, json + "\n")
+            .with_context(|| format!("{} cannot be written", path.display()))
+    };
+    let story = played(lesson, None)?;
+    if let Some((step, number)) = story.steps.iter().zip(1..).find(|(step, _)| step.missed) {
+        bail!("step {number} does not show what it says: {}", step.seen);
+    }
+    ensure!(
+        story.broken.is_empty(),
+        "it breaks guarantees: {:?}",
+        story.broken
+    );
+    write(&lesson.name, serde_json::to_string(&story.steps)?)?;
+    if let Some(contrast) = &lesson.contrast {
+        let story = played(lesson, Some(contrast.without))?;
+        let expected = guarantee_of(contrast.without);
+        ensure!(
+            story.broken.iter().any(|it| it.guarantee == expected),
+            "without its rule, it does not break {expected:?}"
+        );
+        write(
+            &format!("{}-without", lesson.name),
+            serde_json::to_string(&story)?,
+        )?;
+    }
+    Ok(())
 }
 
-/// Runs a lesson in its own process, because a process can run only one simulation. Returns the size of its recording.
-fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<usize> {
+/// What the bundled lesson about a rule says is broken without it.
+fn guarantee_of(rule: Rule) -> &'static str {
+    match rule {
+        Rule::StoreTheVote => "election safety",
+        Rule::WaitForCommit | Rule::SyncBeforeAnswering | Rule::CompareLogs => "no loss",
+    }
+}
+
+/// Runs a lesson in its own process, because a process can run only one simulation.
+fn played(lesson: &Lesson, without: Option<Rule>) -> anyhow::Result<Story<Recording>> {
     let program = std::env::current_exe().context("this program's own file is not known")?;
+    let option = without.map_or("--check-recording".to_owned(), |rule| {
+        format!("--without={}", rule.name())
+    });
     let output = Command::new(program)
-        .args(["lecture", "--print", lesson.name])
+        .args(["play", &lesson.name, "--json", &option])
         .output()?;
-    if !output.status.success() {
-        bail!("{}", String::from_utf8_lossy(&output.stderr).trim_end());
-    }
-    if let Some(folder) = &args.out {
-        let path = folder.join(format!("{}.json", lesson.name));
-        let written = std::fs::write(&path, &output.stdout);
-        written.with_context(|| format!("{} cannot be written", path.display()))?;
-    }
-    Ok(output.stdout.len())
-}
-
-fn run(lesson: &Lesson) -> anyhow::Result<Vec<RecordedStep<Recording>>> {
-    let observer = Observer::default();
-    tracing_subscriber::registry().with(observer.layer()).init();
-    let mut runner = LessonRunner::enter(lesson, observer)?;
-    let mut steps = Vec::new();
-    for (number, step) in lesson.steps.iter().enumerate() {
-        let recorded = runner.take(step);
-        steps.push(recorded.with_context(|| format!("step {}", number + 1))?);
-    }
-    runner.check_recording()?;
-    Ok(steps)
+    let story = serde_json::from_slice(&output.stdout);
+    story.with_context(|| {
+        String::from_utf8_lossy(&output.stderr)
+            .trim_end()
+            .to_owned()
+    })
 }

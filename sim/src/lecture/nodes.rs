@@ -1,15 +1,16 @@
 //! What the nodes have recorded, and whether it agrees with the trace of the simulator.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::pin;
 use std::task::{Context as Waiting, Poll, Waker};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 use zonemq_raft::{MAX_RECENT_ENTRIES, timing};
 use zonemq_recording::{
-    ClockOffset, EntryCommand, Node, NodeBuffer, Progress, Recording, Role, RoleChange, Rpc, merge,
-    micros,
+    ClockOffset, Entry, EntryCommand, Node, NodeBuffer, Progress, Recording, Role, RoleChange, Rpc,
+    merge, micros,
 };
 
 use super::runner::LessonRunner;
@@ -18,6 +19,49 @@ use crate::observer::Seen;
 use crate::script::Scripted;
 
 const EDGE_MICROS: u64 = 20_000;
+
+/// How many entries of each log a recording begins with.
+const OLD_ENTRIES: usize = 10;
+
+/// The end of each node's log after the last recording, by the name of the node. A node that is down cannot say what
+/// its log has, and one that has lost power does not know what it had.
+#[derive(Debug, Default)]
+pub(super) struct Logs(BTreeMap<String, Vec<Entry>>);
+
+impl Logs {
+    /// Lets a recording begin with these logs, and takes those at its end.
+    fn continue_in(&mut self, recording: &mut Recording) {
+        for (node, Node { name, .. }) in recording.nodes.iter().enumerate() {
+            if let Some(known) = self.0.get(name) {
+                recording
+                    .entries
+                    .retain(|entry| entry.node != node || entry.at > 0);
+                recording.entries.splice(
+                    0..0,
+                    known.iter().map(|entry| Entry {
+                        at: 0,
+                        node,
+                        ..entry.clone()
+                    }),
+                );
+            }
+            let mut log: Vec<Entry> = Vec::new();
+            for entry in recording.entries.iter().filter(|entry| entry.node == node) {
+                log.retain(|earlier| earlier.index < entry.index);
+                log.push(entry.clone());
+            }
+            let last = recording
+                .progress
+                .iter()
+                .rfind(|position| position.node == node);
+            log.retain(|entry| last.is_some_and(|position| entry.index <= position.last));
+            self.0.insert(
+                name.clone(),
+                log.split_off(log.len().saturating_sub(OLD_ENTRIES)),
+            );
+        }
+    }
+}
 
 /// Combines the recordings of all nodes between two moments.
 pub(super) fn recorded(
@@ -45,10 +89,11 @@ pub(super) fn recorded(
         });
     }
     let mut recording = Recording {
-        election_timeout: timing::millis(timing::ELECTION_TIMEOUT) * 1000,
+        election_timeout: timing::ELECTION_TIMEOUT.released_millis() * 1000,
         ..merge(&buffers, micros(start), micros(end))
     };
     runner.complete(&mut recording, start);
+    runner.logs.continue_in(&mut recording);
     Ok(recording)
 }
 
@@ -60,8 +105,8 @@ fn commands(runner: &mut LessonRunner, index: HostIndex) -> anyhow::Result<Vec<E
     let entries = wait_for(runner, async move {
         group.last_entries(MAX_RECENT_ENTRIES).await
     })?;
-    let entries = entries.context("the log cannot be read")?;
-    Ok(entries.iter().map(EntryCommand::from).collect())
+    // Without a rule of Raft, a node can end at any time.
+    Ok(entries.iter().flatten().map(EntryCommand::from).collect())
 }
 
 /// Polls a future of a node from outside of its host.

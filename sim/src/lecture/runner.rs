@@ -1,64 +1,61 @@
-//! The simulated cluster of a lesson, and its client.
+//! The simulated cluster of a lesson: carries out its steps, and judges the result.
 
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
-use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
+use zonemq_history::{Verdict, judge};
 use zonemq_lessons::{
-    Action, Answer, Check, ClientNotes, Lesson, NodeView, Notes, Outcome, Queue, RecordedReceive,
-    RecordedSend, RecordedStep, Sent, Step,
+    BrokenGuarantee, Check, Lesson, NodeView, Notes, Outcome, Queue, RecordedStep, Step,
 };
 use zonemq_recording::{KEPT, Recording, micros};
 use zonemq_scenario::{Size, Store};
 use zonemq_sim_determinism as determinism;
-use zonemq_workload::{Contacts, LessonClient, Names, Stopwatch};
+use zonemq_workload::{CallError, Contacts, Recorder};
 
-use super::faults::{Faults, lose_answers};
-use super::nodes;
+use super::client::{self, Order, Task};
+use super::faults::{Effect, Faults};
+use super::{BadScript, nodes};
 use crate::builds::Builds;
 use crate::cluster::{Cluster, HostIndex};
-use crate::joining::{JoinRequest, request_change};
+use crate::invariants::Invariants;
 use crate::observer::Observer;
 use crate::run;
 use crate::script::Scripted;
-use crate::world::{self, EPOCH, SimNetwork};
+use crate::world::{self, EPOCH};
 
-/// With this seed, clients need not sign.
-const SEED: u64 = 1;
 /// After this time, the nodes have agreed on their rules, and nothing happens any more without a client.
 const QUIET_AFTER: Duration = Duration::from_secs(8);
-/// Maximum time for a step.
+/// The longest script. It bounds the time and the memory of a run.
+const MAX_SCRIPT: Duration = Duration::from_mins(5);
+/// Maximum time for the requests of a step.
 const TIMEOUT: Duration = Duration::from_secs(40);
+/// How long a step waits for its expected result.
+const EXPECTED_WITHIN: Duration = Duration::from_secs(20);
+/// The longest wait for a result that may never come: after a repair, or without a rule.
+pub(super) const SHORT_WAIT: Duration = Duration::from_secs(3);
 /// What is recorded before and after a step.
 const MARGIN: Duration = Duration::from_millis(50);
-/// Time between a fault and the message that is sent "at the same moment".
-const FAULT_LEAD: Duration = Duration::from_millis(5);
-/// Time between two steps.
-const PAUSE: Duration = Duration::from_millis(500);
-
-/// A task for the client.
-enum Task {
-    Connect(SocketAddr),
-    Create(&'static [Queue], SocketAddr),
-    Perform(Action, Contacts),
-    /// A request of the operator for a membership change.
-    Change(SocketAddr, Value),
-}
-
-type Order = (Task, oneshot::Sender<Result<ClientNotes, String>>);
+/// Time for the followers to learn of the last commit, before the next step.
+const PAUSE: Duration = Duration::from_millis(100);
 
 /// The cluster of a lesson, with notes on its state.
 pub(super) struct LessonRunner {
     pub(super) cluster: Cluster,
     orders: mpsc::UnboundedSender<Order>,
+    history: Recorder,
     pub(super) notes: Notes,
-    faults: Faults,
+    pub(super) faults: Faults,
+    has_all_rules: bool,
     /// Nodes that the cluster has removed, and when.
     removed: Vec<(HostIndex, Duration)>,
-    /// What the simulator sees of the nodes.
-    observer: Observer,
+    pub(super) logs: nodes::Logs,
+    invariants: Invariants,
+    /// The first violation of each guarantee.
+    broken: Vec<BrokenGuarantee>,
+    /// What the simulator sees of the nodes, if that is compared with their recordings.
+    observer: Option<Observer>,
 }
 
 impl Scripted for LessonRunner {
@@ -69,12 +66,22 @@ impl Scripted for LessonRunner {
     fn step(&mut self) -> anyhow::Result<()> {
         let (_, ended) = self.cluster.step()?;
         determinism::advance(EPOCH + self.cluster.now());
-        self.observer.look(&self.cluster);
+        if let Some(observer) = &self.observer {
+            observer.look(&self.cluster);
+        }
+        self.invariants.check(&self.cluster, &BTreeSet::new());
+        self.faults.watch_votes(&mut self.cluster);
         for (index, end) in ended {
-            if !end.was_removed() {
-                bail!("a node has stopped: {}", end.reason);
+            if end.was_removed() {
+                self.removed.push((index, self.cluster.now()));
+            } else {
+                let name = &self.cluster.host(index).name;
+                self.invariants.violations.push(format!(
+                    "a node goes on: {name} has stopped: {}",
+                    end.reason
+                ));
+                self.faults.begin(Effect::Crashed(index), &mut self.cluster);
             }
-            self.removed.push((index, self.cluster.now()));
         }
         Ok(())
     }
@@ -82,170 +89,200 @@ impl Scripted for LessonRunner {
 
 impl LessonRunner {
     /// Starts a cluster, and creates the queues of the lesson.
-    pub(super) fn enter(lesson: &Lesson, observer: Observer) -> anyhow::Result<LessonRunner> {
+    pub(super) fn enter(
+        lesson: &Lesson,
+        observer: Option<Observer>,
+    ) -> anyhow::Result<LessonRunner> {
         run::watch_panics();
-        let sim = run::simulation(SEED);
+        let sim = run::simulation(lesson.seed);
         let (size, store) = (Size::default(), Store::default());
         let mut cluster = Cluster::start(
             sim,
-            SEED,
+            lesson.seed,
             size,
             store.into(),
             1,
             Builds::Newest,
             world::recorder,
         );
-        let (orders, waiting) = mpsc::unbounded_channel();
-        let host = cluster.clients().first().context("no host for clients")?;
-        let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
-        let client = LessonClient::new(
-            network.clone(),
-            cluster.credentials.clone(),
-            Names::default(),
-            Stopwatch::new(world::elapsed),
-        );
-        cluster.sim.client(name, async move {
-            serve(client, network, waiting).await;
-            Ok(())
-        });
+        let (orders, history) = client::start(&mut cluster)?;
         let mut runner = LessonRunner {
             cluster,
             orders,
+            history,
             notes: Notes::default(),
             faults: Faults::default(),
+            has_all_rules: lesson.without.is_none(),
             removed: Vec::new(),
+            logs: nodes::Logs::default(),
+            invariants: Invariants::default(),
+            broken: Vec::new(),
             observer,
         };
         runner.pass(QUIET_AFTER)?;
-        runner.look(&Check::Converged)?;
+        runner
+            .look(&Check::Converged)?
+            .map_err(|seen| anyhow!("the cluster does not start: {seen}"))?;
         runner.notes.note_leader(&runner.views());
-        let contacts = runner.contacts()?;
-        runner.ask(Task::Create(lesson.queues, contacts.former.1))?;
+        // Always the standard queue too: a new step of a script must not change the earlier ones.
+        let queues = BTreeSet::from_iter(lesson.queues.iter().copied().chain([Queue::Standard]));
+        runner.ask(Task::Create(
+            queues.into_iter().collect(),
+            runner.contacts(None)?.former.1,
+        ))??;
         runner.pass(PAUSE)?;
+        let now = runner.now();
+        // This reads the logs before a node can be down.
+        nodes::recorded(&mut runner, now.saturating_sub(MARGIN), now)?;
+        runner.pass(MARGIN)?;
         Ok(runner)
     }
 
-    /// Carries out a step, and returns its recording. Fails if it has not shown what it should.
-    pub(super) fn take(&mut self, step: &Step) -> anyhow::Result<RecordedStep<Recording>> {
-        let views = self.views();
-        if let Action::Fault { .. } = step.act {
-            self.notes.note_leader(&views);
+    /// Carries out a step, and returns its recording.
+    pub(super) fn take(
+        &mut self,
+        step: &Step,
+        number: usize,
+    ) -> anyhow::Result<RecordedStep<Recording>> {
+        if self.now() > QUIET_AFTER + MAX_SCRIPT {
+            bail!(BadScript(format!(
+                "a script takes at most {} simulated minutes: remove some steps",
+                MAX_SCRIPT.as_secs() / 60
+            )));
         }
-        self.notes.note_committed(&views);
-        let began = self.cluster.now();
-        let (sent, asked) = (self.notes.client.sent.len(), self.notes.client.asked.len());
-        self.perform(&step.act)?;
-        let mut seen = self.look(&step.check)?;
-        if let Check::Converged = step.check {
-            // The leader of a new term writes some entries. What is said must be what is shown.
-            while !self.is_quiet() {
-                self.step()?;
+        self.notes.begin(&step.act, &self.views());
+        let (start, before) = (self.now().saturating_sub(MARGIN), self.notes.client.clone());
+        let performed = self.perform(step)?;
+        let seen = match (performed, &step.check) {
+            (Err(why), _) => Err(why),
+            (Ok(()), Check::Done) => {
+                self.let_happen(&step.act)?;
+                Ok(self.notes.describe(&step.act, &self.views()))
             }
-            seen = self.look(&step.check)?;
-        }
-        let (start, now) = (began.saturating_sub(MARGIN), self.cluster.now());
-        let recording = nodes::recorded(self, start, now + MARGIN)?;
-        let sends = self.notes.client.sent[sent..].iter();
-        let sends = sends.map(|sent| recorded_send(sent, start)).collect();
-        let receives = self.notes.client.asked[asked..].iter();
-        let receives = receives.map(|asked| RecordedReceive {
-            through: asked.through,
-            bodies: asked.bodies.clone(),
-            began: micros(asked.began.saturating_sub(start)),
-            ended: micros(asked.ended.saturating_sub(start)),
-        });
-        let receives = receives.collect();
-        self.pass(PAUSE)?;
+            (Ok(()), check) => self.look(check)?.map_err(|missed| {
+                // Without a rule, it matters what happened, and not what is missing.
+                if self.has_all_rules {
+                    missed
+                } else {
+                    self.notes.describe(&step.act, &self.views())
+                }
+            }),
+        };
+        let recording = nodes::recorded(self, start, self.now() + PAUSE)?;
+        self.pass(MARGIN)?;
+        self.note_violations(Some(number));
+        let (sends, receives, changes) = client::requests(&before, &self.notes.client, start);
         Ok(RecordedStep {
-            seen,
+            missed: seen.is_err() && !matches!(step.check, Check::Done),
+            seen: seen.unwrap_or_else(|seen| seen),
+            start: micros(start),
             sends,
             receives,
+            changes,
             recording,
         })
     }
 
-    fn perform(&mut self, act: &Action) -> anyhow::Result<()> {
-        match act {
-            Action::Fault { fault, .. } => {
-                let mut faults = std::mem::take(&mut self.faults);
-                let injected = faults.inject(*fault, self);
-                self.faults = faults;
-                injected?;
-                // A client notices nothing for a moment.
-                self.pass(FAULT_LEAD)?;
-            }
-            Action::Heal => self.faults.mend(&self.cluster),
-            Action::AddNode => {
-                let zone = self.cluster.new_zone();
-                self.cluster.join(zone, JoinRequest::Stay);
-            }
-            Action::ReplaceNode => {
-                let followers = self.followers();
-                // The first node stays, because clients usually connect to it.
-                let old = followers.into_iter().find(|id| *id != 1);
-                let old = old.context("no node can be replaced")?;
-                self.notes.leaving = Some(old);
-                let change = json!({ "action": "replace", "node": old });
-                let at = self.contacts()?.former.1;
-                self.ask(Task::Change(at, change))?;
-            }
-            _ => {}
-        }
-        let contacts = self.contacts()?;
-        if let Some(node) = self.faults.answers_lost_by() {
-            // A connection needs answers as well. Only those to requests get lost.
-            lose_answers(node, false, &self.cluster);
-            self.ask(Task::Connect(contacts.former.1))?;
-            lose_answers(node, true, &self.cluster);
-        }
-        self.notes.client = self.ask(Task::Perform(*act, contacts))?;
-        Ok(())
-    }
-
     /// Lets the client carry out a task.
-    fn ask(&mut self, task: Task) -> anyhow::Result<ClientNotes> {
+    pub(super) fn ask(&mut self, task: Task) -> anyhow::Result<Result<(), CallError>> {
         let (done, mut result) = oneshot::channel();
-        let sent = self.orders.send((task, done));
-        sent.map_err(|_| anyhow!("the client has ended"))?;
+        self.orders
+            .send((task, done))
+            .map_err(|_| anyhow!("the client has ended"))?;
         let end = self.cluster.now() + TIMEOUT;
         while self.cluster.now() < end {
-            if let Ok(notes) = result.try_recv() {
-                return notes.map_err(|why| anyhow!("the client failed: {why}"));
+            if let Ok((notes, result)) = result.try_recv() {
+                self.notes.client = notes;
+                return Ok(result);
             }
             self.step()?;
         }
         bail!("the client is not done in time")
     }
 
-    /// Waits until the check is fulfilled. Returns what was seen.
-    pub(super) fn look(&mut self, check: &Check) -> anyhow::Result<String> {
-        let end = self.cluster.now() + TIMEOUT;
-        loop {
-            match self.notes.look(check, &self.views()) {
-                Outcome::Seen(words) => return Ok(words),
-                Outcome::Missed(words) => bail!("it does not show what it says: {words}"),
-                Outcome::NotYet(words) if self.cluster.now() > end => {
-                    bail!("it does not show what it says in time: {words}")
-                }
-                Outcome::NotYet(_) => self.step()?,
-            }
+    fn expected_within(&self) -> Duration {
+        if self.has_all_rules {
+            EXPECTED_WITHIN
+        } else {
+            SHORT_WAIT
         }
     }
 
-    /// Whether no node has an entry that is not applied everywhere.
-    fn is_quiet(&self) -> bool {
-        let hosts = self.members_since(self.cluster.now());
-        let statuses = hosts.into_iter().map(|host| self.cluster.status(host));
-        let positions = statuses
-            .map(|status| status.map(|status| (status.last_log_index, status.applied_index)));
-        let positions: Vec<_> = positions.collect();
-        positions.iter().all(|position| {
-            position.is_some_and(|(last, applied)| last == applied) && *position == positions[0]
-        })
+    /// Waits until the check is fulfilled. The inner result says what was seen, in both cases.
+    fn look(&mut self, check: &Check) -> anyhow::Result<Result<String, String>> {
+        let end = self.cluster.now() + self.expected_within();
+        loop {
+            let is_over = self.cluster.now() > end;
+            match self.notes.look(check, &self.views()) {
+                // The leader of a new term writes some entries. What is said must be what is shown.
+                Outcome::Seen(_)
+                    if matches!(check, Check::Converged) && !self.is_quiet() && !is_over => {}
+                Outcome::Seen(words) => return Ok(Ok(words)),
+                Outcome::NotYet(_) if !is_over => {}
+                Outcome::Missed(words) | Outcome::NotYet(words) => return Ok(Err(words)),
+            }
+            self.step()?;
+        }
+    }
+
+    /// Whether all nodes follow one leader, and none has an entry that is not applied everywhere.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.cluster
+            .is_settled(&self.removed.iter().map(|(host, _)| *host).collect())
+    }
+
+    fn note_violations(&mut self, step: Option<usize>) {
+        self.invariants.check_states(&self.cluster);
+        let panics = run::panics()
+            .into_iter()
+            .map(|panic| format!("panic: {panic}"));
+        for text in self.invariants.violations.clone().into_iter().chain(panics) {
+            let (guarantee, evidence) = text.split_once(": ").unwrap_or((&text, ""));
+            self.note_broken(guarantee, evidence.trim_end_matches(" (group 0)"), step);
+        }
+    }
+
+    fn note_broken(&mut self, guarantee: &str, evidence: &str, step: Option<usize>) {
+        if self.broken.iter().all(|known| known.guarantee != guarantee) {
+            self.broken.push(BrokenGuarantee {
+                guarantee: guarantee.to_owned(),
+                evidence: evidence.to_owned(),
+                step,
+            });
+        }
+    }
+
+    /// Heals all faults, drains the queues, and returns the guarantees that were broken since the start.
+    pub(super) fn judge(mut self) -> anyhow::Result<Vec<BrokenGuarantee>> {
+        self.faults.end(&mut self.cluster, |_| true);
+        self.until(self.expected_within(), LessonRunner::is_quiet)?;
+        let mut drained = Err(CallError::Failed("no node leads".to_owned()));
+        // After a long isolation, the nodes can need several elections.
+        for _ in 0..3 {
+            self.until(TIMEOUT / 4, |runner| runner.cluster.leader().is_some())?;
+            let leader = self.cluster.leader().map(|host| self.cluster.host(host).id);
+            if drained.is_err() && leader.is_some() {
+                drained = self.ask(Task::Drain(self.contacts(leader)?))?;
+            }
+        }
+        if let Verdict::Violated(_, violations) = judge(&self.history.history()?) {
+            for violation in violations {
+                self.note_broken(violation.invariant.as_str(), &violation.story, None);
+            }
+        }
+        if let Err(error) = drained {
+            self.note_broken(
+                "liveness",
+                &format!("the queues cannot be drained after all faults were healed: {error}"),
+                None,
+            );
+        }
+        self.note_violations(None);
+        Ok(self.broken)
     }
 
     /// All nodes as they describe themselves, without those that the cluster has removed.
-    pub(super) fn views(&self) -> Vec<NodeView> {
+    fn views(&self) -> Vec<NodeView> {
         let voters = self.cluster.voters();
         let left = self.notes.leaving;
         let hosts = self.cluster.indexes().filter(|index| {
@@ -267,31 +304,40 @@ impl LessonRunner {
         hosts.map(view).collect()
     }
 
+    /// Whether a node is cut off from all others.
+    fn is_away(&self, id: u64) -> bool {
+        self.cluster
+            .hosts_of(&[id])
+            .into_iter()
+            .any(|host| self.faults.has(Effect::Isolated(host)))
+    }
+
     /// The followers that vote and are not cut off, the last one first.
     pub(super) fn followers(&self) -> Vec<u64> {
         let views = self.views().into_iter().rev();
-        let followers = views.filter(|node| node.role == "follower" && node.votes);
-        let is_away = |id: &u64| self.faults.is_away(*id);
-        followers
-            .map(|node| node.id)
-            .filter(|id| !is_away(id))
-            .collect()
+        let followers =
+            views.filter(|node| node.role == "follower" && node.votes && !self.is_away(node.id));
+        followers.map(|node| node.id).collect()
     }
 
-    /// The nodes to send requests to.
-    fn contacts(&self) -> anyhow::Result<Contacts> {
+    /// The nodes to send requests to, unless the step names one.
+    pub(super) fn contacts(&self, via: Option<u64>) -> anyhow::Result<Contacts> {
         let at = |id: u64| {
-            let hosts = self.cluster.hosts_of(&[id]).into_iter();
-            let mut hosts = hosts.map(|index| (id, self.cluster.host(index).api));
-            hosts.next()
+            Some((
+                id,
+                self.cluster
+                    .host(*self.cluster.hosts_of(&[id]).first()?)
+                    .api,
+            ))
         };
-        let former = self.notes.former;
+        let former = via.unwrap_or(self.notes.former);
         let views = self.views();
         let is_other = |node: &&NodeView| {
-            !node.role.is_empty() && node.id != former && !self.faults.is_away(node.id)
+            via.is_none() && !node.role.is_empty() && node.id != former && !self.is_away(node.id)
         };
         let other = views.iter().find(is_other).and_then(|node| at(node.id));
-        let former = at(former).context("there was no leader")?;
+        let former = at(former)
+            .with_context(|| BadScript(format!("n{former} has not joined the cluster yet")))?;
         Ok(Contacts {
             former,
             other: other.unwrap_or(former),
@@ -300,6 +346,9 @@ impl LessonRunner {
 
     /// Fails if what the nodes have recorded is not what the simulator has seen of them.
     pub(super) fn check_recording(&mut self) -> anyhow::Result<()> {
+        let Some(observer) = self.observer.clone() else {
+            return Ok(());
+        };
         let end = self.cluster.now();
         let start = end.saturating_sub(KEPT);
         let mut recording = nodes::recorded(self, start, end)?;
@@ -307,7 +356,7 @@ impl LessonRunner {
             rpc.sent += micros(start);
             rpc.received = rpc.received.map(|at| at + micros(start));
         }
-        nodes::compare(&recording, &mut self.observer.seen())
+        nodes::compare(&recording, &mut observer.seen())
     }
 
     /// The nodes that belonged to the cluster at this time or later.
@@ -326,48 +375,4 @@ impl LessonRunner {
     pub(super) fn complete(&self, recording: &mut Recording, start: Duration) {
         self.faults.add_to(recording, start, &self.cluster);
     }
-}
-
-fn recorded_send(sent: &Sent, start: Duration) -> RecordedSend {
-    let at = |time: Duration| micros(time.saturating_sub(start));
-    RecordedSend {
-        queue: sent.queue.clone(),
-        body: sent.body.to_owned(),
-        through: sent.through,
-        answer: match &sent.answer {
-            Answer::Acknowledged => "acknowledged".to_owned(),
-            Answer::Unknown => "unknown".to_owned(),
-            Answer::Refused(why) => why.clone(),
-        },
-        began: at(sent.began),
-        ended: at(sent.ended),
-    }
-}
-
-/// Carries out the tasks of the client on its host.
-async fn serve(
-    mut client: LessonClient<SimNetwork>,
-    network: SimNetwork,
-    mut orders: mpsc::UnboundedReceiver<Order>,
-) {
-    while let Some((task, done)) = orders.recv().await {
-        let result = match task {
-            Task::Connect(at) => client.connect(at).await,
-            Task::Create(queues, at) => client.create_queues(queues, at).await,
-            Task::Perform(act, contacts) => client.perform(&act, contacts).await,
-            Task::Change(at, change) => {
-                let changed = request_change(&network, at, &change).await;
-                if let Err(error) = changed {
-                    let _ = done.send(Err(error.to_string()));
-                    continue;
-                }
-                Ok(())
-            }
-        };
-        let notes = result.map(|()| client.notes.clone());
-        // Nobody waits any more after a timeout.
-        let _ = done.send(notes.map_err(|error| error.to_string()));
-    }
-    // Otherwise, the simulation would end with the client.
-    std::future::pending::<()>().await;
 }

@@ -7,17 +7,20 @@ use super::{Report, moment};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
 
+/// Each lost message with its body, its acknowledged send, and the time at which the loss was certain.
+pub(crate) fn lost<'m>(
+    messages: &'m Messages<'m>,
+) -> impl Iterator<Item = (&'m str, &'m Message<'m>, &'m Send<'m>, u64)> {
+    messages.by_body.iter().filter_map(|(body, message)| {
+        let send = message.acknowledged()?;
+        let drained_at = all_drained_at(messages, send)?;
+        let is_lost = send.call.ended_at <= drained_at && !is_excused(messages, message, send);
+        is_lost.then_some((*body, message, send, drained_at))
+    })
+}
+
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
-    for (body, message) in &messages.by_body {
-        let Some(send) = message.acknowledged() else {
-            continue;
-        };
-        let Some(drained_at) = all_drained_at(messages, send) else {
-            continue;
-        };
-        if send.call.ended_at > drained_at || is_excused(messages, message, send) {
-            continue;
-        }
+    for (body, message, send, drained_at) in lost(messages) {
         let id = send.accepted.map_or("", |accepted| &accepted.message_id);
         let last = match message.deliveries.last() {
             None => "was never delivered".to_owned(),

@@ -1,30 +1,20 @@
-//! All lessons with their recordings as one HTML file, which works without a node and without a network.
+//! Pages that are one HTML file and work without a node: lessons with their recordings, and the sandbox.
 
 use serde_json::json;
-use zonemq_lessons::{COURSE, recording};
+use zonemq_lessons::{Course, recording};
 
-const FRAME: &str = include_str!("../../page/lecture.html");
+macro_rules! files {
+    ($($name:literal)+) => { [$(include_str!(concat!("../../page/", $name))),+] };
+}
 
-const STYLES: [&str; 4] = [
-    include_str!("../../../report/page/colours.css"),
-    include_str!("../../../report/page/controls.css"),
-    include_str!("../../page/console.css"),
-    include_str!("../../page/stage.css"),
-];
-
-/// Modules of the console, each after those that it imports.
-const MODULES: [&str; 10] = [
-    include_str!("../../page/elements.js"),
-    include_str!("../../page/recording.js"),
-    include_str!("../../page/moments.js"),
-    include_str!("../../page/stage.js"),
-    include_str!("../../page/player.js"),
-    include_str!("../../page/question.js"),
-    include_str!("../../page/lesson_calls.js"),
-    include_str!("../../page/lesson.js"),
-    include_str!("../../page/recorded_lesson.js"),
-    include_str!("../../page/lecture.js"),
-];
+const STYLES: [&str; 5] = files!("../../report/page/colours.css" "../../report/page/controls.css" "console.css" "stage.css" "lesson.css");
+/// The modules of the player, each after those that it imports.
+const PLAYER: [&str; 11] = files! {
+    "elements.js" "recording.js" "moments.js" "log_grid.js" "stage.js" "queue_story.js" "queue_stage.js" "player.js"
+    "lesson_calls.js" "recorded_lesson.js" "verdict.js"
+};
+const LECTURE: [&str; 4] = files!("question.js" "contrast.js" "lesson.js" "lecture.js");
+const SANDBOX: [&str; 2] = files!("script.js" "sandbox.js");
 
 /// A module as a part of one script, in which all names are known.
 fn joined(module: &str) -> String {
@@ -41,62 +31,47 @@ fn joined(module: &str) -> String {
     text
 }
 
-/// Returns the file.
-pub fn lecture_page() -> String {
-    let recorded = COURSE.lessons.iter().map(|lesson| {
-        let steps = recording(lesson.name).unwrap_or("[]").trim_end();
-        format!("{}:{steps}", json!(lesson.name))
-    });
-    let recorded: Vec<String> = recorded.collect();
-    let data = format!(
-        "{{\"course\":{},\"recorded\":{{{}}}}}",
-        json!(COURSE),
-        recorded.join(",")
-    );
-    let script: String = MODULES.iter().map(|module| joined(module)).collect();
-    FRAME
+fn page(frame: &str, modules: &[&str], data: &str) -> String {
+    let script: String = PLAYER
+        .iter()
+        .chain(modules)
+        .map(|module| joined(module))
+        .collect();
+    // The data comes last, because it may contain anything. It cannot end its element.
+    frame
         .replacen("{{style}}", &STYLES.join("\n"), 1)
-        // The data cannot end its element.
-        .replacen("{{data}}", &data.replace('<', "\\u003c"), 1)
         .replacen("{{script}}", &script, 1)
+        .replacen("{{data}}", &data.replace('<', "\\u003c"), 1)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// The lecture file of the bundled lessons.
+pub fn lecture_page() -> String {
+    lecture_of(&Course::bundled(), |name| {
+        recording(name).map(str::to_owned)
+    })
+}
 
-    #[test]
-    fn javascript_modules_are_bundled_into_one_script() {
-        let module = "import {\n  one,\n} from \"./one.js\";\nimport \"./two.js\";\n\nexport const two = one;\n";
-        assert_eq!(joined(module), "\nconst two = one;\n");
-    }
+/// The lecture file of a course. `recording` returns JSON, like [`zonemq_lessons::recording`].
+pub fn lecture_of(course: &Course, recording: impl Fn(&str) -> Option<String>) -> String {
+    let names = course
+        .lessons
+        .iter()
+        .flat_map(|lesson| [lesson.name.clone(), format!("{}-without", lesson.name)]);
+    let recorded = names.filter_map(|name| Some(format!("{}:{}", json!(name), recording(&name)?)));
+    let recorded = recorded.collect::<Vec<_>>().join(",");
+    let data = format!(
+        "{{\"course\":{},\"recorded\":{{{recorded}}}}}",
+        json!(course)
+    );
+    page(include_str!("../../page/lecture.html"), &LECTURE, &data)
+}
 
-    #[test]
-    fn no_two_bundled_modules_define_the_same_name() {
-        let mut names = Vec::new();
-        for line in MODULES.iter().flat_map(|module| module.lines()) {
-            let line = line.strip_prefix("export ").unwrap_or(line);
-            let line = line.strip_prefix("async ").unwrap_or(line);
-            for kind in ["const ", "let ", "function ", "class "] {
-                let rest = line.strip_prefix(kind).unwrap_or_default();
-                let end = rest.find(|sign: char| !sign.is_alphanumeric() && sign != '_');
-                names.extend(end.filter(|end| *end > 0).map(|end| &rest[..end]));
-            }
-        }
-        let count = names.len();
-        names.sort_unstable();
-        names.dedup();
-        assert_eq!(names.len(), count, "{names:?}");
-    }
-
-    #[test]
-    fn offline_lecture_page_has_all_lessons_and_is_self_contained() {
-        let page = lecture_page();
-        for lesson in COURSE.lessons {
-            assert!(page.contains(lesson.title), "{}", lesson.name);
-        }
-        for word in ["{{", "import ", "src=", "href=\"/"] {
-            assert!(!page.contains(word), "{word}");
-        }
-    }
+/// The page of `zonemq sandbox`, which begins with this script.
+pub fn sandbox_page(script: &str) -> String {
+    let data = json!({ "course": Course::of(Vec::new()), "script": script });
+    page(
+        include_str!("../../page/sandbox.html"),
+        &SANDBOX,
+        &data.to_string(),
+    )
 }

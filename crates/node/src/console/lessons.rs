@@ -2,11 +2,11 @@
 
 use axum::Json;
 use serde_json::{Value, json};
-use zonemq_lessons::COURSE;
+use zonemq_lessons::Course;
 
 /// `GET /console/lessons`
 pub(super) async fn lessons() -> Json<Value> {
-    let mut course = json!(COURSE);
+    let mut course = json!(Course::bundled());
     for lesson in items(&mut course["lessons"]) {
         for step in items(&mut lesson["steps"]) {
             copy_target(&mut step["act"]);

@@ -35,4 +35,4 @@ mod sqs_proxy;
 mod topics;
 pub(crate) mod viewers;
 
-pub use lecture::lecture_page;
+pub use lecture::{lecture_of, lecture_page, sandbox_page};

@@ -102,7 +102,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
         faults: faults(),
         progress: progress(),
         rpcs: rpcs_of(rpcs),
-        measurements: Measurements::of(&calls, &roles()),
+        measurements: Measurements::of(&calls, &roles(), &[]),
         calls,
         logs: logs(),
         coverage: vec![

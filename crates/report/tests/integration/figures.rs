@@ -2,8 +2,8 @@
 
 use serde_json::json;
 use zonemq_report::{
-    Call, CallEnd, Comparison, Measurements, Role, RoleChange, Sweep, SweepRun, Timeline, Verdict,
-    read, render,
+    Call, CallEnd, Comparison, Fault, Measurements, Plot, Role, RoleChange, Sweep, SweepRun,
+    Timeline, Verdict, read, render,
 };
 
 fn send(zone: &str, from_millis: u64, to_millis: u64, end: CallEnd) -> Call {
@@ -30,12 +30,14 @@ fn sweep(keys: &[&str], runs: &[(&[&str], u64)]) -> Sweep {
             values: owned(values),
             seed,
             verdict: Verdict::Pass,
-            measurements: Measurements::of(&[send("a", 0, *latency, CallEnd::Ok)], &[]),
+            measurements: Measurements::of(&[send("a", 0, *latency, CallEnd::Ok)], &[], &[]),
             report: "try #1/run.html".to_owned(),
         });
     Sweep {
         title: "slow.toml".to_owned(),
         x_title: None,
+        figures: Vec::new(),
+        plot: Plot::Medians,
         teaches: String::new(),
         keys: owned(keys),
         runs: runs.collect(),
@@ -73,17 +75,63 @@ fn measurements_count_acknowledged_sends_and_include_a_gap_at_the_end() {
         "longest_gap_millis": 6000.0,
         "unacknowledged_sends": 2,
         "elections": 1,
+        "failover_millis": null,
+        "lost_messages": 0,
         "zones": [
             { "zone": "a", "longest_gap_millis": 100.0 },
             { "zone": "b", "longest_gap_millis": 6000.0 },
         ],
     });
-    assert_eq!(Measurements::of(&calls, &roles).figures(), expected);
+    assert_eq!(Measurements::of(&calls, &roles, &[]).figures(), expected);
+}
+
+#[test]
+fn failover_lasts_from_the_fault_of_a_leader_to_the_first_acknowledgement_under_the_next() {
+    // The second send was committed before the fault, and its response arrives afterwards.
+    let calls =
+        [(0, 900), (990, 1001), (1002, 1450)].map(|(from, to)| send("a", from, to, CallEnd::Ok));
+    let roles = [(0, 0, 1), (1_400_000, 1, 2)].map(|(at, node, term)| RoleChange {
+        at,
+        node,
+        role: Role::Leader,
+        term,
+    });
+    let failover = |node, to| {
+        let fault = Fault {
+            nodes: vec![node],
+            from: 1_000_000,
+            to,
+            ..Fault::default()
+        };
+        Measurements::of(&calls, &roles, &[fault]).figures()["failover_millis"].clone()
+    };
+    assert_eq!(failover(0, 2_000_000), 450.0);
+    assert_eq!(failover(2, 2_000_000), json!(null), "a follower");
+    assert_eq!(
+        failover(0, 1_010_000),
+        json!(null),
+        "the leader outlasted it"
+    );
+}
+
+#[test]
+fn distribution_rises_by_one_step_for_each_run() {
+    let mut sweep = sweep(
+        &["key"],
+        &[(&["x"], 30), (&["x"], 0), (&["x"], 10), (&["x"], 10)],
+    );
+    (sweep.plot, sweep.figures) = (Plot::Distributions, vec!["longest_gap_millis".to_owned()]);
+    let svg = sweep.svg();
+    let (_, rest) = svg.split_once("\"key=x\" points=\"").expect("a curve");
+    // The area is 800 wide from x = 56, and 180 high down to y = 240.
+    let steps = "56.0,240.0 56.0,195.0 322.7,195.0 322.7,150.0 322.7,150.0 322.7,105.0 856.0,105.0 856.0,60.0\"";
+    assert!(rest.starts_with(steps), "{rest}");
+    assert_eq!(svg.matches("<polyline").count(), 1);
 }
 
 #[test]
 fn run_without_acknowledgements_reports_no_latency_instead_of_zero() {
-    let figures = Measurements::of(&[send("a", 0, 5, CallEnd::Failed)], &[]).figures();
+    let figures = Measurements::of(&[send("a", 0, 5, CallEnd::Failed)], &[], &[]).figures();
     assert_eq!(figures["p50_millis"], json!(null));
     assert_eq!(figures["sends_per_second"], 0.0);
 }
@@ -126,9 +174,9 @@ fn sweep_values_are_escaped_in_csv_and_html() {
     assert_eq!(
         sweep.csv(),
         "key,seed,verdict,sends_per_second,p50_millis,p99_millis,longest_gap_millis,unacknowledged_sends,elections,\
-         longest_gap_millis_a,fault_delay_millis\n\
-         \"'=1,\"\"<b>\",1,pass,250,4,4,4,0,0,4,0\n\
-         -5,2,pass,500,2,2,2,0,0,2,0\n"
+         longest_gap_millis_a,fault_delay_millis,failover_millis,lost_messages\n\
+         \"'=1,\"\"<b>\",1,pass,250,4,4,4,0,0,4,0,,0\n\
+         -5,2,pass,500,2,2,2,0,0,2,0,,0\n"
     );
     assert!(!sweep.page().contains("<b>"));
     assert!(sweep.page().contains("href=\"./try %231/run.html\""));
@@ -139,7 +187,7 @@ fn a_report_without_measurements_can_be_compared_with_one_that_has_them() {
     let run = |latency| {
         let calls = vec![send("a", 0, latency, CallEnd::Ok)];
         render(&Timeline {
-            measurements: Measurements::of(&calls, &[]),
+            measurements: Measurements::of(&calls, &[], &[]),
             calls,
             ..Timeline::default()
         })

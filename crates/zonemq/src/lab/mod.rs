@@ -5,5 +5,8 @@ pub(crate) mod check;
 pub(crate) mod compare;
 pub(crate) mod fault;
 pub(crate) mod learn;
+pub(crate) mod play;
 pub(crate) mod run;
+pub(crate) mod sandbox;
+mod simulator;
 pub(crate) mod sweep;

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::Args;
-use zonemq_report::{Sweep, SweepRun, Verdict};
+use clap::builder::PossibleValuesParser;
+use clap::{Args, ValueEnum};
+use zonemq_report::{Plot, Sweep, SweepRun, Verdict, figure_keys};
 use zonemq_scenario::{Variant, Variation};
 
-use super::run::{self, Engine, RunArgs};
+use super::run::{self, Engine, PlantArgs, RunArgs};
 use crate::failure::Failure;
 use crate::files::report_file;
 use crate::terminal::output::{print_error, print_line};
@@ -42,6 +43,14 @@ pub(crate) struct SweepArgs {
     /// Run real processes, or the simulator
     #[arg(long, value_enum, default_value_t = Engine::Real)]
     engine: Engine,
+    #[command(flatten)]
+    bug: PlantArgs,
+    /// How to draw the runs with the same values
+    #[arg(long, value_enum, default_value_t = PlotArg::Median)]
+    plot: PlotArg,
+    /// Show only these figures in tables and plots, separated by commas [default: all]
+    #[arg(long, value_name = "KEYS", value_delimiter = ',', value_parser = PossibleValuesParser::new(figure_keys()))]
+    figures: Vec<String>,
     /// Headline of the plots [default: the scenario and the engine]
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
@@ -51,6 +60,14 @@ pub(crate) struct SweepArgs {
     /// Write the report to this file. NAME.csv, NAME.svg and the folder NAME.runs are written beside it
     #[arg(long, value_name = "NAME.html", default_value = "sweep.html")]
     report: PathBuf,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum PlotArg {
+    /// Their median and range, over the first key
+    Median,
+    /// Their cumulative distribution, with a curve for each combination of values
+    Cdf,
 }
 
 /// Runs the sweep. The exit code is that of its worst run.
@@ -63,6 +80,7 @@ pub(crate) async fn run(args: SweepArgs) -> ExitCode {
 
 async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
+    args.bug.check(args.engine)?;
     let variants = variants(args)?;
     let [page, csv, svg, folder] =
         ["html", "csv", "svg", "runs"].map(|end| args.report.with_extension(end));
@@ -88,6 +106,11 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
             .map(|it| it.scenario.teaches.clone())
             .unwrap_or_default(),
         keys: args.set.iter().map(|it| it.key().to_owned()).collect(),
+        figures: args.figures.clone(),
+        plot: match args.plot {
+            PlotArg::Median => Plot::Medians,
+            PlotArg::Cdf => Plot::Distributions,
+        },
         runs: Vec::new(),
     };
     let count = variants.len() * usize::from(args.repeat);
@@ -99,7 +122,7 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
             let scenario = folder.join(format!("variant-{number}.toml"));
             report_file::write(&scenario, &variant.text)?;
             let name = format!("variant-{number}-seed-{seed}.html");
-            let once = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name));
+            let once = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name), &args.bug);
             let timeline = run::once(&once, &mut stop).await?;
             let report = Path::new(folder.file_name().unwrap_or_default()).join(name);
             let finished = SweepRun {

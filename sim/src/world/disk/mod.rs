@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use rand::Rng;
 use tokio::time::sleep;
+use zonemq_scenario::DiskSettings;
 use zonemq_world::{Disk, OpenMode, Urgency};
 
 pub(crate) use self::damage::DiskSnapshot;
@@ -26,8 +27,6 @@ use crate::coverage::Coverage;
 
 /// What a disk writes as a whole or not at all.
 pub(crate) const SECTOR_BYTES: u64 = 512;
-/// How long a healthy disk takes to make data durable.
-const SYNC_TIME: Duration = Duration::from_millis(1);
 /// How often an operation on a stalled disk looks whether it may go on.
 const STALL_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
@@ -58,8 +57,6 @@ pub(crate) struct DiskFaults {
     pub(crate) delay: Duration,
     /// The next write lands beside its place.
     pub(crate) misdirects_next_write: bool,
-    /// An injected bug: syncs report success and do nothing.
-    pub(crate) syncs_lie: bool,
 }
 
 impl DiskFaults {
@@ -73,7 +70,6 @@ impl DiskFaults {
             is_stalled: self.is_stalled || other.is_stalled,
             delay: self.delay.max(other.delay),
             misdirects_next_write: self.misdirects_next_write || other.misdirects_next_write,
-            syncs_lie: self.syncs_lie || other.syncs_lie,
         }
     }
 }
@@ -88,6 +84,7 @@ pub(crate) struct SimDisk {
 
 #[derive(Debug, Default)]
 struct DiskState {
+    settings: DiskSettings,
     faults: DiskFaults,
     /// How many syncs were asked for, of files and of directories.
     syncs: u64,
@@ -198,6 +195,29 @@ impl SimDisk {
 
     fn locked(&self) -> MutexGuard<'_, DiskState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn configure(&self, settings: DiskSettings) {
+        self.locked().settings = settings;
+    }
+
+    /// How long a sync takes on the healthy disk; `None` if nodes do not sync.
+    fn sync_time(&self) -> Option<Duration> {
+        let DiskSettings {
+            sync, sync_millis, ..
+        } = self.locked().settings;
+        sync.then(|| Duration::from_millis(sync_millis))
+    }
+
+    /// Makes everything durable, as an operating system does from time to time.
+    pub(crate) fn write_back(&self) {
+        let mut state = self.locked();
+        let state = &mut *state;
+        for file in state.files.values_mut() {
+            file.sync(file.last_write());
+        }
+        state.renamings.clear();
+        state.durable_names.clone_from(&state.names);
     }
 
     /// Changes what the disk does wrong.
@@ -403,8 +423,11 @@ impl Disk for SimDisk {
     }
 
     async fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        let Some(time) = self.sync_time() else {
+            return Ok(());
+        };
         let sync = self.locked().begin_sync();
-        let synced = self.operate(SYNC_TIME, |faults| sync_failure(faults, sync));
+        let synced = self.operate(time, |faults| sync_failure(faults, sync));
         let mut state = match synced.await {
             Ok(state) => state,
             Err(error) => {
@@ -412,9 +435,7 @@ impl Disk for SimDisk {
                 return Err(error);
             }
         };
-        if state.faults.syncs_lie {
-            return Ok(());
-        }
+
         let state = &mut *state;
         let (covered, rest) = std::mem::take(&mut state.renamings)
             .into_iter()

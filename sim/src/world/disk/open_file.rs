@@ -8,9 +8,7 @@ use rand::Rng;
 use zonemq_world::DiskFile;
 
 use super::file::FileState;
-use super::{
-    DiskFaults, DiskState, SECTOR_BYTES, SYNC_TIME, SimDisk, input_output_error, sync_failure,
-};
+use super::{DiskFaults, DiskState, SECTOR_BYTES, SimDisk, input_output_error, sync_failure};
 
 /// An open file.
 #[derive(Debug)]
@@ -84,22 +82,19 @@ impl DiskFile for SimFile {
     }
 
     async fn sync_data(&self) -> io::Result<()> {
+        let Some(time) = self.disk.sync_time() else {
+            return Ok(());
+        };
         // Writes during the sync are not covered by it.
         let (covered, sync) = {
             let mut state = self.disk.locked();
             (self.of(&mut state)?.last_write(), state.begin_sync())
         };
-        let synced = self
-            .disk
-            .operate(SYNC_TIME, |faults| sync_failure(faults, sync));
+        let synced = self.disk.operate(time, |faults| sync_failure(faults, sync));
         let synced = synced.await.map(drop);
         let mut state = self.disk.locked();
         if synced.is_err() {
             self.disk.count_failed_sync(state.is_of_log(self.number));
-        }
-        if state.faults.syncs_lie {
-            self.disk.coverage.add("disk: syncs that did nothing", 1);
-            return Ok(());
         }
         let file = self.of(&mut state)?;
         match synced {

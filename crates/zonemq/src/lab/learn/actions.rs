@@ -1,7 +1,7 @@
 //! Carries out the steps of a lesson.
 
 use anyhow::Context;
-use zonemq_lessons::{Action, COURSE, EntryNode, Fault, Message, Queue, Receive, Target};
+use zonemq_lessons::{Action, EntryNode, Fault, MESSAGE_GROUP, Queue, Receive};
 use zonemq_workload::deduplication_id;
 
 use super::runner::LessonRunner;
@@ -29,19 +29,23 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
         let order = match queue {
             Queue::Standard => String::new(),
             Queue::Fifo => format!(
-                " --message-group-id {} --message-deduplication-id {}",
-                COURSE.message_group,
-                deduplication_id(body)
+                " --message-group-id {MESSAGE_GROUP} --message-deduplication-id {}",
+                quoted(&deduplication_id(body))
             ),
         };
         let url = names.url(queue.name());
         format!(
-            "{} send-message --queue-url {url} --message-body '{body}'{order}",
-            aws(through)
+            "{} send-message --queue-url {url} --message-body {}{order}",
+            aws(through),
+            quoted(body)
         )
     };
     match act {
-        Action::Fault { send: None, .. } | Action::Heal => {}
+        Action::Fault { send: None, .. }
+        | Action::Heal
+        | Action::Restart { .. }
+        | Action::Reconnect { .. }
+        | Action::Wait { .. } => {}
         Action::AddNode => commands.push(format!("zonemq member add --zone {NEW_ZONE}{data}")),
         Action::ReplaceNode => {
             let node = runner.notes.leaving.unwrap_or_default();
@@ -52,12 +56,7 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
             send: Some(message),
             ..
         } => {
-            let Message {
-                queue,
-                body,
-                through,
-            } = *message;
-            commands.push(send(queue, body, through));
+            commands.push(send(message.queue, &message.body, message.through));
         }
         Action::SendAll { queue, bodies } => {
             commands.extend(
@@ -94,22 +93,23 @@ pub(super) fn works_elsewhere(act: &Action) -> bool {
     match act {
         Action::Fault { fault, send } => send.is_none() && *fault != Fault::SwapSides,
         Action::Heal | Action::AddNode | Action::ReplaceNode => true,
-        Action::Send(_) | Action::SendAll { .. } | Action::Receive(_) | Action::Delete { .. } => {
-            false
-        }
+        _ => false,
     }
+}
+
+/// A word for a shell.
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// Records the state before the step.
 pub(super) async fn prepare(act: &Action, runner: &mut LessonRunner) -> Result<(), Failure> {
     let views = runner.views().await?;
-    if let Action::Fault { .. } = act {
-        runner.notes.note_leader(&views);
-    }
+
     if let Action::ReplaceNode = act {
         runner.note_leaving().await?;
     }
-    runner.notes.note_committed(&views);
+    runner.notes.begin(act, &views);
     Ok(())
 }
 
@@ -149,22 +149,18 @@ pub(super) async fn perform(act: &Action, runner: &mut LessonRunner) -> Result<(
 
 /// The arguments of `zonemq fault` for the step, which the learner can also use.
 pub(super) fn fault_commands(act: &Action, first_fault: Option<u64>) -> Vec<String> {
-    let name = |who: &Target| match who {
-        Target::Leader => "leader",
-        Target::Follower => "follower",
-    };
     match act {
         Action::Fault { fault, .. } => match fault {
             // The other nodes lose their connections to a dead process.
-            Fault::Kill { who } => vec![format!("kill {}", name(who))],
-            Fault::Isolate { who } => vec![format!("isolate {}", name(who))],
+            Fault::Kill { who } => vec![format!("kill {who}")],
+            Fault::Isolate { who } => vec![format!("isolate {who}")],
             Fault::SwapSides => {
                 let number = first_fault.unwrap_or(1);
                 vec!["isolate leader".to_owned(), format!("undo {number}")]
             }
             Fault::LoseResponses => vec!["lose-responses leader".to_owned()],
             // Only the simulator runs such a lesson.
-            Fault::PowerFailure { .. } => Vec::new(),
+            _ => Vec::new(),
         },
         Action::Heal => vec!["heal".to_owned()],
         _ => Vec::new(),

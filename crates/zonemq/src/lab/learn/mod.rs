@@ -6,20 +6,22 @@
 
 mod actions;
 mod args;
+mod lecture;
 mod runner;
 
 use std::io::{self, BufRead, IsTerminal};
-use std::path::Path;
+
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-use zonemq_lessons::{COURSE, Lesson, Step};
+use zonemq_lessons::{Course, Lesson, Step};
 
 pub(crate) use self::args::LearnArgs;
 use self::runner::LessonRunner;
 use crate::failure::Failure;
+use crate::lab::play::Script;
 use crate::terminal::output::{self, print_line};
 use crate::terminal::paragraph::labelled;
 use crate::terminal::stop_signal::StopSignal;
@@ -40,17 +42,25 @@ enum Mode {
 /// Lists the lessons, or runs one.
 pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
     if let Some(path) = &args.lecture {
-        return write_lecture(path);
+        return lecture::write(path, &args.lesson).await;
     }
-    let Some(lesson) = args.lesson else {
-        list(&args.data.as_option());
-        return Ok(());
+    let name = match args.lesson.as_slice() {
+        [] => {
+            list(&args.data.as_option());
+            return Ok(());
+        }
+        [name] => name,
+        _ => {
+            return Err(Failure::Usage(
+                "name one lesson, or write several to a file with --lecture".to_owned(),
+            ));
+        }
     };
+    let lesson = &Script::read(name)?.lesson;
     if lesson.is_simulated {
-        let lecture = "zonemq learn --lecture lecture.html";
         return Err(Failure::Usage(format!(
-            "this lesson was recorded by the simulator, because a program cannot cut the power of machines: see \
-             it in the Learn view of the console, or run `{lecture}` and open that file"
+            "this lesson needs the simulator, for example because a program cannot cut the power of machines: run \
+         `zonemq learn {name} --lecture lecture.html`, and open that file"
         )));
     }
     let mode = if args.demo {
@@ -76,27 +86,20 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
 }
 
 fn list(data_option: &str) {
-    for lesson in COURSE.lessons {
+    let lessons = Course::bundled().lessons;
+    for lesson in &lessons {
         print_line!(
             "{}: {}\n{}",
             lesson.name,
             lesson.title,
-            labelled("", lesson.goal)
+            labelled("", &lesson.goal)
         );
     }
     print_line!(
         "Start a lesson with `zonemq learn LESSON{data_option}` while the cluster of `zonemq up` is running. The \
          first one is `{}`.",
-        COURSE.lessons[0].name
+        lessons[0].name
     );
-}
-
-/// Writes all lessons with their recordings to a file for the browser.
-fn write_lecture(path: &Path) -> Result<(), Failure> {
-    let written = std::fs::write(path, zonemq_node::lecture_page());
-    written.with_context(|| format!("{} cannot be written", path.display()))?;
-    print_line!("Open {} in a browser. It needs no network.", path.display());
-    Ok(())
 }
 
 async fn run_lesson(
@@ -104,11 +107,22 @@ async fn run_lesson(
     mut mode: Mode,
     runner: &mut LessonRunner,
 ) -> Result<(), Failure> {
-    print_line!("{}\n{}\n", lesson.title, labelled("Goal:", lesson.goal));
+    print_line!("{}\n{}\n", lesson.title, labelled("Goal:", &lesson.goal));
+    let course = Course::bundled();
+    let mut undefined = course.glossary.to_vec();
+    let mut define = |text: &str| {
+        for new in undefined.extract_if(.., |definition| definition.is_used_in(text)) {
+            print_line!(
+                "{}",
+                labelled("", &format!("({}: {})", new.term, new.means))
+            );
+        }
+    };
     for (number, step) in lesson.steps.iter().enumerate() {
         let margin = format!("{} of {}", number + 1, lesson.steps.len());
-        print_line!("{}", labelled(&margin, step.title));
-        print_line!("{}", labelled("", step.says));
+        print_line!("{}", labelled(&margin, &step.title));
+        print_line!("{}", labelled("", &step.says));
+        define(&format!("{} {}", step.title, step.says));
         if let Some(question) = lesson.question(number + 1) {
             let answers = question.answers.join(" / ");
             print_line!(
@@ -116,20 +130,28 @@ async fn run_lesson(
                 labelled("Guess:", &format!("{} {answers}", question.asks))
             );
         }
-        mode.pause_to_read(step.says).await;
+        mode.pause_to_read(&step.says).await;
         actions::prepare(&step.act, runner).await?;
         while !is_done(step, &mut mode, runner).await? {
             print_line!("{}", labelled("", "Not yet."));
         }
         if let Some(question) = lesson.question(number + 1) {
-            let right = question.answers[question.right];
+            let right = &question.answers[question.right];
             print_line!("{}", labelled("Answer:", right));
         }
-        print_line!("{}\n", labelled("Why:", step.why));
-        mode.pause_to_read(step.why).await;
+        print_line!("{}", labelled("Why:", &step.why));
+        define(&step.why);
+        print_line!("");
+        mode.pause_to_read(&step.why).await;
     }
     print_line!("The end of the lesson. Its queues are deleted, and its faults are undone.");
-    let mut following = COURSE.lessons.iter();
+    if let Some(contrast) = &lesson.contrast {
+        print_line!(
+            "The same steps without the rule {}: see the end of this lesson in the console or the lecture file.",
+            contrast.without.name()
+        );
+    }
+    let mut following = course.lessons.iter();
     following.find(|known| known.name == lesson.name);
     if let Some(next) = following.find(|lesson| !lesson.is_simulated) {
         print_line!(
@@ -219,7 +241,11 @@ mod tests {
 
     #[test]
     fn every_lesson_fault_is_a_valid_command_and_is_healed() {
-        for lesson in COURSE.lessons {
+        for lesson in Course::bundled()
+            .lessons
+            .iter()
+            .filter(|lesson| !lesson.is_simulated)
+        {
             let steps = lesson.steps.iter();
             let words: Vec<String> = steps
                 .flat_map(|step| actions::fault_commands(&step.act, None))

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-use zonemq_lessons::{COURSE, Check, EntryNode, Lesson, NodeView, Notes, Outcome};
+use zonemq_lessons::{Check, EntryNode, LEAST_NODES, Lesson, NodeView, Notes, Outcome};
 use zonemq_workload::{Contacts, LessonClient, Names, Stopwatch};
 use zonemq_world::real::{RealWorld, Tcp};
 use zonemq_world::{Random, World};
@@ -55,7 +55,7 @@ impl LessonRunner {
         let contacts = runner.contacts().await?;
         let created = runner
             .client
-            .create_queues(lesson.queues, contacts.former.1);
+            .create_queues(&lesson.queues, contacts.former.1);
         created.await.context("the queues cannot be created")?;
         Ok(runner)
     }
@@ -63,10 +63,9 @@ impl LessonRunner {
     /// Whether the cluster is ready for the lesson.
     async fn check(&self, lesson: &Lesson) -> Result<(), Failure> {
         let count = self.cluster.nodes.len();
-        if count < COURSE.least_nodes {
+        if count < LEAST_NODES {
             return Err(Failure::Usage(format!(
-                "a lesson needs {} nodes, and this cluster has {count}",
-                COURSE.least_nodes
+                "a lesson needs {LEAST_NODES} nodes, and this cluster has {count}"
             )));
         }
         let status = self.status().await?;

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use zonemq_bug_injection::Bug;
 
+use crate::failure::Failure;
 use crate::options::queue_groups;
 
 pub(crate) const DEFAULT_SEED: u64 = 1;
@@ -47,11 +49,43 @@ pub(crate) struct RunArgs {
     /// cluster's own group
     #[arg(long, value_name = "COUNT", value_parser = queue_groups(), conflicts_with = "data")]
     pub(crate) queue_groups: Option<u32>,
+    #[command(flatten)]
+    pub(crate) bug: PlantArgs,
+}
+
+/// A bug in the simulated nodes.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct PlantArgs {
+    /// Inject a bug such as `sync-skipped` into the nodes of the simulator. `zonemq-sim bugs --help` lists them
+    #[arg(long, value_name = "BUG", value_parser = bug)]
+    pub(super) plant: Option<Bug>,
+}
+
+fn bug(name: &str) -> Result<Bug, &'static str> {
+    Bug::named(name).ok_or("there is no bug with this name: `zonemq-sim bugs --help` lists them")
+}
+
+impl PlantArgs {
+    /// Fails if there is a bug, and the engine cannot inject it.
+    pub(crate) fn check(&self, engine: Engine) -> Result<(), Failure> {
+        if self.plant.is_some() && engine == Engine::Real {
+            return Err(Failure::Usage(
+                "the real server contains no bugs to inject: add --engine sim".to_owned(),
+            ));
+        }
+        Ok(())
+    }
 }
 
 impl RunArgs {
     /// Options for a run on a temporary cluster that prints no progress.
-    pub(crate) fn quiet(scenario: &Path, engine: Engine, seed: u64, report: PathBuf) -> RunArgs {
+    pub(crate) fn quiet(
+        scenario: &Path,
+        engine: Engine,
+        seed: u64,
+        report: PathBuf,
+        bug: &PlantArgs,
+    ) -> RunArgs {
         RunArgs {
             scenario: Some(scenario.display().to_string()),
             engine,
@@ -63,6 +97,7 @@ impl RunArgs {
             json: true,
             data: None,
             queue_groups: None,
+            bug: bug.clone(),
         }
     }
 

@@ -28,14 +28,15 @@ use zonemq_scenario::{BUNDLED, Scenario, ScenarioError, plan};
 use zonemq_workload::{Names, Recorder, Seeded, Stopwatch};
 use zonemq_world::{Random, World, real::RealWorld};
 
-pub(crate) use self::args::{DEFAULT_SEED, Engine, RunArgs};
+pub(crate) use self::args::{DEFAULT_SEED, Engine, PlantArgs, RunArgs};
 use self::clients::Clients;
 use self::fault_driver::{ExecutedStep, ScheduledStep};
 use self::observer::Observer;
 use self::report::FinishedRun;
-pub(crate) use self::results::{NO_VERDICT, exit_code};
+pub(crate) use self::results::exit_code;
 pub(crate) use self::supported::check_possible;
 use self::test_cluster::TestCluster;
+pub(crate) use super::simulator::NO_VERDICT;
 use crate::failure::Failure;
 use crate::files::{report_file, text_file};
 use crate::lab::fault;
@@ -60,6 +61,7 @@ async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
         print_line!("{}", text.trim_end());
         return Ok(ExitCode::SUCCESS);
     }
+    args.bug.check(args.engine)?;
     if args.engine == Engine::Sim {
         if !args.is_failure() {
             scenario(args)?;
@@ -131,7 +133,12 @@ async fn on_processes(
         test_cluster
     } else {
         supported::check_targets(&scenario, &scenario.cluster.places())?;
-        TestCluster::build(scenario.cluster, args.queue_groups, stop).await?
+        TestCluster::build(
+            scenario.cluster,
+            args.queue_groups.or(scenario.cluster.queue_groups),
+            stop,
+        )
+        .await?
     };
     let seed = args.seed();
     let names = names(&test_cluster);
@@ -179,6 +186,13 @@ async fn play(
     test_cluster: &TestCluster,
     names: &Names,
 ) -> Result<(Timeline, Vec<ExecutedStep>), Failure> {
+    for command in steps::distances(
+        &scenario.network,
+        &test_cluster.places().zones,
+        &test_cluster.data,
+    ) {
+        fault::inject(&command, &test_cluster.data).await?;
+    }
     let began = Instant::now();
     let recorder = Recorder::new(Stopwatch::new(move || began.elapsed()));
     let announce = |what: &str| {
@@ -222,7 +236,13 @@ async fn play(
         report_file::write(file, &lines)?;
     }
     let history = recorder.history().context("the history is out of order")?;
-    let (verdict, summary) = judged(judge(&history), violations);
+    let verdict = judge(&history);
+    let lost = if let Judged::Violated(counts, _) = &verdict {
+        counts.lost
+    } else {
+        0
+    };
+    let (verdict, summary) = judged(verdict, violations);
     let verdict = match fault_driver::missing_faults(scenario, &all) {
         Some(reason) if verdict == Verdict::Pass => Verdict::Unknown { reason },
         _ => verdict,
@@ -230,6 +250,7 @@ async fn play(
     let ended = FinishedRun {
         verdict,
         summary,
+        lost,
         events: recorder.events(),
         seen: observer.end(),
         rpcs,

@@ -22,6 +22,8 @@ const TOLERATED_DELAY_MICROS: u64 = 1_000_000;
 pub(super) struct FinishedRun {
     pub(super) verdict: Verdict,
     pub(super) summary: String,
+    /// Acknowledged messages that are lost.
+    pub(super) lost: u64,
     /// Requests of clients and their results.
     pub(super) events: Vec<Event>,
     pub(super) seen: Observations,
@@ -51,14 +53,7 @@ pub(super) fn timeline(
     let mut calls = calls(&ended.events, &ended.zones);
     // Senders go on while the faults are undone, which can take seconds and is not part of the experiment.
     let in_time = calls.partition_point(|call| call.from < micros(scenario.run.seconds));
-    let mut measurements = Measurements::of(&calls[..in_time], &ended.seen.roles);
-    if calls.len() > MAX_CALLS {
-        left_out.push(format!(
-            "{} calls of clients, the last ones",
-            calls.len() - MAX_CALLS
-        ));
-        calls.truncate(MAX_CALLS);
-    }
+
     if ended.seen.left_out > 0 {
         left_out.push(format!(
             "{} positions of logs, the last ones",
@@ -76,6 +71,15 @@ pub(super) fn timeline(
         .iter()
         .filter_map(|step| shown(step, &ids, &ended.seen.progress, healed.unwrap_or(end)));
     let (faults, delays): (Vec<Fault>, Vec<Delay>) = shown.unzip();
+    let mut measurements = Measurements::of(&calls[..in_time], &ended.seen.roles, &faults);
+    if calls.len() > MAX_CALLS {
+        left_out.push(format!(
+            "{} calls of clients, the last ones",
+            calls.len() - MAX_CALLS
+        ));
+        calls.truncate(MAX_CALLS);
+    }
+    measurements.lost = ended.lost;
     measurements.fault_delay = delays
         .iter()
         .map(|it| it.start.max(it.end))

@@ -15,9 +15,6 @@ use crate::terminal::output::print_line;
 const VIOLATED: u8 = 1;
 /// Exit code if the verdict is unknown.
 const UNKNOWN: u8 = 2;
-/// Exit code if nothing was judged, as in `zonemq check`.
-pub(crate) const NO_VERDICT: u8 = 3;
-
 /// The output of `--json`, which is a stable format.
 #[derive(Debug, Serialize)]
 struct RunOutput<'t> {

@@ -1,32 +1,24 @@
-//! `zonemq run --engine sim`: starts the simulator, which is a separate program.
+//! `zonemq run --engine sim`: passes the scenario to the simulator.
 
-use std::env;
-use std::path::{Path, PathBuf};
-use std::process::{ExitCode, Stdio};
+use std::path::Path;
+use std::process::ExitCode;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use serde_json::json;
 use tokio::process::Command;
 use zonemq_report::Timeline;
 
 use super::args::RunArgs;
-use super::results::{NO_VERDICT, exit_code};
+use super::results::exit_code;
 use crate::failure::Failure;
 use crate::files::report_file;
+use crate::lab::simulator;
 use crate::terminal::output::print_line;
-
-const PROGRAM: &str = "zonemq-sim";
-/// Its build profile, which is also the name of its target folder.
-const PROFILE: &str = "simulator";
-const CANNOT_RUN: &str = "the simulator cannot be run";
 
 /// Runs the simulator, and forwards its output.
 pub(super) async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
     if !args.json {
-        let status = command(args, args.report.as_deref())?.status().await;
-        let code = status.context(CANNOT_RUN)?.code();
-        let code = code.and_then(|code| u8::try_from(code).ok());
-        return Ok(code.unwrap_or(NO_VERDICT).into());
+        return simulator::forward(command(args, args.report.as_deref())?).await;
     }
     let (timeline, printed) = run_captured(args).await?;
     let output = json!({
@@ -46,19 +38,7 @@ pub(super) async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
 pub(super) async fn run_captured(args: &RunArgs) -> Result<(Timeline, String), Failure> {
     let temporary = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
     let report = args.report.as_deref().unwrap_or(temporary.path());
-    let output = command(args, Some(report))?
-        .output()
-        .await
-        .context(CANNOT_RUN)?;
-    if output
-        .status
-        .code()
-        .is_none_or(|code| code >= NO_VERDICT.into())
-    {
-        let reason = String::from_utf8_lossy(&output.stderr);
-        return Err(anyhow!("{PROGRAM} failed ({}): {}", output.status, reason.trim()).into());
-    }
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    let printed = simulator::capture(command(args, Some(report))?).await?;
     Ok((report_file::read(report)?, printed))
 }
 
@@ -69,14 +49,11 @@ fn command(args: &RunArgs, report: Option<&Path>) -> Result<Command, Failure> {
                 .to_owned(),
         ));
     }
-    let program = find().ok_or_else(|| {
-        Failure::Usage(format!(
-            "the simulator {PROGRAM} is neither in the folder of zonemq nor in PATH: in a clone of the \
-             repository, build it into target/{PROFILE} with `cargo build --profile {PROFILE} -p {PROGRAM}`"
-        ))
-    })?;
-    let mut command = Command::new(&program);
-    command.arg("run").arg(args.name());
+    let mut command = simulator::command("run")?;
+    command.arg(args.name());
+    if let Some(bug) = args.bug.plant {
+        command.args(["--plant", bug.as_str()]);
+    }
     if let Some(seed) = args.seed {
         command.args(["--seed", &seed.to_string()]);
     }
@@ -92,23 +69,5 @@ fn command(args: &RunArgs, report: Option<&Path>) -> Result<Command, Failure> {
     if let Some(history) = &args.history {
         command.arg("--history").arg(history);
     }
-    command.stdin(Stdio::null()).kill_on_drop(true);
     Ok(command)
-}
-
-/// Finds the simulator: next to this program, in its target folder, or in PATH.
-fn find() -> Option<PathBuf> {
-    let me = env::current_exe().unwrap_or_default();
-    let mut built_into = me.ancestors().skip(1);
-    let beside = built_into.next().map(|folder| folder.join(PROGRAM));
-    let in_its_profile = built_into
-        .next()
-        .map(|target| target.join(PROFILE).join(PROGRAM));
-    let path = env::var_os("PATH").unwrap_or_default();
-    let in_path = env::split_paths(&path).map(|folder| folder.join(PROGRAM));
-    beside
-        .into_iter()
-        .chain(in_its_profile)
-        .chain(in_path)
-        .find(|file| file.is_file())
 }

@@ -1,8 +1,9 @@
 //! Translates each fault of a scenario into `zonemq fault` commands and their times. Pure.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use zonemq_scenario::{Kind, Links, Member, Planned, RandomSource, Target};
+use zonemq_scenario::{Kind, Links, Member, Network, Planned, RandomSource, Target};
 
 use crate::lab::fault::{ChangeFlags, FaultCommand, FaultOptions, GroupArgs, Slowdown};
 use crate::options::{DataArgs, DurationArg};
@@ -68,6 +69,41 @@ pub(super) fn steps(
                 .collect()
         }
     }
+}
+
+/// The commands that put the distances of the scenario between the zones, until all faults are undone.
+pub(super) fn distances(
+    network: &Network,
+    zones: &BTreeSet<String>,
+    data: &DataArgs,
+) -> Vec<FaultCommand> {
+    let time = |millis: u64| (millis > 0).then(|| DurationArg(Duration::from_millis(millis)));
+    let pairs = zones.iter().flat_map(|one| {
+        zones
+            .iter()
+            .filter(move |other| one < *other)
+            .map(move |other| (one, other))
+    });
+    let commands = pairs.filter_map(|(one, other)| {
+        let (latency, jitter) = (
+            time(network.latency_millis(one, other)),
+            time(network.jitter_millis),
+        );
+        (latency.is_some() || jitter.is_some()).then(|| FaultCommand::Slow {
+            links: Links::BothWays(Target::Zone(one.clone()), Target::Zone(other.clone())),
+            slowdown: Slowdown {
+                latency,
+                jitter,
+                ..Slowdown::default()
+            },
+            options: FaultOptions {
+                lasts: None,
+                about: GroupArgs::default(),
+                flags: ChangeFlags::quiet(data),
+            },
+        })
+    });
+    commands.collect()
 }
 
 /// The commands of faults with a target.

@@ -1,6 +1,6 @@
 //! Rejects scenarios that cannot run, before anything starts.
 
-use zonemq_scenario::{ClusterNames, Kind, Scenario, Store};
+use zonemq_scenario::{ClusterNames, DiskSettings, Kind, RaftSettings, Scenario, Store};
 
 use super::args::Engine;
 use crate::failure::Failure;
@@ -41,10 +41,15 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
             names.join(", ")
         )));
     }
-    if scenario.store != Store::default() {
-        return Err(Failure::Usage(
-            "[store] applies to simulated nodes only: remove it, or use --engine sim".to_owned(),
-        ));
+    let tables = [
+        ("store", scenario.store != Store::default()),
+        ("disk", scenario.disk != DiskSettings::default()),
+        ("raft", scenario.raft != RaftSettings::default()),
+    ];
+    if let Some((table, _)) = tables.iter().find(|(_, is_set)| *is_set) {
+        return Err(Failure::Usage(format!(
+            "[{table}] applies to simulated nodes only: remove it, or use --engine sim"
+        )));
     }
     let nodes = usize::from(scenario.cluster.zones) * usize::from(scenario.cluster.nodes_per_zone);
     if nodes > MAX_NODES {

@@ -1,0 +1,231 @@
+//! The bundled lessons with their recordings, which are shown where no fault can be injected.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::rule::GLOSSARY;
+use crate::{Definition, Lesson, Rule, parse};
+
+/// The minimum number of nodes: fewer have no majority to lose.
+pub const LEAST_NODES: usize = 3;
+/// The timeout of senders.
+pub const SENDER_WAITS_SECONDS: u64 = 2;
+/// The message group of all messages in the FIFO queue.
+pub const MESSAGE_GROUP: &str = "one-group";
+
+macro_rules! files {
+    ($folder:literal, $end:literal: $($name:literal)+) => {
+        &[$(($name, include_str!(concat!("../", $folder, "/", $name, $end)))),+]
+    };
+}
+
+/// The name and the file of each bundled lesson, in their recommended order.
+pub const BUNDLED: &[(&str, &str)] = files! { "course", ".toml":
+    "quorum" "leader-loss" "minority" "election" "visibility" "duplicate" "lost-response" "fifo" "power"
+    "replacement" "vote"
+};
+
+const RECORDINGS: &[(&str, &str)] = files! { "recorded", ".json":
+    "quorum" "leader-loss" "minority" "election" "visibility" "duplicate" "lost-response" "fifo" "power"
+    "replacement" "vote" "minority-without" "election-without" "power-without" "vote-without"
+};
+
+/// Lessons with their common settings, for a page.
+#[derive(Clone, Debug, Serialize)]
+pub struct Course {
+    least_nodes: usize,
+    sender_waits_seconds: u64,
+    message_group: &'static str,
+    /// The title of each rule.
+    rules: BTreeMap<&'static str, &'static str>,
+    /// The terms that are defined where a step uses them.
+    pub glossary: &'static [Definition],
+    /// The lessons, in their recommended order.
+    pub lessons: Vec<Lesson>,
+}
+
+impl Course {
+    /// A course of these lessons.
+    pub fn of(lessons: Vec<Lesson>) -> Course {
+        Course {
+            least_nodes: LEAST_NODES,
+            sender_waits_seconds: SENDER_WAITS_SECONDS,
+            message_group: MESSAGE_GROUP,
+            rules: Rule::ALL.map(|rule| (rule.name(), rule.title())).into(),
+            glossary: &GLOSSARY,
+            lessons,
+        }
+    }
+
+    /// The bundled lessons.
+    pub fn bundled() -> Course {
+        Course::of(BUNDLED.iter().filter_map(|(name, _)| named(name)).collect())
+    }
+}
+
+fn find(files: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
+    files
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map(|(_, text)| *text)
+}
+
+/// The bundled lesson with this name.
+pub fn named(name: &str) -> Option<Lesson> {
+    // A test parses all of them.
+    parse(name, find(BUNDLED, name)?).ok()
+}
+
+/// The recorded steps of a bundled lesson as JSON. `NAME-without` is the [`Story`](crate::Story) of its contrast.
+pub fn recording(name: &str) -> Option<&'static str> {
+    find(RECORDINGS, name)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::de::IgnoredAny;
+
+    use super::*;
+    use crate::{Action, Check, Fault, RecordedStep, Step, Story};
+
+    fn lessons() -> Vec<Lesson> {
+        BUNDLED
+            .iter()
+            .map(|(name, text)| parse(name, text).expect(name))
+            .collect()
+    }
+
+    fn steps() -> impl Iterator<Item = Step> {
+        lessons().into_iter().flat_map(|lesson| lesson.steps)
+    }
+
+    fn words(text: &str) -> usize {
+        text.split_whitespace().count()
+    }
+
+    #[test]
+    fn each_step_of_each_lesson_is_recorded_and_its_contrast_breaks_a_guarantee() {
+        for Lesson {
+            name,
+            steps,
+            contrast,
+            ..
+        } in lessons()
+        {
+            let recorded: Vec<RecordedStep<IgnoredAny>> =
+                serde_json::from_str(recording(&name).expect(&name)).unwrap();
+            assert_eq!(recorded.len(), steps.len(), "{name}");
+            let without = recording(&format!("{name}-without"));
+            let without =
+                without.map(|text| serde_json::from_str::<Story<IgnoredAny>>(text).unwrap());
+            let shown = without.map(|story| (story.steps.len(), story.broken.is_empty()));
+            assert_eq!(shown, contrast.map(|_| (steps.len(), false)), "{name}");
+        }
+    }
+
+    #[test]
+    fn lessons_use_each_defined_term_and_show_each_rule() {
+        for definition in GLOSSARY {
+            let uses = |step: Step| {
+                [step.title, step.says, step.why]
+                    .iter()
+                    .any(|text| definition.is_used_in(text))
+            };
+            assert!(steps().any(uses), "{}", definition.term);
+        }
+        let shown: Vec<Rule> = lessons()
+            .into_iter()
+            .filter_map(|lesson| Some(lesson.contrast?.without))
+            .collect();
+        assert!(
+            Rule::ALL.iter().all(|rule| shown.contains(rule)),
+            "{shown:?}"
+        );
+    }
+
+    #[test]
+    fn lesson_steps_have_a_title_and_texts_of_at_most_30_words() {
+        for step in steps() {
+            assert!((1..=12).contains(&words(&step.title)), "{}", step.title);
+            for text in [&step.says, &step.why] {
+                assert!((1..=30).contains(&words(text)), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn each_lesson_asks_its_first_question_within_80_words() {
+        for lesson in lessons() {
+            let first = &lesson.questions[0];
+            let before = lesson.steps[..first.step - 1]
+                .iter()
+                .map(|step| words(&step.title) + words(&step.says) + words(&step.why));
+            let step = &lesson.steps[first.step - 1];
+            let asked = words(&step.title) + words(&step.says) + words(&first.asks);
+            let read = before.sum::<usize>() + asked;
+            assert!(read <= 80, "{}: {read} words", lesson.name);
+        }
+    }
+
+    #[test]
+    fn every_lesson_step_that_sends_a_message_checks_the_acknowledgement() {
+        for step in steps() {
+            let looks = matches!(step.check, Check::Acknowledged | Check::NotAcknowledged);
+            let sends = matches!(
+                step.act,
+                Action::Send(_) | Action::SendAll { .. } | Action::Fault { send: Some(_), .. }
+            );
+            assert_eq!(sends, looks, "{step:?}");
+        }
+    }
+
+    #[test]
+    fn every_lesson_heals_its_faults_before_it_ends() {
+        for lesson in lessons() {
+            let mut is_broken = false;
+            for step in lesson.steps {
+                match step.act {
+                    // The power returns by itself.
+                    Action::Fault { fault, .. } => {
+                        is_broken = !matches!(fault, Fault::PowerFailure { .. });
+                    }
+                    Action::Heal => is_broken = false,
+                    _ => {}
+                }
+            }
+            assert!(!is_broken, "{}", lesson.name);
+        }
+    }
+
+    #[test]
+    fn lessons_are_serialized_in_the_format_that_the_console_reads() {
+        let json = serde_json::to_value(Course::bundled()).unwrap();
+        assert_eq!(json["least_nodes"], 3);
+        let quorum = &json["lessons"][0];
+        assert_eq!(quorum["name"], "quorum");
+        let letters =
+            serde_json::json!({ "name": "letters", "fifo": false, "visibility_seconds": 2 });
+        assert_eq!(quorum["queues"][0], letters);
+        let message =
+            |body| serde_json::json!({ "queue": letters, "body": body, "through": "former" });
+        let mut send = message("apple");
+        send["kind"] = "send".into();
+        assert_eq!(quorum["steps"][0]["act"], send);
+        assert_eq!(
+            quorum["steps"][1]["act"],
+            serde_json::json!({
+                "kind": "fault",
+                "fault": { "kind": "take_away", "who": "follower" },
+                "send": message("bread"),
+            })
+        );
+        assert_eq!(
+            quorum["steps"][4]["act"],
+            serde_json::json!({ "kind": "receive", "how": "all", "queue": letters })
+        );
+        let check = &quorum["steps"][4]["check"];
+        assert_eq!(check["kind"], "came_at_least");
+        assert_eq!(check["bodies"][1], "bread");
+    }
+}

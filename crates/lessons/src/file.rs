@@ -1,0 +1,189 @@
+//! Reads a lesson or a script from its file. `docs/teaching.md` describes the format.
+
+use serde::Deserialize;
+
+use crate::step_file::ParsedStep;
+use crate::{Action, Contrast, Lesson, Picture, Question, Rule};
+
+/// The largest file.
+pub const MAX_FILE_BYTES: usize = 256 << 10;
+/// The most steps in a file. Each action in the sandbox runs all earlier ones again.
+const MAX_STEPS: usize = 100;
+/// The picture has no room for more new nodes.
+const MAX_NEW_NODES: usize = 4;
+/// The cluster of the simulator.
+const NODES: usize = 3;
+
+/// Why a file is not a lesson.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "plain data")]
+pub enum FileError {
+    /// A key or a step is wrong.
+    #[error("line {line}: {problem}")]
+    Wrong { line: usize, problem: String },
+    /// The file exceeds [`MAX_FILE_BYTES`].
+    #[error("it is longer than {} KiB", MAX_FILE_BYTES >> 10)]
+    TooLarge,
+    /// It has too many steps.
+    #[error("it has {0} steps, and at most {MAX_STEPS} are possible")]
+    TooManySteps(usize),
+    /// It adds too many nodes.
+    #[error("it adds more than {MAX_NEW_NODES} nodes")]
+    TooManyNodes,
+    /// A step names a node that does not exist by then.
+    #[error("step {step} names n{node}, but the nodes are n1 to n{nodes}")]
+    NoSuchNode {
+        step: usize,
+        node: u64,
+        nodes: usize,
+    },
+    /// Both sides of the contrast would lack a rule.
+    #[error(
+        "a lesson with [contrast] runs with all rules first: remove the key `without` at the top"
+    )]
+    TwoRules,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenLesson {
+    title: Option<String>,
+    #[serde(default)]
+    goal: String,
+    #[serde(default)]
+    picture: Picture,
+    /// Whether the texts are true for clusters of any size.
+    #[serde(default)]
+    any_size: bool,
+    seed: Option<u64>,
+    without: Option<Rule>,
+    contrast: Option<Contrast>,
+    #[serde(default)]
+    step: Vec<toml::Spanned<toml::Table>>,
+}
+
+/// Parses a file. `name` identifies the lesson in addresses.
+pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
+    if text.len() > MAX_FILE_BYTES {
+        return Err(FileError::TooLarge);
+    }
+    let wrong = |start: usize, problem: &str| FileError::Wrong {
+        line: text
+            .bytes()
+            .take(start)
+            .filter(|byte| *byte == b'\n')
+            .count()
+            + 1,
+        problem: problem.to_owned(),
+    };
+    let written: WrittenLesson = toml::from_str(text)
+        .map_err(|error| wrong(error.span().map_or(0, |span| span.start), error.message()))?;
+    if written.step.len() > MAX_STEPS {
+        return Err(FileError::TooManySteps(written.step.len()));
+    }
+    if written.without.is_some() && written.contrast.is_some() {
+        return Err(FileError::TwoRules);
+    }
+    let (mut steps, mut questions, mut nodes) = (Vec::new(), Vec::new(), NODES);
+    for (table, number) in written.step.into_iter().zip(1..) {
+        let start = table.span().start;
+        let parsed = ParsedStep::parse(table.into_inner());
+        let parsed =
+            parsed.map_err(|problem| wrong(start, &format!("step {number}: {problem}")))?;
+        nodes += usize::from(matches!(parsed.step.act, Action::AddNode));
+        if nodes > NODES + MAX_NEW_NODES {
+            return Err(FileError::TooManyNodes);
+        }
+        if let Some(&node) = parsed
+            .nodes
+            .iter()
+            .find(|id| !(1..=nodes as u64).contains(id))
+        {
+            return Err(FileError::NoSuchNode {
+                step: number,
+                node,
+                nodes,
+            });
+        }
+        questions.extend(parsed.question.map(|question| Question {
+            step: number,
+            ..question
+        }));
+        steps.push(parsed.step);
+    }
+    let mut queues: Vec<_> = steps.iter().filter_map(|step| step.act.queue()).collect();
+    queues.sort_unstable();
+    queues.dedup();
+    Ok(Lesson {
+        name: name.to_owned(),
+        title: written.title.unwrap_or_else(|| name.to_owned()),
+        goal: written.goal,
+        nodes: (!written.any_size).then_some(NODES),
+        is_simulated: written.without.is_some()
+            || steps
+                .iter()
+                .any(|step| step.via.is_some() || step.act.needs_simulator()),
+        picture: written.picture,
+        seed: written.seed.unwrap_or(1),
+        without: written.without,
+        contrast: written.contrast,
+        queues,
+        questions,
+        steps,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn malformed_or_endless_script_is_rejected_with_its_place_and_remedy() {
+        let wait = "[[step]]\ndo = \"wait\"\n";
+        let after_wait = |step: &str| format!("{wait}[[step]]\n{step}");
+        let cases = [
+            ("titel = 1".to_owned(), "line 1: unknown field `titel`"),
+            ("without = \"raft\"".to_owned(), "`wait-for-commit`"),
+            (
+                after_wait("do = \"explode\""),
+                "line 3: step 2: unknown variant `explode`",
+            ),
+            (after_wait("do = \"send\""), "step 2: `body` is missing"),
+            (
+                after_wait("do = \"send\"\nbody = \"\""),
+                "1 to 40 characters",
+            ),
+            (
+                after_wait("do = \"heal\"\ntarget = \"n1\""),
+                "`target` has no meaning",
+            ),
+            (
+                after_wait("do = \"crash\"\ntarget = \"n4\""),
+                "step 2 names n4, but the nodes are n1 to n3",
+            ),
+            (
+                after_wait("do = \"cut\"\ntarget = \"n1\""),
+                "two nodes, such as",
+            ),
+            (after_wait("do = \"wait\"\nseconds = inf"), "at most 10"),
+            (
+                after_wait("do = \"wait\"\nexpect = \"acknowledged\""),
+                "needs a step that sends",
+            ),
+            (
+                after_wait("do = \"wait\"\nquestion = \"?\"\nanswers = [\"a\"]\nright = \"b\""),
+                "one of `answers`",
+            ),
+            (wait.repeat(MAX_STEPS + 1), "it has 101 steps"),
+            (
+                "[[step]]\ndo = \"add-node\"\n".repeat(5),
+                "more than 4 nodes",
+            ),
+            ("#".repeat(MAX_FILE_BYTES + 1), "longer than 256 KiB"),
+        ];
+        for (text, expected) in cases {
+            let error = parse("script", &text).expect_err(expected).to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,368 @@
+//! Reads one `[[step]]` of a file. Errors are sentences for its author.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use crate::{Action, Check, EntryNode, Fault, Message, Question, Queue, Receive, Step, Target};
+
+/// The longest wait of a step. Long polls of SQS allow 20 seconds.
+const MAX_WAIT: Duration = Duration::from_secs(10);
+/// Longer bodies do not fit into the picture.
+const MAX_BODY_CHARACTERS: usize = 40;
+const MAX_BODIES: usize = 10;
+/// Long enough for the visibility timeout to expire, also on a busy machine.
+const REDELIVERY_WAIT_SECONDS: u64 = 6;
+
+/// The values of `do`.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Verb {
+    Send,
+    Receive,
+    ReceiveOne,
+    ReceiveCompeting,
+    ReceiveTooSlowly,
+    ReceiveAndExtend,
+    Delete,
+    Wait,
+    Isolate,
+    Cut,
+    Reconnect,
+    SwapSides,
+    LoseResponses,
+    Crash,
+    CutPower,
+    CutPowerAfterVote,
+    PowerFailure,
+    Restart,
+    Heal,
+    AddNode,
+    ReplaceNode,
+}
+
+/// The values of `expect`.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Expectation {
+    Acknowledged,
+    NotAcknowledged,
+    Received,
+    ReceivedAtLeast,
+    ReceivedNothing,
+    ReceivedByOne,
+    Redelivered,
+    NewLeader,
+    UpToDateLeader,
+    Converged,
+    Joined,
+    Replaced,
+}
+
+/// A step with what the whole file has to check.
+pub(crate) struct ParsedStep {
+    pub(crate) step: Step,
+    pub(crate) question: Option<Question>,
+    /// The ids of the nodes that it names.
+    pub(crate) nodes: Vec<u64>,
+}
+
+impl ParsedStep {
+    pub(crate) fn parse(table: toml::Table) -> Result<ParsedStep, String> {
+        let mut keys = Keys {
+            table,
+            nodes: Vec::new(),
+            via: None,
+        };
+        let act = keys.action()?;
+        let step = Step {
+            check: keys.check(&act)?,
+            title: keys.optional("title")?.unwrap_or_default(),
+            says: keys.optional("says")?.unwrap_or_default(),
+            why: keys.optional("why")?.unwrap_or_default(),
+            via: keys.via,
+            act,
+        };
+        let question = keys.question()?;
+        match keys.table.keys().next() {
+            Some(key) => Err(format!("the key `{key}` has no meaning in this step")),
+            None => Ok(ParsedStep {
+                step,
+                question,
+                nodes: keys.nodes,
+            }),
+        }
+    }
+}
+
+/// The keys that have not been read yet.
+struct Keys {
+    table: toml::Table,
+    nodes: Vec<u64>,
+    via: Option<u64>,
+}
+
+impl Keys {
+    fn optional<T: DeserializeOwned>(&mut self, key: &str) -> Result<Option<T>, String> {
+        let value = self
+            .table
+            .remove(key)
+            .map(toml::Value::try_into)
+            .transpose();
+        value.map_err(|error| format!("{} in `{key}`", error.message().trim_end()))
+    }
+
+    fn required<T: DeserializeOwned>(&mut self, key: &str) -> Result<T, String> {
+        self.optional(key)?
+            .ok_or_else(|| format!("`{key}` is missing"))
+    }
+
+    fn action(&mut self) -> Result<Action, String> {
+        Ok(match self.required("do")? {
+            Verb::Send if self.table.contains_key("bodies") => {
+                self.via_node()?;
+                Action::SendAll {
+                    queue: self.queue()?,
+                    bodies: self.bodies()?,
+                }
+            }
+            Verb::Send => Action::Send(self.message()?),
+            Verb::Receive => self.receive(|queue| Receive::All { queue })?,
+            Verb::ReceiveOne => {
+                let wait_seconds = self.seconds()?.unwrap_or_default().as_secs();
+                self.receive(|queue| Receive::One {
+                    queue,
+                    wait_seconds,
+                })?
+            }
+            Verb::ReceiveCompeting => self.receive(|queue| Receive::Competing { queue })?,
+            Verb::ReceiveTooSlowly => self.receive(|queue| Receive::AfterTimeout {
+                queue,
+                wait_seconds: REDELIVERY_WAIT_SECONDS,
+            })?,
+            Verb::ReceiveAndExtend => self.receive(|queue| Receive::Extended { queue })?,
+            Verb::Delete => {
+                self.via_node()?;
+                Action::Delete {
+                    queue: self.queue()?,
+                    body: self.body()?,
+                }
+            }
+            Verb::Wait => {
+                let time = self.seconds()?.unwrap_or(Duration::from_secs(1));
+                Action::Wait {
+                    millis: time.as_secs() * 1000 + u64::from(time.subsec_millis()),
+                }
+            }
+            Verb::Isolate => self.fault_of(|who| Fault::Isolate { who })?,
+            Verb::Crash => self.fault_of(|who| Fault::Kill { who })?,
+            Verb::CutPower => self.fault_of(|who| Fault::CutPower { who })?,
+            Verb::CutPowerAfterVote => self.fault_of(|who| Fault::CutPowerAfterVote { who })?,
+            Verb::Cut => {
+                let link = self.link()?;
+                self.fault(link)?
+            }
+            Verb::SwapSides => self.fault(Fault::SwapSides)?,
+            Verb::LoseResponses => self.fault(Fault::LoseResponses)?,
+            Verb::PowerFailure => {
+                let machines = self.required("machines")?;
+                if machines == 0 {
+                    return Err("`machines` must be at least 1".to_owned());
+                }
+                self.fault(Fault::PowerFailure { machines })?
+            }
+            Verb::Reconnect => Action::Reconnect {
+                who: self.target()?,
+            },
+            Verb::Restart => Action::Restart {
+                who: self.target()?,
+            },
+            Verb::Heal => Action::Heal,
+            Verb::AddNode => Action::AddNode,
+            Verb::ReplaceNode => Action::ReplaceNode,
+        })
+    }
+
+    fn check(&mut self, act: &Action) -> Result<Check, String> {
+        let Some(expectation) = self.optional("expect")? else {
+            return Ok(Check::Done);
+        };
+        let receives = matches!(act, Action::Receive(_));
+        let sends = matches!(
+            act,
+            Action::Send(_) | Action::SendAll { .. } | Action::Fault { send: Some(_), .. }
+        );
+        Ok(match expectation {
+            Expectation::NewLeader => Check::NewLeader,
+            Expectation::UpToDateLeader => Check::UpToDateLeader,
+            Expectation::Converged => Check::Converged,
+            Expectation::Joined => Check::Joined,
+            Expectation::Replaced => Check::Replaced,
+            Expectation::Acknowledged if sends => Check::Acknowledged,
+            Expectation::NotAcknowledged if sends => Check::NotAcknowledged,
+            Expectation::Acknowledged | Expectation::NotAcknowledged => {
+                return Err("this `expect` needs a step that sends a message".to_owned());
+            }
+            _ if !receives => {
+                return Err("this `expect` needs a step that receives messages".to_owned());
+            }
+            Expectation::Received => Check::ReceivedExactly {
+                bodies: self.bodies()?,
+            },
+            Expectation::ReceivedAtLeast => Check::ReceivedAtLeast {
+                bodies: self.bodies()?,
+            },
+            Expectation::ReceivedNothing => Check::ReceivedNothing,
+            Expectation::ReceivedByOne => Check::ReceivedByOne { body: self.body()? },
+            Expectation::Redelivered => Check::Redelivered {
+                body: self.body()?,
+                times: self.required("times")?,
+            },
+        })
+    }
+
+    fn question(&mut self) -> Result<Option<Question>, String> {
+        let Some(asks) = self.optional("question")? else {
+            return Ok(None);
+        };
+        let answers: Vec<String> = self.required("answers")?;
+        let right: String = self.required("right")?;
+        let right = answers.iter().position(|answer| *answer == right);
+        let right = right.ok_or("`right` must be one of `answers`")?;
+        Ok(Some(Question {
+            step: 0,
+            asks,
+            answers,
+            right,
+        }))
+    }
+
+    /// Any fault can have a message that is sent at the same moment.
+    fn fault(&mut self, fault: Fault) -> Result<Action, String> {
+        let send = self
+            .table
+            .contains_key("body")
+            .then(|| self.message())
+            .transpose()?;
+        Ok(Action::Fault { fault, send })
+    }
+
+    fn fault_of(&mut self, fault: fn(Target) -> Fault) -> Result<Action, String> {
+        let who = self.target()?;
+        self.fault(fault(who))
+    }
+
+    fn receive(&mut self, how: impl FnOnce(Queue) -> Receive) -> Result<Action, String> {
+        self.via_node()?;
+        Ok(Action::Receive(how(self.queue()?)))
+    }
+
+    fn message(&mut self) -> Result<Message, String> {
+        let through = match self.table.get("via").and_then(toml::Value::as_str) {
+            Some("other") => EntryNode::Other,
+            _ => EntryNode::FormerLeader,
+        };
+        self.table.retain(|key, value| {
+            key != "via" || !matches!(value.as_str(), Some("leader" | "other"))
+        });
+        self.via_node()?;
+        Ok(Message {
+            queue: self.queue()?,
+            body: self.body()?,
+            through,
+        })
+    }
+
+    fn via_node(&mut self) -> Result<(), String> {
+        if let Some(name) = self.optional::<String>("via")? {
+            let wrong = || {
+                format!(
+                    "`via` is a node such as n2, or for a single message leader or other, and not {name:?}"
+                )
+            };
+            self.via = Some(self.node(&name).ok_or_else(wrong)?);
+        }
+        Ok(())
+    }
+
+    fn node(&mut self, name: &str) -> Option<u64> {
+        let id = name.strip_prefix('n')?.parse().ok()?;
+        self.nodes.push(id);
+        Some(id)
+    }
+
+    fn named(&mut self, name: &str) -> Result<Target, String> {
+        match name {
+            "leader" => Ok(Target::Leader),
+            "follower" => Ok(Target::Follower),
+            "all" => Ok(Target::All),
+            name => {
+                let node = self.node(name).map(Target::Node);
+                node.ok_or_else(|| {
+                    format!(
+                        "`target` is leader, follower, all or a node such as n2, and not {name:?}"
+                    )
+                })
+            }
+        }
+    }
+
+    fn target(&mut self) -> Result<Target, String> {
+        let name: String = self.required("target")?;
+        self.named(&name)
+    }
+
+    fn link(&mut self) -> Result<Fault, String> {
+        let link: String = self.required("target")?;
+        let ends = link.split_once('-').filter(|(one, other)| one != other);
+        let (one, other) = ends.ok_or("the `target` of cut is two nodes, such as \"n1-n2\"")?;
+        Ok(Fault::Cut {
+            one: self.named(one)?,
+            other: self.named(other)?,
+        })
+    }
+
+    fn queue(&mut self) -> Result<Queue, String> {
+        Ok(self.optional("queue")?.unwrap_or(Queue::Standard))
+    }
+
+    fn seconds(&mut self) -> Result<Option<Duration>, String> {
+        let Some(seconds) = self.optional("seconds")? else {
+            return Ok(None);
+        };
+        match Duration::try_from_secs_f64(seconds) {
+            Ok(time) if time <= MAX_WAIT => Ok(Some(time)),
+            _ => Err(format!(
+                "`seconds` is at least 0 and at most {}",
+                MAX_WAIT.as_secs()
+            )),
+        }
+    }
+
+    fn body(&mut self) -> Result<String, String> {
+        checked_body(self.required("body")?)
+    }
+
+    /// A list, or a single `body`.
+    fn bodies(&mut self) -> Result<Vec<String>, String> {
+        if self.table.contains_key("body") {
+            return Ok(vec![self.body()?]);
+        }
+        let bodies: Vec<String> = self.required("bodies")?;
+        if !(1..=MAX_BODIES).contains(&bodies.len()) {
+            return Err(format!("`bodies` has 1 to {MAX_BODIES} texts"));
+        }
+        bodies.into_iter().map(checked_body).collect()
+    }
+}
+
+fn checked_body(body: String) -> Result<String, String> {
+    if !(1..=MAX_BODY_CHARACTERS).contains(&body.chars().count()) || body.contains(char::is_control)
+    {
+        return Err(format!(
+            "a body is one line of 1 to {MAX_BODY_CHARACTERS} characters"
+        ));
+    }
+    Ok(body)
+}

@@ -1,0 +1,114 @@
+// Draws the logs of all nodes as one grid: a row for each node, and a column for each index.
+
+import { drawn } from "./elements.js";
+import { deed, FIRST, isSetup } from "./moments.js";
+
+const CELL = { height: 32, gap: 4 };
+// The widths of a node's name, and of the mark for entries that are left out.
+const ROW_NAME = 34;
+const LEFT_OUT = 20;
+// The shown entries are chosen among this many.
+const LOOKED_AT = 60;
+const TERM_COLOURS = 4;
+
+export const termColour = (term) => (term === 0 ? "old" : `term-${term % TERM_COLOURS}`);
+
+export function shortened(words, most) {
+  const characters = [...words];
+  return characters.length > most ? `${characters.slice(0, most - 1).join("")}…` : words;
+}
+
+// The latest entries that somebody has asked for.
+function shownIndexes(recording, last, time, most) {
+  let newest = 0;
+  const isShown = (index) => {
+    const entries = recording.nodes.map((_, node) => recording.entry(node, index, time));
+    const known = entries.filter((entry) => entry !== null);
+    if (known.some(({ command }) => command !== FIRST && !isSetup(command))) return true;
+    // The first entry of a term says nothing new once there is a later one, unless it replaces another entry.
+    const terms = known.filter(({ command }) => command === FIRST).map(({ term }) => term);
+    const isNewest = terms.some((term) => term > newest);
+    newest = Math.max(newest, ...terms);
+    return isNewest || (terms.length > 0 && known.some(({ term }) => term !== terms[0]));
+  };
+  const length = Math.min(
+    last - (recording.hiddenEntries ?? 0),
+    recording.knownEntries ?? LOOKED_AT,
+  );
+  const latest = Array.from({ length: Math.max(0, length) }, (_, at) => last - at);
+  const shown = [];
+  for (const index of latest) {
+    if (shown.length < most && isShown(index)) shown.push(index);
+  }
+  // A new cluster has nothing else.
+  if (shown.length === 0) shown.push(...latest.slice(0, most));
+  return shown.sort((a, b) => a - b);
+}
+
+// What an entry says, in one line. During joint consensus, each set of voters has its own.
+function entryLines(recording, { term, index, command }) {
+  const name = recording.names.get(`${term}:${index}`);
+  if (name !== undefined) return [name];
+  if (command === FIRST) return [`term ${term}`];
+  const sets = command.startsWith("members ") ? command.split(" ").slice(1) : [];
+  const voters = sets.map((set) =>
+    set.length > 7 ? `${set.split(",").length} voters` : `vote ${set}`,
+  );
+  return voters.length > 0 ? voters : [deed(command)];
+}
+
+function drawEntry(row, recording, entry, time, box) {
+  const isCommitted = entry !== null && recording.isCommitted(entry, time);
+  const state =
+    entry === null ? "missing" : `${termColour(entry.term)} ${isCommitted ? "committed" : ""}`;
+  row.append(drawn("rect", { class: `entry ${state}`, ...box, height: CELL.height, rx: 7 }));
+  const lines = entry === null ? [] : entryLines(recording, entry);
+  for (const [at, line] of lines.entries()) {
+    const y = box.y + (lines.length === 1 ? 21 : 14 + 13 * at);
+    const place = { x: box.x + box.width / 2, y, "text-anchor": "middle" };
+    row.append(
+      drawn(
+        "text",
+        { class: lines.length === 1 ? "command" : "sets", ...place },
+        shortened(line, 11),
+      ),
+    );
+  }
+}
+
+// Draws the grid below `top`, and returns where it ends.
+export function drawLogs(svg, recording, time, { top, width }) {
+  const [most, cellWidth] = width > 500 ? [7, 94] : [4, 82];
+  const last = Math.max(...recording.nodes.map((_, node) => recording.positions(node, time).last));
+  const indexes = shownIndexes(recording, last, time, most);
+  const note = (x, y, text, anchor = "middle") =>
+    drawn("text", { class: "note", x, y, "text-anchor": anchor }, text);
+  const rowTop = (node) => top + 22 + node * (CELL.height + CELL.gap);
+  const rows = recording.nodes.map((_, node) =>
+    drawn(
+      "g",
+      { class: recording.role(node, time).role === "down" ? "is-down" : null },
+      drawn("text", { class: "title", x: 0, y: rowTop(node) + 21 }, recording.name(node)),
+    ),
+  );
+  svg.append(note(0, top + 16, "log", "start"), ...rows);
+  let x = ROW_NAME;
+  for (const [at, index] of indexes.entries()) {
+    if (index > (indexes[at - 1] ?? 0) + 1) {
+      for (const [node, row] of rows.entries())
+        row.append(note(x + (LEFT_OUT - CELL.gap) / 2, rowTop(node) + 19, "…"));
+      x += LEFT_OUT;
+    }
+    svg.append(note(x + cellWidth / 2, top + 16, String(index)));
+    for (const [node, row] of rows.entries()) {
+      if (!recording.isUnknown?.(node))
+        drawEntry(row, recording, recording.entry(node, index, time), time, {
+          x,
+          y: rowTop(node),
+          width: cellWidth,
+        });
+    }
+    x += cellWidth + CELL.gap;
+  }
+  return rowTop(rows.length);
+}

@@ -1,0 +1,296 @@
+//! The client of a lesson: carries out the steps that are requests, and notes the responses.
+
+mod receives;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use zonemq_history::event::{EventKind, NewMessage, Operation, Outcome, Settings};
+use zonemq_lessons::{
+    Action, Answer, ClientNotes, EntryNode, MESSAGE_GROUP, Message, Queue, SENDER_WAITS_SECONDS,
+    Sent,
+};
+use zonemq_world::Network;
+
+use crate::recorded_client::accepted;
+use crate::{CallError, Client, Credentials, Names, Recorder, Stopwatch};
+
+/// Timeout of a sender.
+const SEND_TIMEOUT: Duration = Duration::from_secs(SENDER_WAITS_SECONDS);
+/// Timeout of other requests, in addition to their wait time.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum number of messages in an SQS response.
+const MAX_BATCH: u64 = 10;
+/// The message attribute with the label of a message, if that is not its body.
+const LABEL: &str = "label";
+
+/// The nodes that the client uses in a step, with their ids.
+#[derive(Clone, Copy, Debug)]
+pub struct Contacts {
+    /// The node that was the leader when the step began.
+    pub former: (u64, SocketAddr),
+    /// Another node without faults.
+    pub other: (u64, SocketAddr),
+}
+
+impl Contacts {
+    fn of(self, through: EntryNode) -> (u64, SocketAddr) {
+        match through {
+            EntryNode::FormerLeader => self.former,
+            EntryNode::Other => self.other,
+        }
+    }
+}
+
+/// The client of a lesson.
+pub struct LessonClient<N: Network> {
+    network: N,
+    credentials: Option<Credentials>,
+    /// A client for each node, which keeps its connection.
+    clients: BTreeMap<SocketAddr, Client<N>>,
+    /// The names of its queues in requests.
+    pub names: Names,
+    stopwatch: Stopwatch,
+    /// What it has seen.
+    pub notes: ClientNotes,
+    /// Its requests, for the judge.
+    pub history: Recorder,
+    /// The label of each message, with its queue and body. The judge tells messages apart by these labels, because
+    /// a lesson may send the same body twice.
+    labels: Vec<(Queue, String, String)>,
+    /// The receipt handles of each message body, the latest one at the end.
+    handles: BTreeMap<String, Vec<String>>,
+    /// Queues that exist.
+    queues: Vec<Queue>,
+}
+
+/// Deduplication ids cannot contain spaces.
+pub fn deduplication_id(body: &str) -> String {
+    body.replace(' ', "-")
+}
+
+impl<N: Network> LessonClient<N> {
+    /// Creates a client without queues.
+    pub fn new(
+        network: N,
+        credentials: Option<Credentials>,
+        names: Names,
+        stopwatch: Stopwatch,
+    ) -> LessonClient<N> {
+        LessonClient {
+            network,
+            credentials,
+            clients: BTreeMap::new(),
+            names,
+            history: Recorder::new(stopwatch.clone()),
+            labels: Vec::new(),
+            stopwatch,
+            notes: ClientNotes::default(),
+            handles: BTreeMap::new(),
+            queues: Vec::new(),
+        }
+    }
+
+    /// Connects to a node, if there is no connection yet.
+    pub async fn connect(&mut self, at: SocketAddr) -> Result<(), CallError> {
+        self.client(at)
+            .call("ListQueues", &json!({}), TIMEOUT)
+            .await?;
+        Ok(())
+    }
+
+    fn client(&mut self, at: SocketAddr) -> &mut Client<N> {
+        let (network, credentials) = (&self.network, &self.credentials);
+        self.clients
+            .entry(at)
+            .or_insert_with(|| Client::new(network.clone(), vec![at], 0, credentials.clone()))
+    }
+
+    /// Adds a call to the history, from which `read` extracts the outcome.
+    async fn recorded(
+        history: Recorder,
+        operation: Operation,
+        call: impl Future<Output = Result<Value, CallError>>,
+        read: impl FnOnce(&Value) -> Outcome,
+    ) -> Result<Value, CallError> {
+        let number = history.invoke("a client", operation);
+        let result = call.await;
+        match &result {
+            Ok(answer) => history.ok(number, read(answer)),
+            Err(CallError::Failed(why)) => history.failed(number, why.clone()),
+            Err(CallError::Unknown(why)) => history.unknown(number, why.clone()),
+        }
+        result
+    }
+
+    /// Creates the queues of a lesson.
+    pub async fn create_queues(
+        &mut self,
+        queues: &[Queue],
+        at: SocketAddr,
+    ) -> Result<(), CallError> {
+        for queue in queues {
+            let mut attributes =
+                json!({ "VisibilityTimeout": queue.visibility_seconds().to_string() });
+            if *queue == Queue::Fifo {
+                attributes["FifoQueue"] = json!("true");
+            }
+            let name = self.names.name(queue.name());
+            let input = json!({ "QueueName": name, "Attributes": attributes });
+            let settings = Settings {
+                fifo: *queue == Queue::Fifo,
+                visibility_millis: queue.visibility_seconds() * 1000,
+                ..Settings::default()
+            };
+            let operation = Operation::CreateQueue {
+                queue: queue.name().to_owned(),
+                settings,
+            };
+            Self::recorded(
+                self.history.clone(),
+                operation,
+                self.client(at).call("CreateQueue", &input, TIMEOUT),
+                |_| Outcome::Done,
+            )
+            .await?;
+            self.queues.push(*queue);
+        }
+        Ok(())
+    }
+
+    /// Deletes all queues of the lesson.
+    pub async fn delete_queues(&mut self, at: SocketAddr) -> Result<(), CallError> {
+        while let Some(queue) = self.queues.last() {
+            let url = json!({ "QueueUrl": self.names.url(queue.name()) });
+            self.client(at).call("DeleteQueue", &url, TIMEOUT).await?;
+            self.queues.pop();
+        }
+        Ok(())
+    }
+
+    /// Receives and deletes all messages, so that the judge knows which ones are lost. It advances the clock of the
+    /// cluster past all visibility timeouts, so it is only for simulated clusters.
+    pub async fn drain(&mut self, contacts: Contacts) -> Result<(), CallError> {
+        self.history.note(EventKind::Healed);
+        // A receive that a cut link has held back can hide a message during the first round.
+        for _ in 0..2 {
+            let millis = (Queue::Fifo.visibility_seconds() + 1) * 1000;
+            let (input, history) = (json!({ "millis": millis }), self.history.clone());
+            let call = self
+                .client(contacts.other.1)
+                .post("/admin/clock/advance", &input, TIMEOUT);
+            Self::recorded(history, Operation::AdvanceClock { millis }, call, |_| {
+                Outcome::Done
+            })
+            .await?;
+            for queue in self.queues.clone() {
+                while !self.take(queue, MAX_BATCH, 0, contacts).await?.is_empty() {}
+            }
+        }
+        for queue in &self.queues {
+            self.history.note(EventKind::Drained {
+                queue: queue.name().to_owned(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Carries out the part of a step that is a request. Sends without a response are no errors.
+    pub async fn perform(&mut self, act: &Action, contacts: Contacts) -> Result<(), CallError> {
+        let mut began = self.stopwatch.elapsed();
+        match act {
+            Action::Send(message)
+            | Action::Fault {
+                send: Some(message),
+                ..
+            } => self.send(message, contacts).await,
+            Action::SendAll { queue, bodies } => {
+                for body in bodies {
+                    let message = Message {
+                        queue: *queue,
+                        body: body.clone(),
+                        through: EntryNode::FormerLeader,
+                    };
+                    self.send(&message, contacts).await;
+                }
+            }
+            Action::Receive(how) => began = self.receive(how, contacts).await?.unwrap_or(began),
+            Action::Delete { queue, body } => self.delete(*queue, body, contacts).await?,
+            _ => {}
+        }
+        self.notes.took = self.stopwatch.elapsed().saturating_sub(began);
+        Ok(())
+    }
+
+    /// The label of a new message. In a FIFO queue, the same body is the same message.
+    fn label(&mut self, queue: Queue, body: &str) -> String {
+        let same = self
+            .labels
+            .iter()
+            .find(|(known, sent, _)| (*known, sent.as_str()) == (Queue::Fifo, body));
+        if let Some((.., label)) = same.filter(|_| queue == Queue::Fifo) {
+            return label.clone();
+        }
+        let mut label = body.to_owned();
+        while self.labels.iter().any(|(.., known)| *known == label) {
+            label.push('\'');
+        }
+        self.labels.push((queue, body.to_owned(), label.clone()));
+        label
+    }
+
+    async fn send(&mut self, message: &Message, contacts: Contacts) {
+        let Message {
+            queue,
+            body,
+            through,
+        } = message.clone();
+        let mut new = NewMessage {
+            body: self.label(queue, &body),
+            ..NewMessage::default()
+        };
+        let mut input = json!({ "QueueUrl": self.names.url(queue.name()), "MessageBody": body });
+        if new.body != body {
+            input["MessageAttributes"] =
+                json!({ LABEL: { "DataType": "String", "StringValue": new.body } });
+        }
+        if queue == Queue::Fifo {
+            (new.group, new.deduplication_id) = (
+                Some(MESSAGE_GROUP.to_owned()),
+                Some(deduplication_id(&body)),
+            );
+            input["MessageGroupId"] = json!(new.group);
+            input["MessageDeduplicationId"] = json!(new.deduplication_id);
+        }
+        let (through, at) = contacts.of(through);
+        let began = self.stopwatch.elapsed();
+        let operation = Operation::Send {
+            queue: queue.name().to_owned(),
+            messages: vec![new],
+        };
+        let read = |answer: &Value| Outcome::Sent {
+            messages: vec![Ok(accepted(answer))],
+        };
+        let answer = Self::recorded(
+            self.history.clone(),
+            operation,
+            self.client(at).call("SendMessage", &input, SEND_TIMEOUT),
+            read,
+        )
+        .await;
+        self.notes.sent.push(Sent {
+            queue: self.names.name(queue.name()),
+            body,
+            through,
+            answer: match answer {
+                Ok(_) => Answer::Acknowledged,
+                Err(CallError::Failed(why)) => Answer::Refused(why),
+                Err(CallError::Unknown(_)) => Answer::Unknown,
+            },
+            began,
+            ended: self.stopwatch.elapsed(),
+        });
+    }
+}

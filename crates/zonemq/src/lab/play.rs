@@ -1,0 +1,109 @@
+//! `zonemq play`: runs a script of the sandbox or a lesson in the simulator. Also reads and records such files for
+//! `zonemq sandbox` and `zonemq learn`.
+
+use std::io::Write;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use zonemq_lessons::{BUNDLED, Lesson, Rule};
+
+use super::simulator::{self, NO_VERDICT};
+use crate::failure::Failure;
+use crate::files::text_file;
+use crate::terminal::output::print_error;
+
+/// The longest script takes some seconds.
+const TIMEOUT: Duration = Duration::from_mins(2);
+
+/// Options of `zonemq play`.
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = "Exit codes: 0 if all guarantees were kept, 1 if one was broken, 2 if a step did not have its expected result, 3 if nothing was judged"
+)]
+pub(crate) struct PlayArgs {
+    /// File with the steps, or a bundled lesson
+    script: String,
+    /// Switch off this rule of Raft, instead of the one that the file names
+    #[arg(long, value_name = "RULE", value_parser = rules())]
+    without: Option<String>,
+}
+
+fn rules() -> PossibleValuesParser {
+    let rules = Rule::ALL.map(|rule| PossibleValue::new(rule.name()).help(rule.title()));
+    PossibleValuesParser::new(
+        rules
+            .into_iter()
+            .chain([PossibleValue::new("nothing").help("Keep all rules")]),
+    )
+}
+
+/// Runs the script, and prints its steps and the verdict.
+pub(crate) async fn run(args: &PlayArgs) -> ExitCode {
+    play(args).await.unwrap_or_else(|failure| {
+        print_error!("{failure}");
+        NO_VERDICT.into()
+    })
+}
+
+async fn play(args: &PlayArgs) -> Result<ExitCode, Failure> {
+    let script = Script::read(&args.script)?;
+    let file = script.save()?;
+    let mut command = simulator::command("play")?;
+    command
+        .arg(file.path())
+        .args(args.without.iter().map(|rule| format!("--without={rule}")));
+    simulator::forward(command).await
+}
+
+/// A valid script or lesson.
+pub(super) struct Script {
+    pub(super) text: String,
+    pub(super) lesson: Lesson,
+}
+
+impl Script {
+    /// A bundled lesson, or else the file with this name.
+    pub(super) fn read(name: &str) -> Result<Script, Failure> {
+        let text = match BUNDLED.iter().find(|(known, _)| *known == name) {
+            Some((_, text)) => (*text).to_owned(),
+            None => text_file::read(Path::new(name))
+                .map_err(|error| Failure::Usage(format!("{name} cannot be read: {error}")))?,
+        };
+        let stem = Path::new(name)
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy();
+        let lesson = zonemq_lessons::parse(&stem, &text)
+            .map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
+        Ok(Script { text, lesson })
+    }
+
+    /// The simulator gets a copy, because the original may be a pipe.
+    fn save(&self) -> anyhow::Result<tempfile::NamedTempFile> {
+        let mut file = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
+        file.write_all(self.text.as_bytes())
+            .context("cannot write a temporary file")?;
+        Ok(file)
+    }
+
+    /// Runs the script, and returns its [`Story`](zonemq_lessons::Story) as JSON. `without` replaces its rule.
+    pub(super) async fn record(&self, without: Option<Rule>) -> Result<String, Failure> {
+        let file = self.save()?;
+        let mut command = simulator::command("play")?;
+        command
+            .arg(file.path())
+            .arg("--json")
+            .args(without.map(|rule| format!("--without={}", rule.name())));
+        let recorded = tokio::time::timeout(TIMEOUT, simulator::capture(command)).await;
+        recorded.map_err(|_| {
+            anyhow!(
+                "the simulation took more than {} minutes: remove some steps",
+                TIMEOUT.as_secs() / 60
+            )
+        })?
+    }
+}

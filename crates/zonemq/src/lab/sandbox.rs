@@ -1,0 +1,114 @@
+//! `zonemq sandbox`: serves a page in which the user writes a script by clicking.
+//!
+//! The server keeps nothing. For each action, the page posts the whole script, and the simulator runs it from its
+//! seed. The server listens on this machine only, and answers only its own page.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use anyhow::Context;
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::middleware::{Next, from_fn};
+use axum::response::{Html, IntoResponse, Response};
+use axum::routing::{get, post};
+use clap::Args;
+use serde_json::json;
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use zonemq_lessons::{FileError, MAX_FILE_BYTES};
+
+use super::play::Script;
+use super::simulator;
+use crate::failure::Failure;
+use crate::files::text_file;
+use crate::terminal::output::print_line;
+use crate::terminal::stop_signal::StopSignal;
+
+/// Simulations at the same time. Further ones wait.
+const MAX_RUNS: usize = 2;
+
+/// Options of `zonemq sandbox`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SandboxArgs {
+    /// Begin with the steps of this file or bundled lesson [default: no steps]
+    script: Option<String>,
+    /// Port of the page on 127.0.0.1 [default: a free one]
+    #[arg(long)]
+    port: Option<u16>,
+}
+
+/// Serves the page until the user stops it.
+pub(crate) async fn run(args: SandboxArgs) -> Result<(), Failure> {
+    let script = args.script.as_deref().map(Script::read).transpose()?;
+    simulator::command("play")?;
+    let mut stop = StopSignal::catch().context("cannot handle signals")?;
+    let wanted = SocketAddr::from((Ipv4Addr::LOCALHOST, args.port.unwrap_or(0)));
+    let listener = TcpListener::bind(wanted).await;
+    let listener =
+        listener.with_context(|| format!("cannot listen on {wanted}: choose another --port"))?;
+    let page = zonemq_node::sandbox_page(script.as_ref().map_or("", |script| &script.text));
+    let routes = Router::new()
+        .route("/", get(([(header::X_FRAME_OPTIONS, "DENY")], Html(page))))
+        .route("/play", post(play))
+        .layer(from_fn(only_own_page))
+        .with_state(Arc::new(Semaphore::new(MAX_RUNS)));
+    let address = listener.local_addr().context("the port is not known")?;
+    print_line!("Open http://{address}/ in a browser. Ctrl-C ends the sandbox.");
+    tokio::select! {
+        served = axum::serve(listener, routes) => Ok(served.context("the sandbox has failed")?),
+        () = stop.received() => Ok(()),
+    }
+}
+
+/// Any page in the browser can send requests to this machine, and a name of another site can resolve to it.
+async fn only_own_page(request: Request, next: Next) -> Response {
+    if is_from_own_page(request.headers()) {
+        return next.run(request).await;
+    }
+    let why = "the sandbox answers only its own page: open the address that `zonemq sandbox` has printed\n";
+    (StatusCode::FORBIDDEN, why).into_response()
+}
+
+fn is_from_own_page(headers: &HeaderMap) -> bool {
+    let host = headers
+        .get(header::HOST)
+        .and_then(|host| host.to_str().ok())
+        .unwrap_or_default();
+    // The port differs behind a tunnel.
+    let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+    ["127.0.0.1", "localhost"].contains(&name)
+        && headers
+            .get(header::ORIGIN)
+            .is_none_or(|origin| *origin == format!("http://{host}"))
+}
+
+/// `POST /play`: runs the script in the body. Returns the keys of the file, the lesson, and its recording.
+async fn play(
+    State(runs): State<Arc<Semaphore>>,
+    body: Body,
+) -> Result<Response, (StatusCode, String)> {
+    let bad = |problem: &dyn std::fmt::Display| {
+        (
+            StatusCode::BAD_REQUEST,
+            format!("The script cannot be run: {problem}"),
+        )
+    };
+    let bytes = to_bytes(body, MAX_FILE_BYTES)
+        .await
+        .map_err(|_| bad(&FileError::TooLarge))?;
+    let text = text_file::decode(&bytes).map_err(|error| bad(&error))?;
+    let lesson = zonemq_lessons::parse("script", &text).map_err(|error| bad(&error))?;
+    let keys: toml::Table = toml::from_str(&text).map_err(|error| bad(&error))?;
+    let script = Script { text, lesson };
+    let _turn = runs.acquire().await;
+    let story = script.record(None).await.map_err(|failure| bad(&failure))?;
+    let answer = format!(
+        "{{\"keys\":{},\"lesson\":{},\"story\":{story}}}",
+        json!(keys),
+        json!(script.lesson)
+    );
+    Ok(([(header::CONTENT_TYPE, "application/json")], answer).into_response())
+}

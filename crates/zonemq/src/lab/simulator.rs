@@ -1,0 +1,74 @@
+//! Starts the simulator, which is a separate program: only its nodes can have injected bugs.
+
+use std::env;
+use std::path::PathBuf;
+use std::process::{ExitCode, Output, Stdio};
+
+use anyhow::{Context, anyhow};
+use tokio::process::Command;
+
+use crate::failure::Failure;
+
+const PROGRAM: &str = "zonemq-sim";
+/// Its build profile, which is also the name of its target folder.
+const PROFILE: &str = "simulator";
+const CANNOT_RUN: &str = "the simulator cannot be run";
+/// Exit code if nothing was judged, as in `zonemq check`.
+pub(crate) const NO_VERDICT: u8 = 3;
+
+/// A subcommand of the simulator. Its process is killed when nobody waits for it any more.
+pub(super) fn command(subcommand: &str) -> Result<Command, Failure> {
+    let program = find().ok_or_else(|| {
+        Failure::Usage(format!(
+            "the simulator {PROGRAM} is neither in the folder of zonemq nor in PATH: install the package {PROGRAM}, \
+             which runs on Linux, or run `cargo install --locked --profile {PROFILE} --path sim` in a clone of the \
+             repository"
+        ))
+    })?;
+    let mut command = Command::new(program);
+    command
+        .arg(subcommand)
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
+    Ok(command)
+}
+
+/// Runs the simulator with the output of this program, and returns its exit code.
+pub(super) async fn forward(mut command: Command) -> Result<ExitCode, Failure> {
+    let code = command.status().await.context(CANNOT_RUN)?.code();
+    Ok(code
+        .and_then(|code| u8::try_from(code).ok())
+        .unwrap_or(NO_VERDICT)
+        .into())
+}
+
+/// Runs the simulator, and returns what it printed. Fails if it has no verdict.
+pub(super) async fn capture(mut command: Command) -> Result<String, Failure> {
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command.output().await.context(CANNOT_RUN)?;
+    if status.code().is_none_or(|code| code >= NO_VERDICT.into()) {
+        let reason = String::from_utf8_lossy(&stderr);
+        return Err(anyhow!("{PROGRAM} failed ({status}): {}", reason.trim()).into());
+    }
+    Ok(String::from_utf8_lossy(&stdout).into_owned())
+}
+
+/// Finds the simulator: next to this program, in its target folder, or in PATH.
+fn find() -> Option<PathBuf> {
+    let me = env::current_exe().unwrap_or_default();
+    let mut built_into = me.ancestors().skip(1);
+    let beside = built_into.next().map(|folder| folder.join(PROGRAM));
+    let in_its_profile = built_into
+        .next()
+        .map(|target| target.join(PROFILE).join(PROGRAM));
+    let path = env::var_os("PATH").unwrap_or_default();
+    let in_path = env::split_paths(&path).map(|folder| folder.join(PROGRAM));
+    beside
+        .into_iter()
+        .chain(in_its_profile)
+        .chain(in_path)
+        .find(|file| file.is_file())
+}

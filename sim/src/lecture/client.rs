@@ -1,0 +1,110 @@
+//! The client of a lesson on its simulated host, and its requests as part of a recording.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::Context;
+use serde_json::Value;
+use tokio::sync::{mpsc, oneshot};
+use zonemq_lessons::{
+    Action, Answer, ClientNotes, Queue, RecordedChange, RecordedReceive, RecordedSend,
+};
+use zonemq_recording::micros;
+use zonemq_workload::{CallError, Contacts, LessonClient, Names, Recorder, Stopwatch};
+
+use crate::cluster::Cluster;
+use crate::joining::request_change;
+use crate::world::{self, SimNetwork};
+
+/// A task for the client.
+pub(super) enum Task {
+    Connect(SocketAddr),
+    Create(Vec<Queue>, SocketAddr),
+    Perform(Action, Contacts),
+    /// A request of the operator for a membership change.
+    Change(SocketAddr, Value),
+    Drain(Contacts),
+}
+
+/// A task, and where to report the client's notes and the result.
+pub(super) type Order = (Task, oneshot::Sender<(ClientNotes, Result<(), CallError>)>);
+
+/// Starts the client. Returns the way to give it tasks, and its history.
+pub(super) fn start(
+    cluster: &mut Cluster,
+) -> anyhow::Result<(mpsc::UnboundedSender<Order>, Recorder)> {
+    let (orders, mut waiting) = mpsc::unbounded_channel::<Order>();
+    let host = cluster.clients().first().context("no host for clients")?;
+    let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
+    let stopwatch = Stopwatch::new(world::elapsed);
+    let mut client = LessonClient::new(
+        network.clone(),
+        cluster.credentials.clone(),
+        Names::default(),
+        stopwatch,
+    );
+    let history = client.history.clone();
+    cluster.sim.client(name, async move {
+        while let Some((task, done)) = waiting.recv().await {
+            let result = match task {
+                Task::Connect(at) => client.connect(at).await,
+                Task::Create(queues, at) => client.create_queues(&queues, at).await,
+                Task::Perform(act, contacts) => client.perform(&act, contacts).await,
+                Task::Drain(contacts) => client.drain(contacts).await,
+                Task::Change(at, change) => {
+                    let changed = request_change(&network, at, &change).await;
+                    changed
+                        .map(drop)
+                        .map_err(|error| CallError::Failed(error.to_string()))
+                }
+            };
+            // Nobody waits any more after a timeout.
+            let _ = done.send((client.notes.clone(), result));
+        }
+        // Otherwise, the simulation would end with the client.
+        std::future::pending().await
+    });
+    Ok((orders, history))
+}
+
+/// The requests that were made since `before`, for a recording that begins at `start`.
+pub(super) fn requests(
+    before: &ClientNotes,
+    now: &ClientNotes,
+    start: Duration,
+) -> (Vec<RecordedSend>, Vec<RecordedReceive>, Vec<RecordedChange>) {
+    let at = |time: Duration| micros(time.saturating_sub(start));
+    let sends = now.sent[before.sent.len()..]
+        .iter()
+        .map(|sent| RecordedSend {
+            queue: sent.queue.clone(),
+            body: sent.body.clone(),
+            through: sent.through,
+            answer: match &sent.answer {
+                Answer::Acknowledged => "acknowledged".to_owned(),
+                Answer::Unknown => "unknown".to_owned(),
+                Answer::Refused(why) => why.clone(),
+            },
+            began: at(sent.began),
+            ended: at(sent.ended),
+        });
+    let receives = now.asked[before.asked.len()..]
+        .iter()
+        .map(|asked| RecordedReceive {
+            queue: asked.queue.clone(),
+            failed: asked.failed,
+            through: asked.through,
+            bodies: asked.bodies.clone(),
+            began: at(asked.began),
+            ended: at(asked.ended),
+        });
+    let changes = now.changes[before.changes.len()..]
+        .iter()
+        .map(|change| RecordedChange {
+            kind: change.kind,
+            queue: change.queue.clone(),
+            body: change.body.clone(),
+            ended: at(change.ended),
+        });
+    (sends.collect(), receives.collect(), changes.collect())
+}
