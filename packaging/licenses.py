@@ -19,11 +19,11 @@ zonemq, with which you can link it to another version, are published with each r
 """
 
 
-def linked(metadata: dict[str, Any]) -> list[dict[str, Any]]:
+def linked(metadata: dict[str, Any], program: str) -> list[dict[str, Any]]:
     """The crates that the program is linked with, except our own."""
     packages = {package["id"]: package for package in metadata["packages"]}
     nodes = {node["id"]: node for node in metadata["resolve"]["nodes"]}
-    (start,) = (id for id, package in packages.items() if package["name"] == "zonemq")
+    (start,) = (id for id, package in packages.items() if package["name"] == program)
     found, waiting = {start}, [start]
     while waiting:
         for dependency in nodes[waiting.pop()]["deps"]:
@@ -35,7 +35,7 @@ def linked(metadata: dict[str, Any]) -> list[dict[str, Any]]:
     return sorted(others, key=lambda package: package["name"])
 
 
-def third_party() -> str:
+def third_party(program: str = "zonemq") -> str:
     """One file with all licences, each text once."""
     host = re.search(r"host: (\S+)", subprocess.check_output(["rustc", "-vV"], text=True))
     assert host
@@ -43,7 +43,7 @@ def third_party() -> str:
     metadata = json.loads(subprocess.check_output(command, cwd=ROOT))
     texts = collections.defaultdict(list)
     without = []
-    for package in linked(metadata):
+    for package in linked(metadata, program):
         name = f"{package['name']} {package['version']} ({package['license']})"
         folder = pathlib.Path(package["manifest_path"]).parent
         files = [file for file in folder.iterdir() if file.is_file() and TEXT.match(file.name)]

@@ -1,10 +1,12 @@
 """Builds packages of zonemq: a tarball, a Debian package, wheels, npm packages and an image.
 
-Usage: package.py FOLDER PROGRAM [STATIC]
+Usage: package.py FOLDER PROGRAM [STATIC] [--simulator SIMULATOR]
 
 PROGRAM needs the libraries of its system, and STATIC none: it is for Linux systems without glibc.
+SIMULATOR gets packages of its own, which are called zonemq-sim.
 """
 
+import argparse
 import base64
 import dataclasses
 import gzip
@@ -15,7 +17,6 @@ import pathlib
 import platform
 import re
 import subprocess
-import sys
 import tarfile
 import tempfile
 import zipfile
@@ -25,6 +26,8 @@ from licenses import third_party
 HERE = pathlib.Path(__file__).parent
 ABOUT = "Replicated message queue with the APIs of Amazon SQS and Amazon SNS"
 LICENSE = "Apache-2.0"
+SIMULATOR = "zonemq-sim"
+ABOUT_SIMULATOR = "Deterministic simulator of zonemq, for its sandbox and simulated scenarios"
 
 MACHINES = {"x86_64": ("amd64", "x64"), "aarch64": ("arm64", "arm64"), "arm64": ("arm64", "arm64")}
 """The names of each architecture: for Debian and containers, and for npm."""
@@ -55,6 +58,24 @@ Files = dict[str, File]
 """Files by their paths."""
 
 
+@dataclasses.dataclass(frozen=True)
+class Product:
+    """A program that has packages of its own."""
+
+    name: str
+    about: str
+    program: File
+    notices: Files
+
+
+def notices(name: str) -> Files:
+    """The licences that belong into each package of a program."""
+    return {
+        "LICENSE": File((HERE.parent / "LICENSE").read_bytes()),
+        "THIRD-PARTY.txt": File(third_party(name).encode()),
+    }
+
+
 class Release:
     """What the packages contain."""
 
@@ -66,10 +87,8 @@ class Release:
         self.program = File(stripped(program), 0o755)
         system = "macos" if self.system == "darwin" else self.system
         self.name = f"zonemq-{self.version}-{system}-{self.machine}"
-        self.notices = {
-            "LICENSE": File((HERE.parent / "LICENSE").read_bytes()),
-            "THIRD-PARTY.txt": File(third_party().encode()),
-        }
+        self.notices = notices("zonemq")
+        self.server = Product("zonemq", ABOUT, self.program, self.notices)
         with tempfile.TemporaryDirectory() as pages:
             run(program, "manual-pages", pages)
             self.pages = {page.name: page.read_bytes() for page in pathlib.Path(pages).iterdir()}
@@ -147,38 +166,45 @@ def glibc(program: File) -> tuple[int, int]:
     return max((int(major), int(minor)) for major, minor in needed)
 
 
-def debian(release: Release) -> tuple[str, bytes]:
-    """The Debian package."""
-    major, minor = glibc(release.program)
-    depends = [f"libc6 (>= {major}.{minor})"]
-    if any(library.name.startswith("libgcc_s") for library in libraries(release.program)):
-        depends.append("libgcc-s1")
-    control = f"""Package: zonemq
-Version: {release.version}
-Architecture: {release.debian_machine}
-Maintainer: the developers of zonemq <zonemq@localhost>
-Section: net
-Priority: optional
-Depends: {", ".join(depends)}
-Recommends: ca-certificates
-Description: {ABOUT}
-"""
+def server_debian(release: Release) -> tuple[str, bytes]:
+    """The Debian package of the server."""
     at = {"bash": "share/bash-completion/completions/zonemq"}
     at["zsh"] = "share/zsh/vendor-completions/_zonemq"
     at["fish"] = "share/fish/vendor_completions.d/zonemq.fish"
     doc = "usr/share/doc/zonemq"
     files = {
-        "usr/bin/zonemq": release.program,
         "usr/lib/systemd/system/zonemq.service": File((HERE / "zonemq.service").read_bytes()),
         "etc/zonemq/node.env": File((HERE / "node.env").read_bytes()),
-        f"{doc}/copyright": release.notices["LICENSE"],
-        f"{doc}/THIRD-PARTY.txt": release.notices["THIRD-PARTY.txt"],
     }
     files |= within(doc, release.docs)
     files |= {f"usr/{at[shell]}": it for shell, it in release.completions.items()}
     files |= within("usr/share/zonemq", release.monitoring)
     for name, page in release.pages.items():
         files[f"usr/share/man/man1/{name}.gz"] = File(gzip.compress(page, mtime=0))
+    return debian(release, release.server, files, "Recommends: ca-certificates")
+
+
+def debian(release: Release, product: Product, more: Files, relation: str) -> tuple[str, bytes]:
+    """A Debian package with a program, more files, and its relation to another package."""
+    major, minor = glibc(product.program)
+    depends = [f"libc6 (>= {major}.{minor})"]
+    if any(library.name.startswith("libgcc_s") for library in libraries(product.program)):
+        depends.append("libgcc-s1")
+    control = f"""Package: {product.name}
+Version: {release.version}
+Architecture: {release.debian_machine}
+Maintainer: the developers of zonemq <zonemq@localhost>
+Section: net
+Priority: optional
+Depends: {", ".join(depends)}
+{relation}
+Description: {product.about}
+"""
+    files = more | {
+        f"usr/bin/{product.name}": product.program,
+        f"usr/share/doc/{product.name}/copyright": product.notices["LICENSE"],
+        f"usr/share/doc/{product.name}/THIRD-PARTY.txt": product.notices["THIRD-PARTY.txt"],
+    }
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryDirectory() as root:
         for name, file in files.items():
             path = pathlib.Path(root, name)
@@ -188,35 +214,38 @@ Description: {ABOUT}
         about = pathlib.Path(root, "DEBIAN")
         about.mkdir()
         (about / "control").write_text(control)
-        (about / "conffiles").write_text("/etc/zonemq/node.env\n")
-        name = f"zonemq_{release.version}_{release.debian_machine}.deb"
+        settings = [f"/{name}\n" for name in files if name.startswith("etc/")]
+        if settings:
+            (about / "conffiles").write_text("".join(settings))
+        name = f"{product.name}_{release.version}_{release.debian_machine}.deb"
         built = pathlib.Path(folder, name)
         run("dpkg-deb", "--root-owner-group", "-Zxz", "-z2", "--build", root, str(built))
         return name, built.read_bytes()
 
 
-def wheel(release: Release, program: File, platforms: str) -> tuple[str, bytes]:
+def wheel(release: Release, product: Product, platforms: str) -> tuple[str, bytes]:
     """The Python wheel for some platforms."""
     tag = f"py3-none-{platforms}"
-    about = f"zonemq-{release.version}.dist-info"
+    stem = f"{product.name.replace('-', '_')}-{release.version}"
+    about = f"{stem}.dist-info"
     wheel = "Wheel-Version: 1.0\nGenerator: zonemq\nRoot-Is-Purelib: false\n"
     wheel += "".join(f"Tag: py3-none-{platform}\n" for platform in platforms.split("."))
     metadata = "\n".join(
         [
             "Metadata-Version: 2.1",
-            "Name: zonemq",
+            f"Name: {product.name}",
             f"Version: {release.version}",
-            f"Summary: {ABOUT}",
+            f"Summary: {product.about}",
             f"License: {LICENSE}",
-            *(f"License-File: {name}" for name in release.notices),
+            *(f"License-File: {name}" for name in product.notices),
             "",
         ]
     )
     files = {
-        f"zonemq-{release.version}.data/scripts/zonemq": program,
+        f"{stem}.data/scripts/{product.name}": product.program,
         f"{about}/METADATA": File(metadata.encode()),
         f"{about}/WHEEL": File(wheel.encode()),
-        **within(f"{about}/licenses", release.notices),
+        **within(f"{about}/licenses", product.notices),
     }
     record = [
         f"{name},sha256={urlsafe(file.content or b'')},{len(file.content or b'')}"
@@ -230,7 +259,7 @@ def wheel(release: Release, program: File, platforms: str) -> tuple[str, bytes]:
             info.external_attr = (0o100000 | file.mode) << 16
             info.compress_type = zipfile.ZIP_DEFLATED
             archive.writestr(info, file.content or b"")
-    return f"zonemq-{release.version}-{tag}.whl", packed.getvalue()
+    return f"{stem}-{tag}.whl", packed.getvalue()
 
 
 def urlsafe(content: bytes) -> str:
@@ -238,11 +267,11 @@ def urlsafe(content: bytes) -> str:
     return base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=").decode()
 
 
-def wheel_platforms(release: Release) -> str:
+def wheel_platforms(release: Release, program: File) -> str:
     """Where the program runs that needs the libraries of its system, in the terms of wheels."""
     if release.system == "darwin":
         return f"macosx_11_0_{release.machine}"
-    major, minor = max(glibc(release.program), OLDEST_GLIBC)
+    major, minor = max(glibc(program), OLDEST_GLIBC)
     name = f"manylinux_{major}_{minor}_{release.machine}"
     is_oldest = (major, minor) == OLDEST_GLIBC
     return f"manylinux2014_{release.machine}.{name}" if is_oldest else name
@@ -287,18 +316,24 @@ def npm_program(release: Release, program: File, libc: str | None) -> tuple[str,
     return f"zonemq-{platform}-{release.version}.tgz", tar(within("package", files))
 
 
-def image(release: Release) -> tuple[str, bytes]:
-    """The container image, for `docker load` and for tools that read the OCI layout."""
+def image(release: Release, simulator: Product | None = None) -> tuple[str, bytes]:
+    """The container image, for `docker load` and for tools that read the OCI layout.
+
+    That of the simulator contains the server's program as well, whose commands start it.
+    """
+    products = [release.server, *([simulator] if simulator else [])]
+    name = products[-1].name
     layer = {
-        "usr/bin/zonemq": release.program,
         "etc/passwd": File(f"zonemq:x:{NOBODY}:{NOBODY}::/data:/\n".encode()),
         "tmp": File(None, 0o1777),
         "data": File(None, 0o700, NOBODY),
         CERTIFICATES: File(pathlib.Path("/", CERTIFICATES).read_bytes()),
-        **within("usr/share/doc/zonemq", release.notices),
     }
-    for library in libraries(release.program):
-        layer[str(library).lstrip("/")] = File(library.read_bytes(), 0o755)
+    for product in products:
+        layer[f"usr/bin/{product.name}"] = product.program
+        layer |= within(f"usr/share/doc/{product.name}", product.notices)
+        for library in libraries(product.program):
+            layer[str(library).lstrip("/")] = File(library.read_bytes(), 0o755)
     packed = tar(layer, compressed=False)
     # `zonemq container` knows them.
     settings = {
@@ -316,7 +351,7 @@ def image(release: Release) -> tuple[str, bytes]:
             "os": "linux",
             "config": {
                 "User": f"{NOBODY}:{NOBODY}",
-                "Env": [f"{name}={value}" for name, value in settings.items()],
+                "Env": [f"{key}={value}" for key, value in settings.items()],
                 "Entrypoint": ["/usr/bin/zonemq"],
                 "Cmd": ["container"],
                 "ExposedPorts": {"9324/tcp": {}},
@@ -349,7 +384,7 @@ def image(release: Release) -> tuple[str, bytes]:
     loaded = [
         {
             "Config": f"blobs/sha256/{sha256(config)}",
-            "RepoTags": [f"zonemq:{release.version}", "zonemq:latest"],
+            "RepoTags": [f"{name}:{release.version}", f"{name}:latest"],
             "Layers": [f"blobs/sha256/{sha256(packed)}"],
         }
     ]
@@ -359,7 +394,7 @@ def image(release: Release) -> tuple[str, bytes]:
         "index.json": File(json.dumps(index).encode()),
         "manifest.json": File(json.dumps(loaded).encode()),
     }
-    return f"{release.name}.image.tar.gz", tar(files | blobs)
+    return f"{release.name.replace('zonemq', name)}.image.tar.gz", tar(files | blobs)
 
 
 def sha256(content: bytes) -> str:
@@ -367,24 +402,70 @@ def sha256(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
+def simulator_packages(release: Release, program: str) -> list[tuple[str, bytes]]:
+    """The packages of the simulator. Each puts it where the server of that kind finds it."""
+    product = Product(
+        SIMULATOR, ABOUT_SIMULATOR, File(stripped(program), 0o755), notices(SIMULATOR)
+    )
+    # The tarball unpacks into the folder of the server's.
+    unpacked = {
+        SIMULATOR: product.program,
+        "LICENSE": product.notices["LICENSE"],
+        "THIRD-PARTY-SIM.txt": product.notices["THIRD-PARTY.txt"],
+    }
+    platform = f"{SIMULATOR}-linux-{release.npm_machine}"
+    about = {
+        "name": platform,
+        "version": release.version,
+        "description": ABOUT_SIMULATOR,
+        "license": LICENSE,
+        "bin": {SIMULATOR: f"bin/{SIMULATOR}"},
+        "os": ["linux"],
+        "cpu": [release.npm_machine],
+        "libc": ["glibc"],
+    }
+    for_npm = {
+        "package.json": File(json.dumps(about, indent=2).encode()),
+        f"bin/{SIMULATOR}": product.program,
+        **product.notices,
+    }
+    return [
+        (
+            f"{release.name.replace('zonemq', SIMULATOR)}.tar.gz",
+            tar(within(release.name, unpacked)),
+        ),
+        wheel(release, product, wheel_platforms(release, product.program)),
+        (f"{platform}-{release.version}.tgz", tar(within("package", for_npm))),
+        debian(release, product, {}, f"Recommends: zonemq (= {release.version})"),
+        image(release, product),
+    ]
+
+
 def main() -> None:
     """Writes all packages."""
-    folder, program, *static = sys.argv[1:]
-    release = Release(program)
+    parser = argparse.ArgumentParser()
+    parser.add_argument("folder")
+    parser.add_argument("program")
+    parser.add_argument("static", nargs="?")
+    parser.add_argument("--simulator")
+    args = parser.parse_args()
+    folder, release = args.folder, Release(args.program)
     is_linux = release.system == "linux"
     packages = [
         tarball(release),
-        wheel(release, release.program, wheel_platforms(release)),
+        wheel(release, release.server, wheel_platforms(release, release.program)),
         npm(release),
         npm_program(release, release.program, "glibc" if is_linux else None),
     ]
     if is_linux:
-        packages += [debian(release), image(release)]
-    for other in static:
-        program_alone = File(stripped(other), 0o755)
+        packages += [server_debian(release), image(release)]
+    if args.static:
+        alone = dataclasses.replace(release.server, program=File(stripped(args.static), 0o755))
         platforms = f"musllinux_1_1_{release.machine}.musllinux_1_2_{release.machine}"
-        packages.append(wheel(release, program_alone, platforms))
-        packages.append(npm_program(release, program_alone, "musl"))
+        packages.append(wheel(release, alone, platforms))
+        packages.append(npm_program(release, alone.program, "musl"))
+    if args.simulator:
+        packages += simulator_packages(release, args.simulator)
     pathlib.Path(folder).mkdir(parents=True, exist_ok=True)
     for name, content in packages:
         path = pathlib.Path(folder, name)

@@ -5,6 +5,7 @@ import os
 import pathlib
 import platform
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -35,10 +36,10 @@ def folder(tmp_path_factory):
 
 @pytest.fixture
 def package(folder):
-    """Finds a package by a pattern of its name."""
+    """Finds a package of the server or of the simulator by a pattern of its name."""
 
-    def package(pattern):
-        (found,) = folder.glob(pattern)
+    def package(pattern, of_simulator=False):
+        (found,) = (it for it in folder.glob(pattern) if (it.name[7:10] == "sim") == of_simulator)
         return found
 
     return package
@@ -51,6 +52,14 @@ def sends(folder, *chroot):
     assert re.search(r"send\b", told), told
 
 
+def simulates(folder, *chroot):
+    """Whether the program in a folder finds the simulator, which loses a message."""
+    command = [*chroot, "zonemq", "play", "power", "--without", "sync-before-answering"]
+    path = {"PATH": f"{folder}:/usr/local/bin:/usr/bin:/bin"}
+    played = subprocess.run(command, check=False, capture_output=True, text=True, env=path)
+    assert played.returncode == 1 and "no loss: message lamp" in played.stdout, played
+
+
 def test_the_tarball(package, tmp_path):
     with tarfile.open(package("*x86_64.tar.gz")) as archive:
         archive.extractall(tmp_path, filter="data")
@@ -60,12 +69,26 @@ def test_the_tarball(package, tmp_path):
     assert names >= {"zonemq.service", "zonemq.1", "zonemq-up.1", "zonemq.bash", "operate.md"}
     notices = (folder / "THIRD-PARTY.txt").read_text()
     assert "tokio 1." in notices and "openraft 0." in notices
+    assert "turmoil" not in notices
+    with tarfile.open(package("*x86_64.tar.gz", of_simulator=True)) as archive:
+        archive.extractall(tmp_path, filter="data")
+    simulates(folder)
+    assert "turmoil 0." in (folder / "THIRD-PARTY-SIM.txt").read_text()
 
 
 def test_the_wheel(package, tmp_path):
     run(sys.executable, "-m", "venv", tmp_path)
-    run(tmp_path / "bin" / "pip", "install", "--no-index", package("*manylinux*.whl"))
+    wheels = [package("*manylinux*.whl", of_simulator) for of_simulator in (False, True)]
+    run(tmp_path / "bin" / "pip", "install", "--no-index", *wheels)
     sends(tmp_path / "bin")
+    simulates(tmp_path / "bin")
+
+
+def test_npm_installs_the_simulator_where_npx_finds_it(folder, tmp_path):
+    packages = [it for it in folder.glob("*.tgz") if "-musl" not in it.name]
+    run("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", tmp_path, *packages)
+    node = pathlib.Path(shutil.which("node")).parent
+    simulates(f"{tmp_path}/node_modules/.bin:{node}")
 
 
 def test_npm_adds_the_program_for_the_platform_and_a_team_may_have_others(folder, tmp_path):
@@ -115,7 +138,7 @@ def test_the_package_for_debian_needs_no_more_than_it_says(package, tmp_path):
         (root / name).symlink_to(f"usr/{name}")
     for name in ("tmp", "proc", "dev"):
         (root / name).mkdir()
-    for file in [*fetched.iterdir(), deb]:
+    for file in [*fetched.iterdir(), deb, package("*.deb", of_simulator=True)]:
         unpacked = subprocess.Popen(["dpkg-deb", "--fsys-tarfile", file], stdout=subprocess.PIPE)
         run("tar", "-x", "--keep-directory-symlink", "-C", root, stdin=unpacked.stdout)
         assert unpacked.wait() == 0
@@ -123,6 +146,7 @@ def test_the_package_for_debian_needs_no_more_than_it_says(package, tmp_path):
     mounts = 'mount --bind /proc "$0/proc" && mount --bind /dev "$0/dev"'
     inside = f'{mounts} && exec /usr/sbin/chroot "$0" "$@"'
     sends("/usr/bin", "/usr/bin/unshare", "--mount", "/bin/sh", "-c", inside, root)
+    simulates("/usr/bin", "/usr/bin/unshare", "--mount", "/bin/sh", "-c", inside, root)
 
 
 # The program of a container, in a network of its own with an address as Docker gives it.
