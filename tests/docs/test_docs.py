@@ -117,5 +117,6 @@ def test_commands_work_as_printed(reader, name):
     commands = blocks(page, "sh")
     reader.types("zonemq up --detach --port 0")
     for command in commands:
-        # A whole sweep on real processes takes a quarter of an hour.
-        reader.types(command.replace("--repeat 5", "--repeat 1 --engine sim"))
+        # A whole sweep takes minutes, and a quarter of an hour on real processes.
+        shorter = command.replace("--repeat 5", "--repeat 1 --engine sim")
+        reader.types(re.sub(r"--repeat \d+", "--repeat 1", shorter))
