@@ -142,7 +142,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",
         Bug::AnsweredBeforeCommitted => "leader-in-the-minority",
-        Bug::VoteIgnoresLog => "swarm",
+
         Bug::LeaderRestored | Bug::RuleWithoutGate | Bug::RaisedByMajority => "leader-restart",
         Bug::ClockOfTheReplica
         | Bug::SnapshotWithoutDeduplication
@@ -155,7 +155,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::FanOutForgetsOne => "topics",
         Bug::ChannelRepeats | Bug::ChannelSkips | Bug::RefusalForgotten => "between-queues",
         Bug::RetentionIgnored => "retention",
-        Bug::ReceivesElsewhereCount | Bug::BackToTheFront => "swarm",
+        Bug::ReceivesElsewhereCount | Bug::BackToTheFront | Bug::VoteIgnoresLog => "swarm",
         Bug::ReceiveHidesNothing
         | Bug::ReceiveCountStays
         | Bug::OldHandleWorks

@@ -88,6 +88,7 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
             | EventKind::ClocksErr
             | EventKind::Rules { .. }
             | EventKind::QueueGroups
+            | EventKind::DuplicatesAllowed
             | EventKind::Healed
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,

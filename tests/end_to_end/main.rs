@@ -2,6 +2,7 @@
 
 mod access_keys;
 mod bench;
+mod chaos;
 mod command_line;
 mod console;
 mod encryption;

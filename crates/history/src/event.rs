@@ -43,6 +43,8 @@ pub enum EventKind {
     },
     /// The cluster has queue groups, so a published message may reach its queues after it is acknowledged.
     QueueGroups,
+    /// Standard queues may deliver a message again while it is hidden or after it was deleted, as those of AWS may.
+    DuplicatesAllowed,
     /// All faults are undone.
     Healed,
     /// Receivers have drained this queue: they received and deleted until nothing arrived.

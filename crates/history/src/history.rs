@@ -65,6 +65,7 @@ pub struct History {
     drained: BTreeMap<String, u64>,
     clocks_err: bool,
     has_queue_groups: bool,
+    duplicates_allowed: bool,
     /// Rules versions with the times when they came into force, in order.
     rules: Vec<(u64, u16)>,
     last: u64,
@@ -105,6 +106,7 @@ impl History {
             EventKind::Unknown { call, why: _ } => self.end(call, u64::MAX, End::Unknown)?,
             EventKind::ClocksErr => self.clocks_err = true,
             EventKind::QueueGroups => self.has_queue_groups = true,
+            EventKind::DuplicatesAllowed => self.duplicates_allowed = true,
             EventKind::Drained { queue } => {
                 self.drained.insert(queue, at);
             }
@@ -149,6 +151,11 @@ impl History {
     /// Whether a message is in this queue by the time its send is acknowledged.
     pub fn arrives_at_once(&self, queue: &str) -> bool {
         !(self.has_queue_groups && self.settings(queue).subscribed)
+    }
+
+    /// Whether this queue may deliver a message that is hidden or deleted.
+    pub fn may_duplicate(&self, queue: &str) -> bool {
+        self.duplicates_allowed && !self.settings(queue).fifo
     }
 
     /// Whether guarantees about time can be judged.

@@ -14,6 +14,7 @@ use zonemq_wal::Progress;
 use zonemq_world::Address;
 
 use crate::fault_injection::active_faults::ActiveFaults;
+use crate::fault_injection::chaos::Chaos;
 use crate::setup::definitions::Setup;
 use crate::tls::certificate::ShownCertificate;
 use crate::webhooks::tls::Authorities;
@@ -32,6 +33,11 @@ pub struct Member {
 }
 
 impl NodeConfig {
+    /// Present if the node allows chaos.
+    pub(crate) fn chaos(&self) -> Option<&Chaos> {
+        self.faults.as_ref()?.chaos()
+    }
+
     /// Recommended size of log files: prepared in some milliseconds, filled in some hundred.
     pub const SEGMENT_BYTES: u64 = 16 << 20;
     /// Recommended distance between snapshots: recovery reads the last snapshot and at most this much log, or four

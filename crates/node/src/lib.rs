@@ -56,6 +56,7 @@ pub use console::{lecture_of, lecture_page, sandbox_page};
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
+pub use fault_injection::chaos;
 pub use fault_injection::fault::{Effect, Fault, FaultError};
 
 pub use membership::zone_risk::{ZoneRisk, zone_risk};

@@ -10,8 +10,9 @@ use zonemq_sqs::shared::RequestCaller;
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
-use crate::error::{Error, Kind};
+use crate::error::{Error, Kind, refused};
 use crate::message::publications;
+use crate::operation::Operation;
 use crate::parameters::Parameters;
 
 const MAX_ENTRIES: usize = 10;
@@ -112,11 +113,24 @@ pub(crate) fn batch(
         let Outcome::Sent(results) = outcome else {
             return Err(Error::unexpected_reply());
         };
-        let sent = ids.iter().zip(results).filter_map(|(id, accepted)| {
+        let (mut successful, mut failed) = (Vec::new(), Vec::new());
+        for (id, result) in ids.iter().zip(results) {
             let entry = ResultXml::new().text("Id", id);
-            Some(sent(entry, &accepted.ok()?))
-        });
-        Ok(ResultXml::new().list("Successful", sent).list("Failed", []))
+            match result.map_err(|error| refused(error, Operation::PublishBatch)) {
+                Ok(accepted) => successful.push(sent(entry, &accepted)),
+                Err(error) => {
+                    let entry = entry
+                        .text("Code", error.code())
+                        .text("Message", &error.message);
+                    failed.push(
+                        entry.text("SenderFault", &error.status().is_client_error().to_string()),
+                    );
+                }
+            }
+        }
+        Ok(ResultXml::new()
+            .list("Successful", successful)
+            .list("Failed", failed))
     });
     Ok((command(topic, messages), answer))
 }

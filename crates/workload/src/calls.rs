@@ -38,6 +38,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
             EventKind::ClocksErr
             | EventKind::Rules { .. }
             | EventKind::QueueGroups
+            | EventKind::DuplicatesAllowed
             | EventKind::Healed
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,

@@ -125,7 +125,12 @@ impl LessonRunner {
             .map_err(|seen| anyhow!("the cluster does not start: {seen}"))?;
         runner.notes.note_leader(&runner.views());
         // Always the standard queue too: a new step of a script must not change the earlier ones.
-        let queues = BTreeSet::from_iter(lesson.queues.iter().copied().chain([Queue::Standard]));
+        let queues: BTreeSet<Queue> = lesson
+            .queues
+            .iter()
+            .copied()
+            .chain([Queue::Standard])
+            .collect();
         runner.ask(Task::Create(
             queues.into_iter().collect(),
             runner.contacts(None)?.former.1,

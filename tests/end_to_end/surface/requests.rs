@@ -82,6 +82,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("POST", "/admin/faults", FAULT),
     ("POST", "/admin/faults/2", r#"{"left_millis": 600000}"#),
     ("GET", "/admin/faults", ""),
+    ("GET", "/admin/chaos", ""),
     ("GET", "/admin/overview?log=200", ""),
     ("GET", "/admin/log?last=200", ""),
     ("GET", "/console/events", ""),

@@ -21,6 +21,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             delivered.call.invoked_at > gone_at
                 && delivered.delivery.message_id == of.delivery.message_id
                 && delivered.queue == of.queue
+                && !messages.history.may_duplicate(of.queue)
         });
         if let Some(again) = again {
             report.add(

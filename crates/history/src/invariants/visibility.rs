@@ -44,7 +44,7 @@ fn overlap(
     if one.queue != other.queue || one.delivery.message_id != other.delivery.message_id {
         return false;
     }
-    if one.is_attempt && other.is_attempt {
+    if (one.is_attempt && other.is_attempt) || messages.history.may_duplicate(one.queue) {
         return false;
     }
     let latest = one.call.ended_at.max(other.call.ended_at);

@@ -270,6 +270,10 @@ impl HistoryBuilder {
         self.event(EventKind::QueueGroups);
     }
 
+    pub(crate) fn duplicates_allowed(&mut self) {
+        self.event(EventKind::DuplicatesAllowed);
+    }
+
     pub(crate) fn rules(&mut self, number: u16) {
         self.event(EventKind::Rules { number });
     }

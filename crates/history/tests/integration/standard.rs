@@ -154,6 +154,21 @@ fn delivery_after_an_acknowledged_delete_is_a_violation() {
 }
 
 #[test]
+fn allowed_duplicates_excuse_standard_queues_only() {
+    let both = [Invariant::VisibilityExclusivity, Invariant::NoResurrection];
+    for (settings, is_broken) in [(standard(), false), (fifo(), true)] {
+        let mut builder = with_one_message(settings);
+        builder.duplicates_allowed();
+        builder.receive("q", "m", "id", 1);
+        builder.consume("q", "m", "id", 2);
+        builder.wait(60_000);
+        builder.consume("q", "m", "id", 3);
+        builder.drained("q");
+        assert_eq!(violated(&builder), expected);
+    }
+}
+
+#[test]
 fn receive_count_must_increase_with_each_delivery() {
     let mut builder = with_one_message(standard());
     builder.receive("q", "m", "id", 1);

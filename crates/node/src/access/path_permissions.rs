@@ -38,7 +38,7 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 51] = [
+pub(crate) const PATHS: [(&str, Access); 52] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -70,6 +70,7 @@ pub(crate) const PATHS: [(&str, Access); 51] = [
     ("/admin/diagnosis", Access::OperatorOrLocal),
     ("/admin/recovery", Access::OperatorOrLocal),
     ("/admin/recover", Access::OperatorOrLocal),
+    ("/admin/chaos", Access::OperatorOrLocal),
     ("/admin/faults", Access::OperatorOrLocal),
     ("/admin/faults/{number}", Access::OperatorOrLocal),
     (ADVANCE, Access::OperatorOrLocal),

@@ -46,6 +46,9 @@ async fn reset<W: World>(
     let resetting = async {
         readiness::until_file_applied(&node).await?;
         let deleted = delete_all(&node).await?;
+        if let Some(chaos) = node.config.chaos() {
+            chaos.reset();
+        }
         if text_in(&uri, "recreate").is_some_and(|value| value != "false") {
             apply::file(&node).await.map_err(|why| why.to_string())?;
         }

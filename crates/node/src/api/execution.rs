@@ -61,9 +61,22 @@ pub(crate) async fn answer<W: World>(
     if let Some(by) = &mut requester {
         by.address = Some(caller);
     }
-    let reply = router
-        .execute_borrowed(&command, requester.as_deref())
-        .await;
+    let by = requester.as_deref();
+    let reply = match node.config.chaos() {
+        None => router.execute_borrowed(&command, by).await,
+        // Boxed, so that the future of a send stays small.
+        Some(chaos) => {
+            match Box::pin(chaos.execute(router, call.operation(), &mut command, by)).await {
+                Some(reply) => reply,
+                None => {
+                    return Ok(call.unavailable(
+                        "The chaos behaviour server-error has failed this request. Try again.",
+                        request_id,
+                    ));
+                }
+            }
+        }
+    };
     if let Ok(Err(error)) = &reply
         && let Some(queue) = command.queue()
         && may_mean_no_queue(error, requester.as_deref())

@@ -110,6 +110,9 @@ async fn read<W: World>(
         let call = service_call::decode(&request, &node.defaults, &identity)?;
         Ok((call, identity))
     });
+    if let (Err(Failure::Queues(failure)), Some(chaos)) = (&decoded, node.config.chaos()) {
+        chaos.rejected(failure, &request);
+    }
     let (call, identity) = decoded.map_err(|failure| failure.or_other_service(&request))?;
     let kept_identity = queue_lookup::may_be_needed(node, &call).then(|| identity.clone());
     let by = verified_caller(identity, transport(&request), &node.defaults);

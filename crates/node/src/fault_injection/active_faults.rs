@@ -10,6 +10,7 @@ use zonemq_recording::{EventKind, Recorder};
 use zonemq_world::Address;
 use zonemq_world::faulty::{FaultRules, SharedFaultRules};
 
+use super::chaos::Chaos;
 use super::fault::{Effect, Fault, FaultError, MAX_FAULTS};
 
 /// Ends faults when their time is over, if fault injection is enabled.
@@ -29,6 +30,8 @@ pub struct ActiveFaults {
     changed: Arc<Notify>,
     /// Set when the node starts.
     recorder: Arc<OnceLock<Recorder>>,
+    /// Present if the node allows chaos.
+    chaos: Option<Arc<Chaos>>,
 }
 
 #[derive(Debug)]
@@ -47,7 +50,47 @@ impl ActiveFaults {
             posted: Arc::default(),
             changed: Arc::default(),
             recorder: Arc::default(),
+            chaos: None,
         }
+    }
+
+    /// Also allows chaos. That is only for a node whose data is temporary, and that requires no signatures: a delete
+    /// would be checked as another action.
+    #[must_use]
+    pub fn allowing_chaos(self) -> Self {
+        ActiveFaults {
+            chaos: Some(Arc::default()),
+            ..self
+        }
+    }
+
+    pub(crate) fn chaos(&self) -> Option<&Chaos> {
+        self.chaos.as_deref()
+    }
+
+    /// Checks that a new fault leaves each queue with at most one behaviour of chaos.
+    fn check_chaos<'f>(
+        &self,
+        new: &Fault,
+        others: impl Iterator<Item = &'f InjectedFault>,
+    ) -> Result<(), FaultError> {
+        let mut active: Vec<_> = others
+            .flat_map(|fault| &fault.effects)
+            .filter_map(Effect::chaos)
+            .collect();
+        for (behaviour, queue) in new.effects.iter().filter_map(Effect::chaos) {
+            self.chaos().ok_or(FaultError::ChaosNotAllowed)?;
+            let overlaps =
+                |other: &Option<String>| queue.is_none() || other.is_none() || *other == queue;
+            if let Some((other, _)) = active
+                .iter()
+                .find(|(other, only)| *other != behaviour && overlaps(only))
+            {
+                return Err(FaultError::OtherBehaviour(*other));
+            }
+            active.push((behaviour, queue));
+        }
+        Ok(())
     }
 
     /// Records from now on which faults begin and end.
@@ -78,6 +121,8 @@ impl ActiveFaults {
         if posted.len() >= MAX_FAULTS && !posted.contains_key(&number) {
             return Err(FaultError::TooMany);
         }
+        let others = posted.iter().filter(|(other, _)| **other != number);
+        self.check_chaos(&fault, others.map(|(_, other)| other))?;
         tracing::warn!(number, fault = fault.words, "a fault starts");
         self.record(EventKind::FaultBegan {
             number,
@@ -206,10 +251,22 @@ impl ActiveFaults {
                 Effect::Clients { node, rule } if node == self.me => {
                     rules.clients = rules.clients.and(rule);
                 }
-                Effect::Link { .. } | Effect::Disk { .. } | Effect::Clients { .. } => {}
+                Effect::Link { .. }
+                | Effect::Disk { .. }
+                | Effect::Clients { .. }
+                | Effect::Chaos { .. } => {}
             }
         }
         self.shared_rules.set(rules);
+        if let Some(chaos) = self.chaos() {
+            chaos.set(
+                posted
+                    .values()
+                    .flat_map(|fault| &fault.effects)
+                    .filter_map(Effect::chaos)
+                    .collect(),
+            );
+        }
         self.changed.notify_one();
     }
 }

@@ -1,4 +1,4 @@
-//! `/admin/faults`: injects, lists and removes faults on this node.
+//! `/admin/faults`: injects, lists and removes faults on this node. `/admin/chaos` reports what chaos has done.
 
 use std::time::Duration;
 
@@ -10,11 +10,12 @@ use axum::{Json, Router};
 use serde::Deserialize;
 
 use super::active_faults::ActiveFaults;
-use super::fault::{Fault, MAX_MILLIS};
+use super::fault::{Fault, FaultError, MAX_MILLIS};
 use crate::admin::responses::FaultList;
 
 const ALL: &str = "/admin/faults";
 const ONE: &str = "/admin/faults/{number}";
+const CHAOS: &str = "/admin/chaos";
 /// Response of a node without fault injection.
 pub(crate) const FAULTS_ARE_OFF: &str =
     "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
@@ -23,11 +24,15 @@ pub(crate) const FAULTS_ARE_OFF: &str =
 pub(crate) fn routes(injected: Option<&ActiveFaults>) -> Router {
     let Some(injected) = injected else {
         let refuse = any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF));
-        return Router::new().route(ALL, refuse.clone()).route(ONE, refuse);
+        return Router::new()
+            .route(ALL, refuse.clone())
+            .route(ONE, refuse.clone())
+            .route(CHAOS, refuse);
     };
     Router::new()
         .route(ALL, get(list).post(post).delete(heal))
         .route(ONE, axum::routing::post(renew).delete(undo))
+        .route(CHAOS, get(chaos_report))
         .with_state(injected.clone())
 }
 
@@ -41,7 +46,22 @@ async fn list(State(injected): State<ActiveFaults>) -> Json<FaultList> {
 async fn post(State(injected): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
     match injected.post(fault) {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),
-        Err(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+        Err(error) => refusal(&error),
+    }
+}
+
+fn refusal(error: &FaultError) -> Response {
+    let status = match error {
+        FaultError::ChaosNotAllowed => StatusCode::FORBIDDEN,
+        _ => StatusCode::BAD_REQUEST,
+    };
+    (status, format!("{error}\n")).into_response()
+}
+
+async fn chaos_report(State(injected): State<ActiveFaults>) -> Response {
+    match injected.chaos() {
+        Some(chaos) => Json(chaos.report()).into_response(),
+        None => refusal(&FaultError::ChaosNotAllowed),
     }
 }
 

@@ -3,12 +3,16 @@
 use serde::{Deserialize, Serialize};
 use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
 
+use super::chaos::Behaviour;
+
 /// More active faults are a mistake in a script.
 pub(super) const MAX_FAULTS: usize = 100;
 /// All links of nine nodes, several times.
 const MAX_EFFECTS: usize = 1000;
 /// Enough for a list of all groups and links.
 const MAX_DESCRIPTION_BYTES: usize = 1000;
+/// The longest name of a topic.
+const MAX_NAME_BYTES: usize = 256;
 /// Leaves room for the next number.
 const MAX_NUMBER: u64 = 1_000_000_000;
 /// Longer than any experiment.
@@ -30,8 +34,8 @@ pub struct Fault {
     pub left_millis: Option<u64>,
 }
 
-/// The effect of a fault on one link, disk or set of clients.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+/// The effect of a fault on one link, disk, set of clients, or on queues.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "on", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Effect {
     /// Affects everything that one node sends to another.
@@ -57,9 +61,25 @@ pub enum Effect {
         /// What happens there.
         rule: ClientRule,
     },
+    /// Lets queues and topics do what AWS allows them to do, on all nodes.
+    Chaos {
+        /// What they do.
+        behaviour: Behaviour,
+        /// The name of the queue or topic; `None` for all.
+        #[serde(default)]
+        queue: Option<String>,
+    },
 }
 
 impl Effect {
+    /// The behaviour and its queue, if this is chaos.
+    pub(super) fn chaos(&self) -> Option<(Behaviour, Option<String>)> {
+        match self {
+            Effect::Chaos { behaviour, queue } => Some((*behaviour, queue.clone())),
+            _ => None,
+        }
+    }
+
     /// The sender and the receiver, if nothing passes between them.
     pub(super) fn cut_link(&self) -> Option<(u64, u64)> {
         match *self {
@@ -81,6 +101,14 @@ pub enum FaultError {
     /// A value is out of range.
     #[error("{0} is out of range: it must be {1}")]
     OutOfRange(&'static str, &'static str),
+    /// The node does not allow chaos.
+    #[error(
+        "chaos works only in temporary clusters that require no signatures: use `zonemq with` or `zonemq test`, without --auth on"
+    )]
+    ChaosNotAllowed,
+    /// A queue would have two behaviours.
+    #[error("{0} is on already, and a queue has one behaviour at a time: undo that fault first")]
+    OtherBehaviour(Behaviour),
 }
 
 impl Fault {
@@ -127,7 +155,15 @@ impl Fault {
                     let passages = "open, held or swallowed";
                     return Err(FaultError::OutOfRange("the passage of clients", passages));
                 }
-                Effect::Disk { .. } | Effect::Clients { .. } => {}
+                Effect::Chaos {
+                    queue: Some(name), ..
+                } if !(1..=MAX_NAME_BYTES).contains(&name.len()) => {
+                    return Err(FaultError::OutOfRange(
+                        "the name of a queue or topic",
+                        "1 to 256 bytes",
+                    ));
+                }
+                Effect::Disk { .. } | Effect::Clients { .. } | Effect::Chaos { .. } => {}
             }
         }
         Ok(())

@@ -325,13 +325,25 @@ impl<W: World> Worker<W> {
         );
         if let Some(request) = request {
             let body = request.body().clone();
+            let chaos = self
+                .node
+                .config
+                .chaos()
+                .map(|chaos| (chaos, request.clone()));
             let begun = Instant::now();
             let refusal = self.post(server, request).await.err();
+            let took = begun.elapsed();
+            if let (None, Some((chaos, again))) = (&refusal, chaos)
+                && chaos.repeats_webhook(&self.topic.name, received.message.id)
+            {
+                // The message is delivered, whatever the endpoint says now.
+                let _ = Box::pin(self.post(server, again)).await;
+            }
             let is_overloaded = |it: &Refusal| it.kind == RefusalKind::Overloaded;
             permit.learn(if refusal.as_ref().is_some_and(is_overloaded) {
                 Load::Overloaded
             } else {
-                Load::Answered(begun.elapsed())
+                Load::Answered(took)
             });
             // The next message need not wait for the delete.
             drop(permit);

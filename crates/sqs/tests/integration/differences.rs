@@ -46,6 +46,18 @@ const DIFFERENCES: &[Difference] = &[
             assert_eq!(server.bodies(&queue), ["m"]);
         },
     ),
+    (
+        "standard queues duplicate and reorder only on request",
+        |server| {
+            let queue = server.queue("q", &json!({}));
+            let sent = ["c", "a", "d", "b"];
+            for body in sent {
+                send(server, &queue, body);
+            }
+            assert_eq!(server.bodies(&queue), sent);
+            assert!(server.bodies(&queue).is_empty());
+        },
+    ),
     ("a short poll checks the whole queue", |server| {
         let queue = server.queue("q", &json!({}));
         for number in 0..10 {

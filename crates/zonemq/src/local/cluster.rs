@@ -58,6 +58,9 @@ pub(crate) struct Cluster {
     /// Who can connect to the nodes.
     #[serde(default)]
     pub(crate) audience: Audience,
+    /// Whether its data is deleted when it stops.
+    #[serde(default)]
+    pub(crate) temporary: bool,
     /// Ordered by id.
     pub(crate) nodes: Vec<LocalNode>,
 }
@@ -157,6 +160,7 @@ impl Cluster {
             formed: false,
             service: service.clone(),
             audience: Audience::default(),
+            temporary: false,
             nodes,
         })
     }
@@ -198,6 +202,11 @@ impl Cluster {
             }
         }
         Ok(self)
+    }
+
+    /// Whether its nodes allow chaos.
+    pub(crate) fn allows_chaos(&self) -> bool {
+        self.temporary && self.service.auth != Some(Auth::On)
     }
 
     /// The URL of the first node, for clients.

@@ -114,6 +114,9 @@ pub(crate) fn start(
     if cluster.audience == Audience::Tests {
         command.args(["--admin-from", PRIVATE_NETWORKS]);
     }
+    if cluster.allows_chaos() {
+        command.arg("--allow-chaos");
+    }
     if !cluster.formed && node.id == cluster.nodes[0].id {
         command.arg("--bootstrap");
     }

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use zonemq_node::FaultError;
+use zonemq_node::chaos::Behaviour;
 
+use crate::client::chaos;
 use crate::failure::Failure;
 use crate::local::cluster::{Audience, ShapeArgs};
 use crate::operate::image;
@@ -27,6 +30,9 @@ pub(crate) struct TestArgs {
     local: bool,
     #[command(flatten)]
     setup: SetupArgs,
+    /// Do one thing that AWS is allowed to do, in all queues and topics
+    #[arg(long, value_name = "NAME", value_parser = chaos::behaviours())]
+    chaos: Option<Behaviour>,
     /// Print the address as one line of JSON when the server is ready
     #[arg(long)]
     json: bool,
@@ -46,6 +52,9 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         auth: args.service.auth.or(Some(Auth::Off)),
         ..args.service
     };
+    if args.chaos.is_some() && service.auth == Some(Auth::On) {
+        return Err(Failure::Usage(FaultError::ChaosNotAllowed.to_string()));
+    }
     up::run(UpArgs {
         // A temporary one is used instead.
         data: DataArgs {
@@ -64,6 +73,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         temporary: true,
         stop_with_input: args.stop_with_input,
         listen: false,
+        chaos: args.chaos,
         audience: if args.local {
             Audience::LocalTests
         } else {

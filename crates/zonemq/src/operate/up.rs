@@ -12,7 +12,9 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use zonemq_node::Setup;
+use zonemq_node::chaos::Behaviour;
 
+use crate::client::chaos;
 use crate::client::operator::local_client;
 use crate::client::status::{self, ClusterStatus};
 use crate::failure::Failure;
@@ -62,6 +64,9 @@ pub(crate) struct UpArgs {
     /// Who can connect, unless --listen decides that
     #[arg(skip)]
     pub(crate) audience: Audience,
+    /// The behaviour of chaos that is on from the start
+    #[arg(skip)]
+    pub(crate) chaos: Option<Behaviour>,
     // Before `service`, which takes its values out of the parsed arguments.
     #[command(flatten)]
     pub(crate) given: GivenNames,
@@ -136,7 +141,11 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
         if cluster.service.tls.is_some() {
             ca::save(&folder, &cluster).await?;
         }
-        set_up(&folder, &cluster, &plan, setup).await
+        set_up(&folder, &cluster, &plan, setup).await?;
+        match args.chaos {
+            Some(behaviour) => chaos::switch_on(&folder, &cluster, behaviour).await,
+            None => Ok(()),
+        }
     };
     let ready = tokio::select! {
         ready = starting => ready,
@@ -160,6 +169,9 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
         print_welcome(&folder, &cluster, &status, took)?;
         for sentence in status.disk_advice() {
             print_line!("{sentence}");
+        }
+        if let Some(behaviour) = args.chaos {
+            print_line!("Chaos is on: {behaviour}. {}.", behaviour.description());
         }
         if cluster.audience.is_of_tests() {
             print_line!("{READY_LINE}");
@@ -267,6 +279,7 @@ fn prepare_cluster(
     Ok(Cluster {
         service,
         audience,
+        temporary: args.temporary,
         ..cluster
     })
 }

@@ -185,6 +185,9 @@ pub(crate) struct NodeArgs {
     /// Allow `zonemq fault` and the console to inject faults
     #[arg(long, env = "ZONEMQ_ENABLE_FAULTS")]
     pub(crate) enable_faults: bool,
+    /// Allow chaos: only for the nodes of temporary clusters
+    #[arg(long, hide = true, requires = "enable_faults")]
+    pub(crate) allow_chaos: bool,
     /// Initial faults as JSON
     #[arg(long, hide = true, value_name = "JSON", requires = "enable_faults")]
     pub(crate) active_faults: Option<String>,

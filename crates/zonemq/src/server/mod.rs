@@ -311,7 +311,10 @@ fn active_faults(
     book: Option<SharedFaultRules>,
 ) -> Result<Option<ActiveFaults>, Failure> {
     let Some(book) = book else { return Ok(None) };
-    let active_faults = ActiveFaults::new(args.id, book);
+    let mut active_faults = ActiveFaults::new(args.id, book);
+    if args.allow_chaos {
+        active_faults = active_faults.allowing_chaos();
+    }
     let active = args.active_faults.as_deref().unwrap_or("[]");
     let active: Vec<Fault> = serde_json::from_str(active).map_err(|error| {
         Failure::Usage(format!("--active-faults is not a list of faults: {error}"))

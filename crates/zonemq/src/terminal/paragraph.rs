@@ -52,6 +52,20 @@ pub(crate) fn labelled(word: &str, text: &str) -> String {
     lines.join("\n")
 }
 
+/// Wraps the text at [`COLUMNS`].
+pub(crate) fn wrap(text: &str) -> String {
+    wrapped(text.split_whitespace(), COLUMNS).join("\n")
+}
+
+/// The text as one word of a command that can be pasted into a shell.
+pub(crate) fn shell_word(text: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_./=:,+@".contains(it);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
+use zonemq_node::chaos::Behaviour;
 use zonemq_scenario::{Links, Target};
 
 use super::sides::Sides;
+use crate::client::chaos;
 use crate::failure::Failure;
 use crate::options::{ClusterArgs, DataArgs, DurationArg, queue_name};
 
@@ -98,6 +100,15 @@ pub(crate) enum FaultCommand {
     /// Process requests of clients, and lose the responses
     LoseResponses {
         target: Target,
+        #[command(flatten)]
+        options: FaultOptions,
+    },
+    /// Do one thing that AWS is allowed to do, in a cluster of `zonemq with` or `zonemq test`
+    Chaos {
+        #[arg(value_parser = chaos::behaviours())]
+        behaviour: Behaviour,
+        /// Name of a queue or topic [default: all]
+        name: Option<String>,
         #[command(flatten)]
         options: FaultOptions,
     },

@@ -65,6 +65,14 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
             ref flags,
             ..
         } => change(&args.command, about, flags).await,
+        FaultCommand::Chaos { ref options, .. } => {
+            // The cluster itself does not change, so there is nothing to watch.
+            let flags = ChangeFlags {
+                no_watch: true,
+                ..options.flags.clone()
+            };
+            change(&args.command, &GroupArgs::default(), &flags).await
+        }
         FaultCommand::Resume { ref flags, .. } => {
             change(&args.command, &GroupArgs::default(), flags).await
         }
@@ -167,6 +175,9 @@ async fn change(
     prediction
         .says
         .extend(describe_groups(&after, restarted, &groups, before.group));
+    if let FaultCommand::Chaos { behaviour, .. } = command {
+        prediction.says = vec![format!("{}.", behaviour.description())];
+    }
     if !flags.json {
         print_expected(&plan.words, &prediction);
     }

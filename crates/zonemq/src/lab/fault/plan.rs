@@ -6,6 +6,7 @@ use zonemq_scenario::{Member, Members, Target};
 use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
 
 use super::args::{self, FaultCommand, FaultOptions, Slowdown};
+use crate::client::chaos;
 use crate::failure::Failure;
 use crate::options::DurationArg;
 
@@ -69,6 +70,7 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
     match *effect {
         Effect::Link { from, to, .. } => vec![from, to],
         Effect::Disk { node, .. } | Effect::Clients { node, .. } => vec![node],
+        Effect::Chaos { .. } => Vec::new(),
     }
 }
 
@@ -104,6 +106,17 @@ pub(super) fn plan(command: &FaultCommand, topology: &ClusterView) -> Result<Pla
                 Action::Restart(nodes),
                 None,
             )
+        }
+        FaultCommand::Chaos {
+            behaviour,
+            name,
+            options,
+        } => {
+            let (words, effects) = chaos::fault(
+                *behaviour,
+                name.as_deref().or(options.about.queue.as_deref()),
+            );
+            (words, Action::Inject(effects), options.lasts)
         }
         _ => {
             let (words, effects, options) = match on_links(command, members)? {

@@ -8,6 +8,7 @@ use super::runner::LessonRunner;
 use crate::failure::Failure;
 use crate::lab::fault::{self, FaultArgs, FaultCommand};
 use crate::operate::member;
+use crate::terminal::paragraph::shell_word;
 
 /// Availability zone of a new node.
 const NEW_ZONE: &str = "d";
@@ -30,14 +31,14 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
             Queue::Standard => String::new(),
             Queue::Fifo => format!(
                 " --message-group-id {MESSAGE_GROUP} --message-deduplication-id {}",
-                quoted(&deduplication_id(body))
+                shell_word(&deduplication_id(body))
             ),
         };
         let url = names.url(queue.name());
         format!(
             "{} send-message --queue-url {url} --message-body {}{order}",
             aws(through),
-            quoted(body)
+            shell_word(body)
         )
     };
     match act {
@@ -95,11 +96,6 @@ pub(super) fn works_elsewhere(act: &Action) -> bool {
         Action::Heal | Action::AddNode | Action::ReplaceNode => true,
         _ => false,
     }
-}
-
-/// A word for a shell.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// Records the state before the step.

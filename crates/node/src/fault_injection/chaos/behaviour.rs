@@ -1,0 +1,78 @@
+//! What SQS and SNS are allowed to do, and zonemq does only on request.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// A behaviour of chaos.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[allow(missing_docs, reason = "`description` documents each")]
+pub enum Behaviour {
+    ServerError,
+    Duplicate,
+    FailedEntry,
+    Redelivery,
+    Reorder,
+    FailedPublish,
+    DuplicateWebhook,
+    EmptyPoll,
+}
+
+impl Behaviour {
+    /// All behaviours.
+    pub const ALL: [Behaviour; 8] = [
+        Behaviour::ServerError,
+        Behaviour::Duplicate,
+        Behaviour::FailedEntry,
+        Behaviour::Redelivery,
+        Behaviour::Reorder,
+        Behaviour::FailedPublish,
+        Behaviour::DuplicateWebhook,
+        Behaviour::EmptyPoll,
+    ];
+
+    /// Its name in options and JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Behaviour::ServerError => "server-error",
+            Behaviour::Duplicate => "duplicate",
+            Behaviour::FailedEntry => "failed-entry",
+            Behaviour::Redelivery => "redelivery",
+            Behaviour::Reorder => "reorder",
+            Behaviour::FailedPublish => "failed-publish",
+            Behaviour::DuplicateWebhook => "duplicate-webhook",
+            Behaviour::EmptyPoll => "empty-poll",
+        }
+    }
+
+    /// What clients see, in a sentence without its full stop.
+    pub const fn description(self) -> &'static str {
+        match self {
+            Behaviour::ServerError => {
+                "The first send, receive, delete, change of visibility and publish get status 503"
+            }
+            Behaviour::Duplicate => "A response from a standard queue has a message twice",
+            Behaviour::FailedEntry => {
+                "The last entry of a SendMessageBatch fails, until it is sent again"
+            }
+            Behaviour::Redelivery => {
+                "A message in a standard queue returns once after it was deleted"
+            }
+            Behaviour::Reorder => "Messages in a standard queue overtake each other",
+            Behaviour::FailedPublish => {
+                "The last entry of a PublishBatch fails, until it is published again"
+            }
+            Behaviour::DuplicateWebhook => "An HTTP endpoint is called twice for each message",
+            Behaviour::EmptyPoll => {
+                "Every second short poll of a standard queue is empty, although messages wait"
+            }
+        }
+    }
+}
+
+impl fmt::Display for Behaviour {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}

@@ -1,0 +1,401 @@
+//! What chaos has done to each queue and message. Each decision depends only on that, and never on time or chance.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use zonemq_queue::ids::{MessageId, MessageKey, QueueId};
+use zonemq_queue::message::ReceivedMessage;
+use zonemq_queue::messages::receipt_handle::ReceiptHandle;
+
+use super::behaviour::Behaviour;
+use super::report::{Counts, Example, Finding, FindingKind, Report};
+
+/// Chaos leaves further queues and topics alone.
+const MAX_TARGETS: usize = 10_000;
+/// No further entry of a queue or topic fails while so many have not been sent again.
+const MAX_FAILED_ENTRIES: usize = 1_000;
+/// Older deliveries are forgotten, so their deletes take effect.
+const MAX_DELIVERIES: usize = 100_000;
+/// A rejected batch is compared with the latest duplicates.
+const MAX_DUPLICATES: usize = 1_000;
+
+/// A queue or a topic. It has no region, because a request may leave that open.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Target {
+    pub(super) is_topic: bool,
+    pub(super) account: String,
+    pub(super) name: String,
+}
+
+/// A request that chaos can change.
+#[derive(Debug)]
+pub(super) struct Request {
+    pub(super) target: Target,
+    /// The same for a single operation and its batch.
+    pub(super) command: &'static str,
+    pub(super) operation: &'static str,
+    /// The [`fingerprint`] of each message that it sends.
+    pub(super) bodies: Vec<u64>,
+}
+
+impl Request {
+    pub(super) fn example(&self, message: Option<MessageId>) -> Example {
+        Example {
+            queue: self.target.name.clone(),
+            operation: self.operation.to_owned(),
+            message_id: message.map(|id| id.to_string()),
+        }
+    }
+
+    /// The behaviour that fails an entry of this batch.
+    pub(super) fn failing_entries(&self) -> Behaviour {
+        if self.target.is_topic {
+            Behaviour::FailedPublish
+        } else {
+            Behaviour::FailedEntry
+        }
+    }
+}
+
+pub(super) fn fingerprint(body: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    body.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// A request that got a server error.
+#[derive(Debug)]
+struct FailedRequest {
+    example: Example,
+    /// Its first message, if it sends any.
+    body: Option<u64>,
+    is_repeated: bool,
+    /// Whether other messages were sent afterwards. One of them may be this one with another body.
+    is_followed: bool,
+}
+
+/// What chaos has done to a queue or topic.
+#[derive(Debug, Default)]
+struct Traffic {
+    failed_requests: BTreeMap<&'static str, FailedRequest>,
+    /// The bodies of failed entries that have not been sent again.
+    failed_entries: BTreeSet<u64>,
+    first_failed_entry: Option<Example>,
+    was_poll_emptied: bool,
+}
+
+impl Traffic {
+    /// What has not been repeated until now.
+    fn findings(&self) -> impl Iterator<Item = Finding> {
+        let requests = self
+            .failed_requests
+            .values()
+            .filter(|failed| !failed.is_repeated)
+            .map(|failed| Finding {
+                kind: FindingKind::RequestNotRepeated,
+                // A consumer that is stopped need not receive or delete again.
+                is_proven: failed.body.is_some() && !failed.is_followed,
+                count: 1,
+                first: failed.example.clone(),
+            });
+        let entries = self
+            .first_failed_entry
+            .iter()
+            .filter(|_| !self.failed_entries.is_empty())
+            .map(|first| Finding {
+                kind: FindingKind::EntryNotRepeated,
+                // A library may have told its caller instead.
+                is_proven: false,
+                count: self.failed_entries.len() as u64,
+                first: first.clone(),
+            });
+        requests.chain(entries)
+    }
+}
+
+/// A first delivery that has not been delivered again.
+#[derive(Debug)]
+struct Delivery {
+    id: MessageId,
+    was_returned: bool,
+}
+
+/// The memory of chaos on one node.
+#[derive(Debug, Default)]
+pub(super) struct Ledger {
+    /// Without the findings about queues and topics that still exist.
+    report: Report,
+    targets: BTreeMap<Target, Traffic>,
+    deliveries: BTreeMap<(QueueId, MessageKey), Delivery>,
+    /// The receipt handles of both copies, as text.
+    duplicates: VecDeque<([String; 2], Example)>,
+}
+
+impl Ledger {
+    pub(super) fn counts(&mut self, behaviour: Behaviour) -> &mut Counts {
+        self.report.behaviours.entry(behaviour).or_default()
+    }
+
+    pub(super) fn acted(&mut self, behaviour: Behaviour, example: Example) {
+        let counts = self.counts(behaviour);
+        counts.acted += 1;
+        counts.first.get_or_insert(example);
+    }
+
+    fn traffic(&mut self, target: &Target) -> Option<&mut Traffic> {
+        let has_room = self.targets.len() < MAX_TARGETS || self.targets.contains_key(target);
+        has_room.then(|| self.targets.entry(target.clone()).or_default())
+    }
+
+    /// Notes which failures a request repeats. Returns whether its last message has just failed.
+    pub(super) fn observe(&mut self, request: &Request) -> bool {
+        let Some(traffic) = self.targets.get_mut(&request.target) else {
+            return false;
+        };
+        let last_has_failed = request
+            .bodies
+            .last()
+            .is_some_and(|last| traffic.failed_entries.contains(last));
+        let entries = request
+            .bodies
+            .iter()
+            .filter(|body| traffic.failed_entries.remove(body))
+            .count();
+        let mut is_repeat = false;
+        if let Some(failed) = traffic
+            .failed_requests
+            .get_mut(request.command)
+            .filter(|failed| !failed.is_repeated)
+        {
+            is_repeat = failed
+                .body
+                .is_none_or(|body| request.bodies.contains(&body));
+            (failed.is_repeated, failed.is_followed) = (is_repeat, true);
+        }
+        self.counts(Behaviour::ServerError).repeated += u64::from(is_repeat);
+        if entries > 0 {
+            self.counts(request.failing_entries()).repeated += entries as u64;
+        }
+        last_has_failed
+    }
+
+    /// Fails the first request of its kind, because SDKs pause before each retry. Returns whether it has.
+    pub(super) fn fail_request(&mut self, request: &Request) -> bool {
+        let traffic = self.traffic(&request.target);
+        let Some(traffic) = traffic.filter(|it| !it.failed_requests.contains_key(request.command))
+        else {
+            return false;
+        };
+        let failed = FailedRequest {
+            example: request.example(None),
+            body: request.bodies.first().copied(),
+            is_repeated: false,
+            is_followed: false,
+        };
+        traffic.failed_requests.insert(request.command, failed);
+        self.acted(Behaviour::ServerError, request.example(None));
+        true
+    }
+
+    /// Whether another failed entry can be remembered. Otherwise, its repetition would fail as well.
+    pub(super) fn may_fail_entry(&mut self, request: &Request) -> bool {
+        self.traffic(&request.target)
+            .is_some_and(|traffic| traffic.failed_entries.len() < MAX_FAILED_ENTRIES)
+    }
+
+    pub(super) fn failed_last_entry(&mut self, request: &Request) {
+        if let Some(traffic) = self.traffic(&request.target) {
+            traffic.failed_entries.extend(request.bodies.last());
+            traffic
+                .first_failed_entry
+                .get_or_insert_with(|| request.example(None));
+        }
+        self.acted(request.failing_entries(), request.example(None));
+    }
+
+    /// Empties every second short poll that would get messages, beginning with the first. Returns whether it has.
+    pub(super) fn empty_poll(&mut self, request: &Request) -> bool {
+        let is_emptied = self.traffic(&request.target).is_some_and(|traffic| {
+            traffic.was_poll_emptied = !traffic.was_poll_emptied;
+            traffic.was_poll_emptied
+        });
+        if is_emptied {
+            self.acted(Behaviour::EmptyPoll, request.example(None));
+        }
+        is_emptied
+    }
+
+    pub(super) fn delivered(&mut self, message: &ReceivedMessage) {
+        let key = (message.receipt_handle.queue, message.receipt_handle.message);
+        if message.receive_count == 1 {
+            self.deliveries.insert(
+                key,
+                Delivery {
+                    id: message.id,
+                    was_returned: false,
+                },
+            );
+            if self.deliveries.len() > MAX_DELIVERIES {
+                self.deliveries.pop_first();
+            }
+        } else if self
+            .deliveries
+            .remove(&key)
+            .is_some_and(|first| first.was_returned)
+        {
+            self.counts(Behaviour::Redelivery).repeated += 1;
+        }
+    }
+
+    /// Decides about a delete. Returns the message if it is to return instead, which each one does at most once.
+    pub(super) fn deleted(
+        &mut self,
+        handle: &ReceiptHandle,
+        may_return: bool,
+    ) -> Option<MessageId> {
+        let key = (handle.queue, handle.message);
+        let first = self
+            .deliveries
+            .remove(&key)
+            .filter(|first| !first.was_returned)?;
+        self.counts(Behaviour::Redelivery).chances += 1;
+        may_return.then(|| {
+            self.deliveries.insert(
+                key,
+                Delivery {
+                    was_returned: true,
+                    ..first
+                },
+            );
+            first.id
+        })
+    }
+
+    pub(super) fn duplicated(&mut self, handles: [ReceiptHandle; 2], example: Example) {
+        if self.duplicates.len() == MAX_DUPLICATES {
+            self.duplicates.pop_front();
+        }
+        self.duplicates
+            .push_back((handles.map(|handle| handle.to_string()), example.clone()));
+        self.acted(Behaviour::Duplicate, example);
+    }
+
+    /// Notes a batch whose ids are not distinct. Only one with both copies of a duplicate proves anything: a test may
+    /// send such a batch on purpose.
+    pub(super) fn rejected_batch(&mut self, operation: &str, request: &str) {
+        let mut duplicates = self.duplicates.iter();
+        if let Some((_, example)) =
+            duplicates.rfind(|(handles, _)| handles.iter().all(|handle| request.contains(handle)))
+        {
+            let first = Example {
+                operation: operation.to_owned(),
+                ..example.clone()
+            };
+            self.report.add(Finding {
+                kind: FindingKind::BatchIdsNotDistinct,
+                is_proven: true,
+                count: 1,
+                first,
+            });
+        }
+    }
+
+    /// Closes the books of deleted queues and topics: one with the same name begins anew.
+    pub(super) fn forget(&mut self, is_deleted: impl Fn(&Target) -> bool) {
+        for (_, traffic) in self.targets.extract_if(.., |target, _| is_deleted(target)) {
+            traffic
+                .findings()
+                .for_each(|finding| self.report.add(finding));
+        }
+    }
+
+    pub(super) fn report(&self) -> Report {
+        let mut report = self.report.clone();
+        self.targets
+            .values()
+            .flat_map(Traffic::findings)
+            .for_each(|finding| report.add(finding));
+        report
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request(command: &'static str, bodies: &[u64]) -> Request {
+        let target = Target {
+            is_topic: false,
+            account: String::new(),
+            name: "orders".to_owned(),
+        };
+        Request {
+            target,
+            command,
+            operation: command,
+            bodies: bodies.to_vec(),
+        }
+    }
+
+    fn proofs(ledger: &Ledger) -> Vec<bool> {
+        ledger
+            .report()
+            .findings
+            .iter()
+            .map(|finding| finding.is_proven)
+            .collect()
+    }
+
+    #[test]
+    fn only_a_send_after_which_nothing_was_sent_is_a_proven_mistake() {
+        let mut ledger = Ledger::default();
+        assert!(ledger.fail_request(&request("SendMessages", &[1])));
+        assert_eq!(proofs(&ledger), [true]);
+        ledger.observe(&request("SendMessages", &[2]));
+        assert_eq!(
+            proofs(&ledger),
+            [false],
+            "it may be the same message with another timestamp"
+        );
+        ledger.observe(&request("SendMessages", &[3, 1]));
+        assert!(proofs(&ledger).is_empty());
+        assert!(ledger.fail_request(&request("ReceiveMessages", &[])));
+        assert_eq!(
+            proofs(&ledger),
+            [false],
+            "the consumer may have been stopped"
+        );
+    }
+
+    #[test]
+    fn deleted_queue_keeps_its_findings_and_its_successor_fails_again() {
+        let (mut ledger, send) = (Ledger::default(), request("SendMessages", &[1]));
+        assert_eq!(
+            [ledger.fail_request(&send), ledger.fail_request(&send)],
+            [true, false]
+        );
+        ledger.forget(|target| target.name == "orders");
+        assert!(ledger.fail_request(&send));
+        ledger.observe(&send);
+        assert_eq!(proofs(&ledger), [true]);
+    }
+
+    #[test]
+    fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_of_a_duplicate() {
+        let handles = [1, 2].map(|receive_count| ReceiptHandle {
+            queue: QueueId(1),
+            message: MessageKey(1),
+            receive_count,
+            token: 0,
+        });
+        let mut ledger = Ledger::default();
+        ledger.duplicated(handles, request("ReceiveMessages", &[]).example(None));
+        ledger.rejected_batch("DeleteMessageBatch", &format!("{0} {0}", handles[0]));
+        assert!(proofs(&ledger).is_empty());
+        ledger.rejected_batch(
+            "DeleteMessageBatch",
+            &format!("{} {}", handles[1], handles[0]),
+        );
+        assert_eq!(proofs(&ledger), [true]);
+    }
+}

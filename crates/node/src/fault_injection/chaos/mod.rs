@@ -1,0 +1,93 @@
+//! Chaos: does what SQS and SNS are allowed to do, to show which assumptions a client makes.
+//!
+//! It changes commands and replies at the edge (`requests`), so it covers both protocols, and the replicated state
+//! knows nothing of it. A queue or topic has at most one behaviour, which acts at every chance. Its only state is in
+//! the memory of this node (`ledger`). Several nodes may each act once, which AWS may as well.
+
+mod behaviour;
+mod ledger;
+mod report;
+mod requests;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use axum::http::Request;
+use bytes::Bytes;
+use zonemq_queue::ids::MessageId;
+
+pub use self::behaviour::Behaviour;
+use self::ledger::Ledger;
+pub use self::report::{Counts, Example, Finding, FindingKind, Report};
+
+/// Chaos on a node that allows it.
+#[derive(Debug, Default)]
+pub(crate) struct Chaos(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The behaviours that are on, each for the queue and topic of a name, or for all.
+    active: Vec<(Behaviour, Option<String>)>,
+    ledger: Ledger,
+}
+
+impl State {
+    fn behaviour_of(&self, name: &str) -> Option<Behaviour> {
+        let mut active = self.active.iter();
+        active
+            .find(|(_, only)| only.as_ref().is_none_or(|only| only == name))
+            .map(|(behaviour, _)| *behaviour)
+    }
+}
+
+impl Chaos {
+    // Each critical section leaves the state consistent.
+    fn locked(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn set(&self, active: Vec<(Behaviour, Option<String>)>) {
+        self.locked().active = active;
+    }
+
+    pub(super) fn report(&self) -> Report {
+        self.locked().ledger.report()
+    }
+
+    /// Notes that all queues and topics were deleted.
+    pub(crate) fn reset(&self) {
+        self.locked().ledger.forget(|_| true);
+    }
+
+    /// Notes a request that was rejected before it became a command.
+    pub(crate) fn rejected(&self, failure: &zonemq_sqs::Failure, request: &Request<Bytes>) {
+        if let Some(operation) = failure
+            .operation
+            .filter(|_| failure.code().ends_with("BatchEntryIdsNotDistinct"))
+        {
+            let text = format!(
+                "{} {}",
+                request.uri(),
+                String::from_utf8_lossy(request.body())
+            );
+            self.locked()
+                .ledger
+                .rejected_batch(operation.as_str(), &text);
+        }
+    }
+
+    /// Whether an HTTP endpoint that has just accepted a message of this topic is called again.
+    pub(crate) fn repeats_webhook(&self, topic: &str, message: MessageId) -> bool {
+        let mut state = self.locked();
+        state.ledger.counts(Behaviour::DuplicateWebhook).chances += 1;
+        let repeats = state.behaviour_of(topic) == Some(Behaviour::DuplicateWebhook);
+        if repeats {
+            let example = Example {
+                queue: topic.to_owned(),
+                operation: "Publish".to_owned(),
+                message_id: Some(message.to_string()),
+            };
+            state.ledger.acted(Behaviour::DuplicateWebhook, example);
+        }
+        repeats
+    }
+}

@@ -1,0 +1,83 @@
+//! Switches chaos on in a local cluster, and reads what it has done.
+
+use ::http::Method;
+use anyhow::Context;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use zonemq_node::chaos::{Behaviour, FindingKind, Report};
+use zonemq_node::{Effect, Fault};
+
+use super::operator::local_client;
+use crate::failure::Failure;
+use crate::http;
+use crate::local::cluster::{Cluster, DataFolder};
+
+/// Parses the name of a behaviour. The help lists all of them.
+pub(crate) fn behaviours() -> impl TypedValueParser<Value = Behaviour> {
+    let values = Behaviour::ALL.map(|it| PossibleValue::new(it.name()).help(it.description()));
+    let named = |name: String| {
+        Behaviour::ALL
+            .into_iter()
+            .find(|it| it.name() == name)
+            .ok_or("there is no such behaviour")
+    };
+    PossibleValuesParser::new(values).try_map(named)
+}
+
+/// The description and the effect of the fault, for one queue or topic or for all.
+pub(crate) fn fault(behaviour: Behaviour, queue: Option<&str>) -> (String, Vec<Effect>) {
+    let words = format!("chaos {behaviour} {}", queue.unwrap_or_default());
+    (
+        words.trim_end().to_owned(),
+        vec![Effect::Chaos {
+            behaviour,
+            queue: queue.map(str::to_owned),
+        }],
+    )
+}
+
+/// Switches a behaviour on for all queues and topics of a new cluster.
+pub(crate) async fn switch_on(
+    folder: &DataFolder,
+    cluster: &Cluster,
+    behaviour: Behaviour,
+) -> Result<(), Failure> {
+    let (words, effects) = fault(behaviour, None);
+    let fault = Fault {
+        number: 0,
+        words,
+        effects,
+        left_millis: None,
+    };
+    let json = serde_json::to_string(&fault).context("the fault cannot be written")?;
+    let client = local_client(folder);
+    for node in &cluster.nodes {
+        let response = client
+            .send(
+                Method::POST,
+                &http::url(node.api, "/admin/faults"),
+                json.clone(),
+            )
+            .await?;
+        if !response.status.is_success() {
+            return Err(Failure::Usage(response.message()));
+        }
+    }
+    Ok(())
+}
+
+/// The reports of all nodes that respond, together. A test may have stopped some.
+pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> Report {
+    let (client, mut all, mut used) = (local_client(folder), Report::default(), 0);
+    for node in &cluster.nodes {
+        let response = client.get(&http::url(node.api, "/admin/chaos")).await;
+        if let Ok(report) = response.and_then(|response| response.json::<Report>()) {
+            used += usize::from(report.counts(Behaviour::ServerError).chances > 0);
+            all.merge(report);
+        }
+    }
+    // Each node sees only its own requests, and a client may have repeated one at another node.
+    for finding in all.findings.iter_mut().filter(|_| used > 1) {
+        finding.is_proven &= finding.kind != FindingKind::RequestNotRepeated;
+    }
+    all
+}

@@ -1,0 +1,201 @@
+//! Runs the command once, with a new cluster.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::ErrorKind;
+use std::os::unix::process::ExitStatusExt;
+use std::process::{ExitCode, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow};
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use tokio::process::{Child, Command};
+use zonemq_node::chaos::{Behaviour, Report};
+
+use crate::client::chaos;
+use crate::failure::Failure;
+use crate::local::cluster::{Cluster, DataFolder};
+use crate::local::launch;
+use crate::local::sdk_environment::SdkEnvironment;
+use crate::local::temporary_cluster::TemporaryCluster;
+use crate::terminal::output::print_error;
+use crate::terminal::stop_signal::{Stop, StopSignal};
+
+/// Exit codes of shells if a command does not exist or cannot be run.
+const NOT_FOUND: u8 = 127;
+const NOT_EXECUTABLE: u8 = 126;
+/// Shells add the number of the signal that ended a command.
+const ENDED_BY_SIGNAL: i32 = 128;
+
+/// The time in which a command can clean up before it is killed.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A command and the options of its cluster.
+pub(super) struct Runner {
+    up: Vec<OsString>,
+    command: Vec<OsString>,
+    stop: StopSignal,
+}
+
+/// A run that nobody watches.
+pub(super) struct Unattended {
+    /// Gets everything that the command prints.
+    pub(super) output: File,
+    /// The command and its children are killed after this time.
+    pub(super) limit: Duration,
+}
+
+/// The result of a run.
+pub(super) struct Run {
+    /// The exit code; `None` if the command was killed after its time limit.
+    pub(super) code: Option<u8>,
+    pub(super) took: Duration,
+    pub(super) report: Report,
+}
+
+impl Run {
+    pub(super) fn has_passed(&self) -> bool {
+        self.code == Some(0)
+    }
+}
+
+impl Runner {
+    pub(super) fn new(up: Vec<OsString>, command: Vec<OsString>) -> anyhow::Result<Runner> {
+        let stop = StopSignal::catch().context("cannot handle signals")?;
+        Ok(Runner { up, command, stop })
+    }
+
+    /// Runs the command without chaos, and returns its exit code.
+    pub(super) async fn run_plainly(mut self) -> Result<ExitCode, Failure> {
+        let (own, cluster) = TemporaryCluster::start(&self.up, &mut self.stop).await?;
+        let ended = self
+            .run_command(&DataFolder::at(own.data())?, &cluster, None)
+            .await;
+        own.end().await?;
+        Ok(ended?.map_or(ExitCode::FAILURE, ExitCode::from))
+    }
+
+    /// Runs the command in a cluster that must allow chaos, and reports what its nodes have seen.
+    pub(super) async fn run(
+        &mut self,
+        behaviour: Option<Behaviour>,
+        unattended: Option<Unattended>,
+    ) -> Result<Run, Failure> {
+        let (own, cluster) = TemporaryCluster::start(&self.up, &mut self.stop).await?;
+        let running = async {
+            let folder = DataFolder::at(own.data())?;
+            if !cluster.allows_chaos() {
+                return Err(Failure::Usage(
+                    "chaos does not work while clients must sign: unset ZONEMQ_AUTH".to_owned(),
+                ));
+            }
+            if let Some(behaviour) = behaviour {
+                chaos::switch_on(&folder, &cluster, behaviour).await?;
+            }
+            let began = Instant::now();
+            let code = self.run_command(&folder, &cluster, unattended).await?;
+            Ok(Run {
+                code,
+                took: began.elapsed(),
+                report: chaos::report(&folder, &cluster).await,
+            })
+        };
+        let run = running.await;
+        own.end().await?;
+        run
+    }
+
+    async fn run_command(
+        &mut self,
+        folder: &DataFolder,
+        cluster: &Cluster,
+        unattended: Option<Unattended>,
+    ) -> Result<Option<u8>, Failure> {
+        let Some((program, arguments)) = self.command.split_first() else {
+            return Err(Failure::Usage("name a command after --".to_owned()));
+        };
+        let mut command = Command::new(program);
+        command.args(arguments);
+        SdkEnvironment::of(folder, cluster)?.apply(&mut command);
+        if let Some(Unattended { output, .. }) = &unattended {
+            let shared = || {
+                output
+                    .try_clone()
+                    .context("the output file cannot be shared")
+            };
+            command
+                .stdin(Stdio::null())
+                .stdout(shared()?)
+                .stderr(shared()?)
+                .process_group(0);
+        }
+        match (command.spawn(), unattended) {
+            (Ok(child), None) => self.wait(child).await.map(Some),
+            (Ok(child), Some(Unattended { limit, .. })) => self.wait_at_most(child, limit).await,
+            (Err(error), _) => {
+                print_error!("{} cannot be started: {error}", program.display());
+                Ok(Some(if error.kind() == ErrorKind::NotFound {
+                    NOT_FOUND
+                } else {
+                    NOT_EXECUTABLE
+                }))
+            }
+        }
+    }
+
+    async fn wait(&mut self, mut child: Child) -> Result<u8, Failure> {
+        let (pid, mut interrupts) = (pid_of(&child), 0);
+        loop {
+            tokio::select! {
+                ended = child.wait() => return Ok(exit_code(ended.context("cannot wait for the command")?)),
+                stop = self.stop.next() => {
+                    interrupts += u32::from(stop == Stop::Interrupted);
+                    // The command also receives Ctrl-C, and can end in its own way. Only the second one is forwarded
+                    // as SIGTERM.
+                    if let Some(pid) = pid
+                        && (stop == Stop::Terminated || interrupts > 1)
+                    {
+                        launch::signal(pid, Signal::SIGTERM)?;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Waits for a command that has its own process group, which Ctrl-C does not reach.
+    async fn wait_at_most(
+        &mut self,
+        mut child: Child,
+        limit: Duration,
+    ) -> Result<Option<u8>, Failure> {
+        let group = pid_of(&child).context("the command has no process")?;
+        let is_interrupted = tokio::select! {
+            ended = child.wait() => return Ok(Some(exit_code(ended.context("cannot wait for the command")?))),
+            () = tokio::time::sleep(limit) => false,
+            () = self.stop.received() => true,
+        };
+        // An error means that all of its processes have ended.
+        let _ = killpg(group, Signal::SIGTERM);
+        let _ = tokio::time::timeout(STOP_TIMEOUT, child.wait()).await;
+        let _ = killpg(group, Signal::SIGKILL);
+        if is_interrupted {
+            return Err(anyhow!("the command was interrupted").into());
+        }
+        Ok(None)
+    }
+}
+
+fn pid_of(child: &Child) -> Option<Pid> {
+    child
+        .id()
+        .and_then(|pid| i32::try_from(pid).ok())
+        .map(Pid::from_raw)
+}
+
+/// The exit code that a shell would return.
+fn exit_code(ended: ExitStatus) -> u8 {
+    let by_signal = || ENDED_BY_SIGNAL + ended.signal().unwrap_or_default();
+    let code = ended.code().unwrap_or_else(by_signal);
+    u8::try_from(code).unwrap_or(u8::MAX)
+}

@@ -1,0 +1,343 @@
+//! Chaos does only what SQS and SNS are allowed to do, and only where no data is kept.
+
+use std::collections::BTreeSet;
+use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use aws_sdk_sqs::types::QueueAttributeName;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use zonemq_history::event::EventKind;
+use zonemq_history::{Invariant, Verdict, judge};
+use zonemq_node::chaos::Behaviour;
+use zonemq_scenario::{Load, Workload};
+use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::queue::Queue;
+use zonemq_tests::{binary, client};
+use zonemq_workload::{ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded, Stopwatch};
+use zonemq_world::World;
+use zonemq_world::real::RealWorld;
+
+/// `zonemq test`, which stops when this is dropped.
+struct Server {
+    process: Child,
+    api: SocketAddr,
+    data: String,
+}
+
+impl Server {
+    fn start(options: &[&str]) -> Server {
+        let mut command = Command::new(binary::path());
+        command
+            .args([
+                "test",
+                "--local",
+                "--port",
+                "0",
+                "--json",
+                "--stop-with-input",
+            ])
+            .args(options);
+        let mut process = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut line = String::new();
+        BufReader::new(process.stdout.as_mut().unwrap())
+            .read_line(&mut line)
+            .unwrap();
+        let ready: Value = serde_json::from_str(&line).unwrap();
+        let api = ready["endpoint"]
+            .as_str()
+            .unwrap()
+            .trim_start_matches("http://")
+            .parse()
+            .unwrap();
+        Server {
+            process,
+            api,
+            data: ready["data"].as_str().unwrap().to_owned(),
+        }
+    }
+
+    /// Runs `zonemq fault`, and returns whether it succeeded, and its errors.
+    fn fault(&self, words: &[&str]) -> (bool, String) {
+        let output = binary::run(&[&["fault"], words, &["--data", &self.data]].concat());
+        (
+            output.status.success(),
+            String::from_utf8_lossy(&output.stderr).into_owned(),
+        )
+    }
+
+    async fn acted(&self, behaviour: Behaviour) -> u64 {
+        let report = reqwest::get(format!("http://{}/admin/chaos", self.api))
+            .await
+            .unwrap();
+        let report: Value = serde_json::from_str(&report.text().await.unwrap()).unwrap();
+        report["behaviours"][behaviour.name()]["acted"]
+            .as_u64()
+            .unwrap_or(0)
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // Waiting closes its input.
+        self.process.wait().unwrap();
+    }
+}
+
+/// Lets clients work until the behaviour has acted often, and drains the queues.
+async fn history_with(behaviour: Behaviour) -> Recorder {
+    let start = move || Server::start(&["--chaos", behaviour.name()]);
+    let server = tokio::task::spawn_blocking(start).await.unwrap();
+    // Standard and FIFO queues, and redrive policies that allow one, two and three receives.
+    let workloads = vec![
+        Workload::Standard,
+        Workload::Fifo,
+        Workload::Retries,
+        Workload::FifoTopics,
+    ];
+    let load = Load {
+        workloads,
+        senders: 1,
+        receivers: 1,
+        send_pause_millis: 150,
+        ..Load::default()
+    };
+    let began = Instant::now();
+    let pool = ClientPool::new(
+        &load,
+        Recorder::new(Stopwatch::new(move || began.elapsed())),
+    );
+    let mut clients = JoinSet::new();
+    for (number, (workload, role)) in load.roles().into_iter().enumerate() {
+        let name = format!("client-{number}");
+        let config = ClientConfig {
+            network: RealWorld::new().network().clone(),
+            nodes: Nodes::from(vec![server.api]),
+            first: 0,
+            credentials: None,
+            random: Seeded::new(1, &name),
+            name,
+            names: Names::default(),
+            kept: None,
+        };
+        clients.spawn(pool.worker(workload, config).run(role));
+    }
+    while server.acted(behaviour).await < 12 {
+        assert!(
+            began.elapsed() < Duration::from_mins(1),
+            "{behaviour} does not act"
+        );
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    pool.begin_drain(zonemq_workload::QUIET);
+    clients.join_all().await;
+    pool.note_drained();
+    pool.recorder
+}
+
+fn broken(recorder: &Recorder) -> BTreeSet<Invariant> {
+    match judge(&recorder.history().unwrap()) {
+        Verdict::Pass(_) => BTreeSet::new(),
+        Verdict::Violated(_, violations) => {
+            println!("{violations:#?}");
+            violations
+                .iter()
+                .map(|violation| violation.invariant)
+                .collect()
+        }
+        Verdict::Unknown(why) => panic!("{why}"),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn chaos_breaks_no_guarantee_but_those_that_standard_queues_of_aws_do_not_give() {
+    let runs = [
+        (Behaviour::ServerError, None),
+        (Behaviour::FailedEntry, None),
+        (Behaviour::Reorder, None),
+        (Behaviour::Duplicate, Some(Invariant::VisibilityExclusivity)),
+        (Behaviour::Redelivery, Some(Invariant::NoResurrection)),
+    ];
+    for (behaviour, expected, run) in
+        runs.map(|(it, expected)| (it, expected, tokio::spawn(history_with(it))))
+    {
+        let recorder = run.await.unwrap();
+        assert_eq!(
+            broken(&recorder),
+            BTreeSet::from_iter(expected),
+            "{behaviour}"
+        );
+        // This excuses only standard queues.
+        recorder.note(EventKind::DuplicatesAllowed);
+        assert_eq!(broken(&recorder), BTreeSet::new(), "{behaviour}");
+    }
+}
+
+#[tokio::test]
+async fn only_short_polls_of_standard_queues_are_falsely_empty_and_no_message_is_lost() {
+    let server = Server::start(&["--chaos=empty-poll"]);
+    let client = client::connect(server.api);
+    let waits = [(QueueAttributeName::ReceiveMessageWaitTimeSeconds, "1")];
+    let (short, long) = (
+        Queue::create(&client, "short", &[]).await,
+        Queue::create(&client, "long", &waits).await,
+    );
+    let fifo = Queue::create_fifo(&client, "orders.fifo", &[]).await;
+    for body in ["a", "b", "c"] {
+        short.send(body).await;
+    }
+    long.send("d").await;
+    fifo.send_to("group", "e", "e").await;
+    let mut seen = String::new();
+    for (queue, wait) in [
+        (&short, None),
+        (&short, Some(0)),
+        (&short, Some(1)),
+        (&short, Some(0)),
+        (&short, None),
+        (&long, None),
+        (&fifo, Some(0)),
+    ] {
+        let receive = queue
+            .receiver()
+            .max_number_of_messages(1)
+            .set_wait_time_seconds(wait);
+        seen += receive
+            .send()
+            .await
+            .unwrap()
+            .messages()
+            .first()
+            .map_or("-", |message| message.body().unwrap());
+    }
+    assert_eq!(seen, "-ab-cde");
+}
+
+#[tokio::test]
+async fn failed_entry_of_a_publish_reaches_no_queue_and_its_repetition_keeps_the_fifo_order() {
+    let server = Server::start(&["--chaos=failed-publish"]);
+    let queue = Queue::create_fifo(&client::connect(server.api), "orders.fifo", &[]).await;
+    let mut sns = zonemq_workload::Client::new(
+        RealWorld::new().network().clone(),
+        vec![server.api],
+        0,
+        None,
+    );
+    let mut call = async |form: String| {
+        sns.ask_topics(&form, Duration::from_secs(30))
+            .await
+            .unwrap()
+    };
+    let (topic, arn) = (
+        Names::default().topic_arn("news.fifo"),
+        Names::default().arn("orders.fifo"),
+    );
+    let attribute =
+        |name: &str| format!("Attributes.entry.1.key={name}&Attributes.entry.1.value=true");
+    call(format!(
+        "Action=CreateTopic&Name=news.fifo&{}",
+        attribute("FifoTopic")
+    ))
+    .await;
+    call(format!(
+        "Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={arn}&{}",
+        attribute("RawMessageDelivery")
+    ))
+    .await;
+    let batch = |bodies: &[&str]| {
+        let entries = bodies.iter().zip(1..).flat_map(|(body, number)| {
+            [
+                ("Id", *body),
+                ("Message", body),
+                ("MessageDeduplicationId", body),
+                ("MessageGroupId", "g"),
+            ]
+            .map(|(key, value)| {
+                format!("&PublishBatchRequestEntries.member.{number}.{key}={value}")
+            })
+        });
+        format!(
+            "Action=PublishBatch&TopicArn={topic}{}",
+            entries.collect::<String>()
+        )
+    };
+    let first = call(batch(&["a", "b"])).await;
+    assert!(
+        first.contains("<Failed><member><Id>b</Id><Code>ServiceUnavailable</Code>"),
+        "{first}"
+    );
+    assert!(
+        first.contains("<SenderFault>false</SenderFault>"),
+        "{first}"
+    );
+    assert!(call(batch(&["b"])).await.contains("<Failed></Failed>"));
+    assert!(
+        call(batch(&["c"]))
+            .await
+            .contains("<Successful></Successful>")
+    );
+    let received = queue.receive().await;
+    assert_eq!(
+        received
+            .iter()
+            .filter_map(|message| message.body())
+            .collect::<Vec<_>>(),
+        ["a", "b"]
+    );
+}
+
+#[tokio::test]
+async fn fault_is_for_one_queue_survives_a_restart_and_the_handle_of_a_copy_outlasts_it() {
+    let server = Server::start(&[]);
+    let client = client::connect_with_retries(server.api);
+    let (orders, other) = (
+        Queue::create(&client, "orders", &[]).await,
+        Queue::create(&client, "other", &[]).await,
+    );
+    assert!(server.fault(&["chaos", "duplicate", "orders"]).0);
+    let (is_on, why) = server.fault(&["chaos", "reorder"]);
+    assert!(!is_on && why.contains("duplicate is on already"), "{why}");
+    assert!(server.fault(&["restart", "n1", "--no-watch"]).0);
+    orders.send("a").await;
+    other.send("b").await;
+    let received = orders.receive().await;
+    assert_eq!((received.len(), other.receive().await.len()), (2, 1));
+    assert!(server.fault(&["heal"]).0);
+    orders.delete(&received[1]).await;
+    assert_eq!(
+        orders
+            .attribute(QueueAttributeName::ApproximateNumberOfMessagesNotVisible)
+            .await,
+        "0"
+    );
+}
+
+#[tokio::test]
+async fn cluster_that_keeps_its_data_or_requires_signatures_rejects_chaos() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let fault =
+        json!({ "words": "chaos", "effects": [{ "on": "chaos", "behaviour": "redelivery" }] });
+    let post = reqwest::Client::new().post(format!("http://{}/admin/faults", cluster.api(1)));
+    let response = post
+        .header("content-type", "application/json")
+        .body(fault.to_string())
+        .send()
+        .await
+        .unwrap();
+    assert_eq!(response.status(), 403);
+    assert!(
+        response
+            .text()
+            .await
+            .unwrap()
+            .contains("use `zonemq with` or `zonemq test`")
+    );
+    let (is_on, why) = Server::start(&["--auth", "on"]).fault(&["chaos", "redelivery"]);
+    assert!(!is_on && why.contains("without --auth on"), "{why}");
+}
