@@ -353,6 +353,11 @@ fn settings_of_a_scenario_change_what_is_measured() {
         "{}",
         far("sends_per_second")
     );
+    let throttled =
+        "{ kind = 'throttled-disk', target = 'all', at = 0, lasts = 4, amount = 300000 }";
+    let rate = figures(0, "workload.message_bytes = 10000", throttled)("sends_per_second");
+    // A fifth of the requests are batches of three, so a request has 14,000 bytes on average.
+    assert!((17.0..25.0).contains(&rate), "{rate}");
     let isolation = "{ kind = 'isolate', target = 'leader', at = 2, lasts = 2 }";
     for timeout in [100.0, 1000.0] {
         let failover = figures(
@@ -397,6 +402,7 @@ fn injected_bugs_are_detected() {
             "leader-restored",
             "append-acknowledged-at-once",
             "vote-not-awaited",
+            "vote-ignores-log",
             "clock-of-the-replica",
             "request-ids-forgotten",
             "mended-not-kept",
@@ -422,13 +428,13 @@ fn injected_bugs_are_detected() {
             "long-poll-under-a-new-id",
         ],
     );
-    assert!(text.contains("26 of 26 bugs caught"), "{text}");
+    assert!(text.contains("27 of 27 bugs caught"), "{text}");
 }
 
 #[test]
 fn every_kind_of_fault_takes_effect() {
     let text = simulate(0, &["faults"]);
-    assert!(text.contains("38 of 38 kinds took effect"), "{text}");
+    assert!(text.contains("39 of 39 kinds took effect"), "{text}");
 }
 
 #[test]

@@ -127,6 +127,8 @@ kinds! {
         possible: -1e6..=1e6,
         by_chance: (-200_000.0, 200_000.0),
     }),
+    /// The disk has less bandwidth; `amount`: bytes per second.
+    ThrottledDisk: both_engines(&["disk: milliseconds throttled"]).amount(rate(20_000.0, 2_000_000.0)),
 }
 
 const CUT: &[&str] = &["network: packets held", "network: packets swallowed"];

@@ -248,7 +248,11 @@ impl RandomFaults {
     /// The kinds with their weights.
     pub(crate) fn weights(&self) -> Vec<(Kind, u32)> {
         if self.weights.is_empty() {
-            return Kind::ALL.map(|kind| (kind, 1)).to_vec();
+            // Another kind in this list would change the faults of every seed.
+            let kinds = Kind::ALL
+                .into_iter()
+                .filter(|kind| *kind != Kind::ThrottledDisk);
+            return kinds.map(|kind| (kind, 1)).collect();
         }
         let named = self.weights.iter().map(|(kind, weight)| (*kind, *weight));
         named.collect()

@@ -1,6 +1,7 @@
 //! The effects of each kind of fault on links and disks.
 
 use std::net::IpAddr;
+use std::num::NonZero;
 use std::time::Duration;
 
 use rand::Rng;
@@ -199,6 +200,10 @@ pub(super) fn disk_faults(kind: Kind, amount: f64) -> DiskFaults {
         },
         Kind::SlowNode | Kind::SlowDisk => DiskFaults {
             delay: millis(amount),
+            ..healthy
+        },
+        Kind::ThrottledDisk => DiskFaults {
+            bytes_per_second: NonZero::new(whole(amount)),
             ..healthy
         },
         Kind::SyncError => DiskFaults {

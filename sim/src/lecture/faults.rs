@@ -145,6 +145,7 @@ impl Faults {
 
     /// Undoes the active faults that `ends` selects.
     pub(super) fn end(&mut self, cluster: &mut Cluster, ends: impl Fn(Effect) -> bool) {
+        let mut stopped = Vec::new();
         for fault in self
             .all
             .iter_mut()
@@ -152,10 +153,16 @@ impl Faults {
         {
             fault.to = Some(cluster.now());
             match fault.effect {
-                Effect::Crashed(host) | Effect::Dark(host) => cluster.restart(host),
+                Effect::Crashed(host) | Effect::Dark(host) => stopped.push(host),
                 Effect::Mute(host) => lose_answers(host, false, cluster),
                 Effect::AwaitsVote(host) => self.doomed.retain(|(doomed, _)| *doomed != host),
                 Effect::Isolated(_) | Effect::Cut(..) => {}
+            }
+        }
+        // A node that had crashed before its power failed needs both faults to end.
+        for host in stopped {
+            if self.active().all(|effect| effect.stopped() != Some(host)) {
+                cluster.restart(host);
             }
         }
         self.apply(cluster);

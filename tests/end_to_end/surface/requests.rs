@@ -103,7 +103,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
 const FAULT: &str = r#"{"words": "our-fault", "left_millis": 600000, "effects": [
     {"on": "link", "from": 1, "to": 2, "rule":
         {"latency_millis": 1, "jitter_millis": 1, "loss": 0.001, "bytes_per_second": 1000000000}},
-    {"on": "disk", "node": 1, "rule": {"fsync_millis": 1}},
+    {"on": "disk", "node": 1, "rule": {"fsync_millis": 1, "bytes_per_second": 1000000000}},
     {"on": "clients", "node": 1, "rule": {}}]}"#;
 /// Paths that other tests ask: they need a link that `zonemq console` prints, the certificate of a real topic, a
 /// message that a queue holds, or a node that waits for its setup.

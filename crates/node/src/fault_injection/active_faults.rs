@@ -364,6 +364,7 @@ mod tests {
             rule: DiskRule {
                 fsync_millis: u64::MAX,
                 is_full: false,
+                ..DiskRule::default()
             },
         };
         let rejected = Effect::Clients {

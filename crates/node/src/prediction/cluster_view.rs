@@ -165,6 +165,15 @@ impl ClusterView {
         slow.sum()
     }
 
+    /// The most that a node's disk can write in a second, if a fault limits it.
+    pub fn disk_bytes_per_second(&self, id: u64) -> Option<u64> {
+        let limits = self.effects.iter().filter_map(|effect| match effect {
+            Effect::Disk { node, rule } if *node == id => rule.bytes_per_second,
+            _ => None,
+        });
+        limits.min().map(u64::from)
+    }
+
     /// Whether a node's disk is full.
     pub fn is_full(&self, id: u64) -> bool {
         self.effects.iter().any(

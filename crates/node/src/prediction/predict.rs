@@ -109,6 +109,7 @@ pub fn predict(
         &without_leader,
     )];
     says.extend(describe_delay(&delay));
+    says.extend(describe_throttled_disks(after));
     says.extend(describe_full_disks(after));
     if service != Service::Nothing {
         says.extend(describe_service(&prediction, after));
@@ -381,6 +382,25 @@ fn describe_delay(delay: &DelayMillis) -> Option<String> {
     };
     Some(format!(
         "A write waits for its majority about {write} ms longer.{lease}"
+    ))
+}
+
+fn describe_throttled_disks(after: &ClusterView) -> Option<String> {
+    let limits = || after.ids().filter_map(|id| after.disk_bytes_per_second(id));
+    let (least, most) = (limits().min()?, limits().max()?);
+    let those: Vec<u64> = after
+        .ids()
+        .filter(|id| after.disk_bytes_per_second(*id).is_some())
+        .collect();
+    let limit = if least == most {
+        most.to_string()
+    } else {
+        format!("{least} to {most}")
+    };
+    Some(format!(
+        "{} can write {limit} bytes per second. With more load than that, sends slow down if a majority needs such \
+         a disk, and otherwise its node falls behind.",
+        names(&those)
     ))
 }
 

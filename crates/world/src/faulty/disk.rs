@@ -1,12 +1,14 @@
-//! A disk with slow syncs, or without free space.
+//! A disk with slow syncs, with little bandwidth, or without free space.
 
 use std::future::Future;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::rules::{FaultRules, SharedFaultRules};
+use super::rules::{DiskRule, FaultRules, SharedFaultRules};
 use crate::{Disk, DiskFile, OpenMode, Urgency};
 
 /// A disk with rules.
@@ -14,12 +16,52 @@ use crate::{Disk, DiskFile, OpenMode, Urgency};
 pub struct FaultyDisk<D> {
     inner: D,
     faults: Option<SharedFaultRules>,
+    backlog: Arc<Backlog>,
 }
 
 impl<D> FaultyDisk<D> {
     pub(super) fn new(inner: D, faults: Option<SharedFaultRules>) -> Self {
-        FaultyDisk { inner, faults }
+        FaultyDisk {
+            inner,
+            faults,
+            backlog: Arc::default(),
+        }
     }
+}
+
+/// The writes of all files that a throttled disk has not spent its time on yet.
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    bytes: AtomicU64,
+    /// Syncs take turns, so that they share the bandwidth.
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl Backlog {
+    pub(super) fn add(&self, write: &[u8], faults: &SharedFaultRules) {
+        if faults.read(|rules| rules.disk.bytes_per_second.is_some()) {
+            self.bytes
+                .fetch_add(DiskRule::throttled_bytes(write), Ordering::Relaxed);
+        }
+    }
+
+    /// Takes as long as the disk needs for the backlog, or until the fault ends.
+    pub(super) async fn write_out(&self, faults: &SharedFaultRules) {
+        let _turn = self.turn.lock().await;
+        let micros = self
+            .bytes
+            .swap(0, Ordering::Relaxed)
+            .saturating_mul(1_000_000);
+        let time = |rules: &FaultRules| {
+            Duration::from_micros(rules.disk.bytes_per_second.map_or(0, |rate| micros / rate))
+        };
+        faults.pause(time).await;
+    }
+}
+
+/// The rules, if any fault is active.
+fn active(faults: Option<&SharedFaultRules>) -> Option<&SharedFaultRules> {
+    faults.filter(|faults| !faults.is_calm())
 }
 
 fn sync_pause(rules: &FaultRules) -> Duration {
@@ -27,13 +69,13 @@ fn sync_pause(rules: &FaultRules) -> Duration {
 }
 
 async fn before_sync(faults: Option<&SharedFaultRules>) {
-    if let Some(faults) = faults.filter(|faults| !faults.is_calm()) {
+    if let Some(faults) = active(faults) {
         faults.pause(sync_pause).await;
     }
 }
 
 fn is_full(faults: Option<&SharedFaultRules>) -> bool {
-    faults.is_some_and(|faults| !faults.is_calm() && faults.read(|rules| rules.disk.is_full))
+    active(faults).is_some_and(|faults| faults.read(|rules| rules.disk.is_full))
 }
 
 fn no_space() -> io::Error {
@@ -58,6 +100,7 @@ impl<D: Disk> Disk for FaultyDisk<D> {
         Ok(FaultyFile {
             inner: self.inner.open(path, mode).await?,
             faults: self.faults.clone(),
+            backlog: self.backlog.clone(),
         })
     }
 
@@ -100,6 +143,7 @@ impl<D: Disk> Disk for FaultyDisk<D> {
 pub struct FaultyFile<F> {
     inner: F,
     faults: Option<SharedFaultRules>,
+    backlog: Arc<Backlog>,
 }
 
 impl<F: DiskFile> DiskFile for FaultyFile<F> {
@@ -123,6 +167,9 @@ impl<F: DiskFile> DiskFile for FaultyFile<F> {
                 return Err(no_space());
             }
         }
+        if let Some(faults) = active(self.faults.as_ref()) {
+            self.backlog.add(bytes, faults);
+        }
         self.inner.write_at(offset, bytes).await
     }
 
@@ -134,6 +181,9 @@ impl<F: DiskFile> DiskFile for FaultyFile<F> {
     }
 
     async fn sync_data(&self) -> io::Result<()> {
+        if let Some(faults) = active(self.faults.as_ref()) {
+            Box::pin(self.backlog.write_out(faults)).await;
+        }
         before_sync(self.faults.as_ref()).await;
         self.inner.sync_data().await
     }

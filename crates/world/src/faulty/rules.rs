@@ -1,6 +1,7 @@
 //! Faults as data: rules for links, disks and clients, and the shared set of active rules.
 
 use std::collections::BTreeMap;
+use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
@@ -93,15 +94,33 @@ pub struct DiskRule {
     pub fsync_millis: u64,
     /// Whether the disk is full.
     pub is_full: bool,
+    /// The most that all files together can write. An fsync waits for the writes before it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes_per_second: Option<NonZero<u64>>,
 }
 
 impl DiskRule {
+    /// The bytes of a write that count against [`DiskRule::bytes_per_second`]. Zeros do not: they fill new segments of the
+    /// log in advance, and would make each byte count twice.
+    pub fn throttled_bytes(write: &[u8]) -> u64 {
+        if write.iter().all(|byte| *byte == 0) {
+            0
+        } else {
+            write.len() as u64
+        }
+    }
+
     /// Combines two rules.
     #[must_use]
     pub fn and(self, other: DiskRule) -> DiskRule {
         DiskRule {
             fsync_millis: self.fsync_millis.saturating_add(other.fsync_millis),
             is_full: self.is_full || other.is_full,
+            bytes_per_second: self
+                .bytes_per_second
+                .into_iter()
+                .chain(other.bytes_per_second)
+                .min(),
         }
     }
 }

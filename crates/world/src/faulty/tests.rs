@@ -286,6 +286,25 @@ async fn fsyncs_are_delayed_while_a_slow_disk_fault_is_active() {
     assert_eq!(began.elapsed().as_secs(), 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn syncs_of_a_throttled_disk_share_its_bandwidth_and_zeros_are_free() {
+    let (faults, backlog) = (SharedFaultRules::new(), disk::Backlog::default());
+    let mut rules = FaultRules::default();
+    rules.disk.bytes_per_second = std::num::NonZero::new(1_000);
+    faults.set(rules);
+    let write_and_sync = async |write: &[u8]| {
+        backlog.add(write, &faults);
+        backlog.write_out(&faults).await;
+    };
+    let began = Instant::now();
+    tokio::join!(
+        write_and_sync(&[1; 2_000]),
+        write_and_sync(&[1; 3_000]),
+        write_and_sync(&[0; 9_000])
+    );
+    assert_eq!(began.elapsed().as_secs(), 5);
+}
+
 #[test]
 fn overlapping_fault_rules_combine_to_the_strictest() {
     let mut rules = FaultRules::default();

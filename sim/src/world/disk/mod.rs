@@ -10,6 +10,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::io;
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -55,6 +56,8 @@ pub(crate) struct DiskFaults {
     pub(crate) is_stalled: bool,
     /// Each operation takes so much longer.
     pub(crate) delay: Duration,
+    /// The most that all files together can write. A sync waits for the writes before it.
+    pub(crate) bytes_per_second: Option<NonZero<u64>>,
     /// The next write lands beside its place.
     pub(crate) misdirects_next_write: bool,
 }
@@ -69,6 +72,11 @@ impl DiskFaults {
             is_full: self.is_full || other.is_full,
             is_stalled: self.is_stalled || other.is_stalled,
             delay: self.delay.max(other.delay),
+            bytes_per_second: self
+                .bytes_per_second
+                .into_iter()
+                .chain(other.bytes_per_second)
+                .min(),
             misdirects_next_write: self.misdirects_next_write || other.misdirects_next_write,
         }
     }
@@ -86,6 +94,10 @@ pub(crate) struct SimDisk {
 struct DiskState {
     settings: DiskSettings,
     faults: DiskFaults,
+    /// Thousandths of the bytes that a throttled disk has not spent its time on yet.
+    backlog: u64,
+    /// The last millisecond that it has spent on them.
+    spent: Duration,
     /// How many syncs were asked for, of files and of directories.
     syncs: u64,
     /// The one of them that fails, counted from 1.

@@ -6,9 +6,13 @@ use std::time::Duration;
 
 use rand::Rng;
 use zonemq_world::DiskFile;
+use zonemq_world::faulty::DiskRule;
 
 use super::file::FileState;
-use super::{DiskFaults, DiskState, SECTOR_BYTES, SimDisk, input_output_error, sync_failure};
+use super::{
+    DiskFaults, DiskState, SECTOR_BYTES, STALL_POLL_INTERVAL, SimDisk, input_output_error,
+    sync_failure,
+};
 
 /// An open file.
 #[derive(Debug)]
@@ -22,6 +26,22 @@ impl SimFile {
         // The file was removed, and the machine has lost power since.
         let gone = || io::Error::other("the file is gone");
         state.files.get_mut(&self.number).ok_or_else(gone)
+    }
+}
+
+impl SimDisk {
+    /// Whether a sync must wait for earlier writes. All syncs together spend each millisecond on them once.
+    fn is_throttled(&self) -> bool {
+        let (mut state, now) = (self.locked(), crate::world::last_step());
+        let Some(rate) = state.faults.bytes_per_second.filter(|_| state.backlog > 0) else {
+            state.backlog = 0;
+            return false;
+        };
+        if now > state.spent {
+            (state.spent, state.backlog) = (now, state.backlog.saturating_sub(rate.get()));
+            self.coverage.add("disk: milliseconds throttled", 1);
+        }
+        state.backlog > 0
     }
 }
 
@@ -57,6 +77,9 @@ impl DiskFile for SimFile {
         if end > length {
             self.disk.find_space(&state, end - length)?;
         }
+        if state.faults.bytes_per_second.is_some() {
+            state.backlog += 1000 * DiskRule::throttled_bytes(bytes);
+        }
         let misdirects = std::mem::take(&mut state.faults.misdirects_next_write);
         let file = self.of(&mut state)?;
         if misdirects {
@@ -90,6 +113,9 @@ impl DiskFile for SimFile {
             let mut state = self.disk.locked();
             (self.of(&mut state)?.last_write(), state.begin_sync())
         };
+        while self.disk.is_throttled() {
+            tokio::time::sleep(STALL_POLL_INTERVAL).await;
+        }
         let synced = self.disk.operate(time, |faults| sync_failure(faults, sync));
         let synced = synced.await.map(drop);
         let mut state = self.disk.locked();

@@ -122,6 +122,7 @@ fn an_election_takes_longer_if_votes_are_slow() {
         rule: DiskRule {
             fsync_millis: 300,
             is_full: false,
+            ..DiskRule::default()
         },
     };
     let slow = cluster(3, Some(1)).with_effects(&[disk(1), disk(2), disk(3)]);
@@ -157,6 +158,7 @@ fn write_latency_is_that_of_the_fastest_majority() {
         rule: DiskRule {
             fsync_millis: 500,
             is_full: false,
+            ..DiskRule::default()
         },
     };
     let one = cluster(3, Some(1)).with_effects(&[disk(2)]);
@@ -228,6 +230,7 @@ fn full_disk_on_the_leader_moves_leadership_unless_too_few_voters_have_space() {
         rule: DiskRule {
             fsync_millis: 0,
             is_full: true,
+            ..DiskRule::default()
         },
     };
     let three = cluster(3, Some(1));

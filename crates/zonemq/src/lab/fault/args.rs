@@ -1,5 +1,6 @@
 //! Subcommands and options of `zonemq fault`.
 
+use std::num::NonZero;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
@@ -82,6 +83,15 @@ pub(crate) enum FaultCommand {
         /// Additional time for each fsync, for example `500ms`
         #[arg(long, value_parser = lasts)]
         fsync: DurationArg,
+        #[command(flatten)]
+        options: FaultOptions,
+    },
+    /// Limit how much the disk writes
+    ThrottleDisk {
+        target: Target,
+        /// Bandwidth of each node's disk
+        #[arg(long, value_name = "BYTES")]
+        bytes_per_second: NonZero<u64>,
         #[command(flatten)]
         options: FaultOptions,
     },

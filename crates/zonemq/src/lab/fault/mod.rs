@@ -53,6 +53,7 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
         | FaultCommand::HalfOpen { ref options, .. }
         | FaultCommand::Refuse { ref options, .. }
         | FaultCommand::SlowDisk { ref options, .. }
+        | FaultCommand::ThrottleDisk { ref options, .. }
         | FaultCommand::FullDisk { ref options, .. }
         | FaultCommand::ClientsOnly { ref options, .. }
         | FaultCommand::LoseResponses { ref options, .. }

@@ -222,15 +222,30 @@ fn on_nodes<'w>(command: &'w FaultCommand, members: &Members) -> Result<Broken<'
         } => {
             let rule = DiskRule {
                 fsync_millis: millis(*fsync),
-                is_full: false,
+                ..DiskRule::default()
             };
             let (words, effects) = on_disk("slow-disk", target, rule)?;
             ((format!("{words} by {fsync}"), effects), options)
         }
+        FaultCommand::ThrottleDisk {
+            target,
+            bytes_per_second,
+            options,
+        } => {
+            let rule = DiskRule {
+                bytes_per_second: Some(*bytes_per_second),
+                ..DiskRule::default()
+            };
+            let (words, effects) = on_disk("throttle-disk", target, rule)?;
+            (
+                (format!("{words} to {bytes_per_second} bytes/s"), effects),
+                options,
+            )
+        }
         FaultCommand::FullDisk { target, options } => {
             let rule = DiskRule {
-                fsync_millis: 0,
                 is_full: true,
+                ..DiskRule::default()
             };
             (on_disk("full-disk", target, rule)?, options)
         }

@@ -1,6 +1,7 @@
 //! Translates each fault of a scenario into `zonemq fault` commands and their times. Pure.
 
 use std::collections::BTreeSet;
+use std::num::NonZero;
 use std::time::Duration;
 
 use zonemq_scenario::{Kind, Links, Member, Network, Planned, RandomSource, Target};
@@ -160,12 +161,7 @@ fn targeted_commands(
             vec![slow(Slowdown { loss, ..even }, links)]
         }
         Kind::SlowLink => {
-            #[expect(
-                clippy::cast_possible_truncation,
-                clippy::cast_sign_loss,
-                reason = "at least one, and no link has more than u64 says"
-            )]
-            let bytes_per_second = Some(amount.max(1.0) as u64);
+            let bytes_per_second = Some(rate(amount).get());
             let slowdown = Slowdown {
                 bytes_per_second,
                 ..even
@@ -191,6 +187,11 @@ fn targeted_commands(
                 },
             ]
         }
+        Kind::ThrottledDisk => vec![FaultCommand::ThrottleDisk {
+            target,
+            bytes_per_second: rate(amount),
+            options,
+        }],
         Kind::DiskFull => vec![FaultCommand::FullDisk { target, options }],
         Kind::SlowDisk => {
             let fsync = DurationArg(millis(amount).max(MIN_DURATION));
@@ -328,6 +329,15 @@ fn start_times(lasts: Duration, pause: Duration) -> impl Iterator<Item = Duratio
     (0_u32..)
         .map(move |number| pause * number)
         .take_while(move |after| *after < lasts)
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "scenarios allow rates from 1 to 10^12"
+)]
+fn rate(amount: f64) -> NonZero<u64> {
+    NonZero::new(amount as u64).unwrap_or(NonZero::<u64>::MIN)
 }
 
 fn millis(amount: f64) -> Duration {
