@@ -62,6 +62,12 @@ class Reader:
             "PYTEST_ADDOPTS": "-p no:cacheprovider",
         }
 
+    def saves_files_of(self, page):
+        """Saves the files that a page names."""
+        named = r"In `([\w./-]+)`:\n\n```\w+\n(.*?)^```$"
+        for file, text in re.findall(named, page, re.DOTALL | re.MULTILINE):
+            (self.folder / file).write_text(text)
+
     def types(self, script):
         """Runs lines of a shell. Where something waits for Enter, it is pressed."""
         keyboard, terminal = pty.openpty()
@@ -110,13 +116,21 @@ def test_the_first_minute_is_as_the_readme_says(reader):
 @pytest.mark.parametrize("name", TYPED)
 def test_commands_work_as_printed(reader, name):
     page = PAGES[name]
-    for file, text in re.findall(
-        r"In `([\w./-]+)`:\n\n```\w+\n(.*?)^```$", page, re.DOTALL | re.MULTILINE
-    ):
-        (reader.folder / file).write_text(text)
+    reader.saves_files_of(page)
     commands = blocks(page, "sh")
     reader.types("zonemq up --detach --port 0")
     for command in commands:
         # A whole sweep takes minutes, and a quarter of an hour on real processes.
         shorter = command.replace("--repeat 5", "--repeat 1 --engine sim")
         reader.types(re.sub(r"--repeat \d+", "--repeat 1", shorter))
+
+
+def test_chaos_prints_for_the_shop_what_the_manual_shows(reader):
+    page = PAGES["chaos.md"]
+    reader.saves_files_of(page)
+    printed = reader.types(blocks(page, "sh")[0]).replace("\r", "")
+    stable = [
+        re.sub(r"in \d+ s|message [0-9a-f]{8}", "", text)
+        for text in (blocks(page, "text")[0], printed)
+    ]
+    assert stable[1].startswith(stable[0]), printed

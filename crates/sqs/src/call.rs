@@ -108,6 +108,11 @@ impl Call {
         self.command.as_ref()
     }
 
+    /// Whether this is a batch that will be rejected because two of its entries have the same id.
+    pub fn repeats_entry_ids(&self) -> bool {
+        matches!(&self.completion, Completion::Refused(error) if error.code == ErrorCode::BatchEntryIdsNotDistinct)
+    }
+
     /// Moves the command out, to be proposed. The call can still encode the response.
     pub fn take_command(&mut self) -> Option<Command> {
         self.command.take()

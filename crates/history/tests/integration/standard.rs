@@ -164,7 +164,8 @@ fn allowed_duplicates_excuse_standard_queues_only() {
         builder.wait(60_000);
         builder.consume("q", "m", "id", 3);
         builder.drained("q");
-        assert_eq!(violated(&builder), expected);
+        let broken = violated(&builder);
+        assert_eq!(both.map(|it| broken.contains(&it)), [is_broken; 2]);
     }
 }
 

@@ -110,10 +110,10 @@ async fn read<W: World>(
         let call = service_call::decode(&request, &node.defaults, &identity)?;
         Ok((call, identity))
     });
-    if let (Err(Failure::Queues(failure)), Some(chaos)) = (&decoded, node.config.chaos()) {
-        chaos.rejected(failure, &request);
-    }
     let (call, identity) = decoded.map_err(|failure| failure.or_other_service(&request))?;
+    if let (Some(chaos), Call::Queues(call)) = (node.config.chaos(), &call) {
+        chaos.decoded(call, &request);
+    }
     let kept_identity = queue_lookup::may_be_needed(node, &call).then(|| identity.clone());
     let by = verified_caller(identity, transport(&request), &node.defaults);
     let by = by.map(|by| Box::new(with_headers(by, request.headers())));

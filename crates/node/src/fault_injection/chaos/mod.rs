@@ -58,12 +58,9 @@ impl Chaos {
         self.locked().ledger.forget(|_| true);
     }
 
-    /// Notes a request that was rejected before it became a command.
-    pub(crate) fn rejected(&self, failure: &zonemq_sqs::Failure, request: &Request<Bytes>) {
-        if let Some(operation) = failure
-            .operation
-            .filter(|_| failure.code().ends_with("BatchEntryIdsNotDistinct"))
-        {
+    /// Notes a call whose request shows a mistake that its command does not.
+    pub(crate) fn decoded(&self, call: &zonemq_sqs::Call, request: &Request<Bytes>) {
+        if call.repeats_entry_ids() {
             let text = format!(
                 "{} {}",
                 request.uri(),
@@ -71,7 +68,7 @@ impl Chaos {
             );
             self.locked()
                 .ledger
-                .rejected_batch(operation.as_str(), &text);
+                .rejected_batch(call.operation().as_str(), &text);
         }
     }
 

@@ -91,8 +91,8 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
             format!("{messages} returned after the delete; {again} received again")
         }
         Behaviour::Reorder => format!(
-            "{} overtaken",
-            counted(acted, "message was", "messages were")
+            "{} out of order",
+            counted(acted, "response was", "responses were")
         ),
         Behaviour::DuplicateWebhook => format!("{messages} reached an HTTP endpoint twice"),
         Behaviour::EmptyPoll => format!(
