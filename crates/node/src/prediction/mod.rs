@@ -3,6 +3,7 @@
 //! `zonemq fault` and the console show the prediction first, so that the result can be compared with it.
 
 pub(crate) mod cluster_view;
+mod disks;
 pub(crate) mod node_names;
 pub(crate) mod predict;
 pub(crate) mod queue_groups;

@@ -1,0 +1,145 @@
+//! Tests with files of users: scripts of the sandbox, and the settings of scenarios.
+
+use crate::simulate;
+
+/// Writes a file, and runs the simulator with it as the second argument.
+fn simulate_file(code: i32, command: &str, text: &str, options: &[&str]) -> String {
+    let file = tempfile::Builder::new().suffix(".toml").tempfile().unwrap();
+    std::fs::write(&file, text).unwrap();
+    simulate(
+        code,
+        &[&[command, file.path().to_str().unwrap()], options].concat(),
+    )
+}
+
+/// The solutions of the exercises in `docs/teaching.md`.
+#[test]
+fn short_script_breaks_a_guarantee_without_each_rule_and_none_with_it() {
+    for (rule, steps, broken) in [
+        ("sync-before-answering", "send n1, cut-power all", "no loss"),
+        ("wait-for-commit", "isolate n1, send n1", "no loss"),
+        (
+            "compare-logs",
+            "isolate n1, send n2, cut-power all, heal",
+            "no loss",
+        ),
+        (
+            "store-the-vote",
+            "cut-power-after-vote n3, crash n1, isolate n2, restart n3, restart n1",
+            "election safety",
+        ),
+    ] {
+        let steps = steps.split(", ").map(|step| match step.split_once(' ') {
+            Some(("send", node)) => {
+                format!("[[step]]\ndo = 'send'\nbody = 'apple'\nvia = '{node}'\n")
+            }
+            Some((verb, target)) => format!("[[step]]\ndo = '{verb}'\ntarget = '{target}'\n"),
+            None => format!("[[step]]\ndo = '{step}'\n"),
+        });
+        let script: String = steps.collect();
+        simulate_file(0, "play", &script, &[]);
+        let text = simulate_file(1, "play", &script, &["--without", rule]);
+        assert!(text.contains(&format!("\n  {broken}: ")), "{text}");
+    }
+}
+
+#[test]
+fn new_step_of_a_script_does_not_change_the_earlier_ones() {
+    let first = "[[step]]\ndo = 'crash'\ntarget = 'leader'\n";
+    let step_1 = |script: &str| {
+        let story: serde_json::Value =
+            serde_json::from_str(&simulate_file(0, "play", script, &["--json"])).unwrap();
+        story["steps"][0].clone()
+    };
+    let alone = step_1(first);
+    assert_eq!(alone["seen"], "n2 leads in term 2.");
+    assert_eq!(
+        alone,
+        step_1(&format!(
+            "{first}[[step]]\ndo = 'send'\nbody = 'a'\nvia = 'n3'\n"
+        ))
+    );
+}
+
+#[test]
+fn script_that_misses_its_expectation_or_never_ends_is_told_so() {
+    let text = simulate_file(
+        2,
+        "play",
+        "[[step]]\ndo = 'receive'\nexpect = 'received'\nbody = 'a'\n",
+        &[],
+    );
+    assert!(
+        text.contains("received nothing. This is not what the step expects."),
+        "{text}"
+    );
+    let text = simulate_file(
+        3,
+        "play",
+        &"[[step]]\ndo = 'wait'\nseconds = 10\n".repeat(40),
+        &[],
+    );
+    assert!(
+        text.starts_with("step 31: a script takes at most 5 simulated minutes"),
+        "{text}"
+    );
+}
+
+#[test]
+fn settings_of_a_scenario_change_what_is_measured() {
+    let report = tempfile::NamedTempFile::new().unwrap();
+    let figures = |code, settings: &str, fault: &str| {
+        let scenario = format!(
+            "{settings}\nrun = {{ seconds = 4, surprises = false }}\nworkload.lanes = ['delays']\nworkload.senders = 8\n\
+             workload.sends_per_second = 50\nfault = [{fault}]"
+        );
+        simulate_file(
+            code,
+            "run",
+            &scenario,
+            &["--report", report.path().to_str().unwrap()],
+        );
+        let figures = zonemq_report::read(&std::fs::read_to_string(&report).unwrap())
+            .unwrap()
+            .measurements
+            .figures();
+        move |key: &str| figures[key].as_f64().unwrap()
+    };
+    let far = figures(
+        0,
+        "network.latency_millis = 20\nworkload.message_bytes = 20000",
+        "",
+    );
+    assert!(
+        (40.0..90.0).contains(&far("p50_millis")),
+        "{}",
+        far("p50_millis")
+    );
+    assert!(
+        (48.0..53.0).contains(&far("sends_per_second")),
+        "{}",
+        far("sends_per_second")
+    );
+    let throttled =
+        "{ kind = 'throttled-disk', target = 'all', at = 0, lasts = 4, amount = 300000 }";
+    let rate = figures(0, "workload.message_bytes = 10000", throttled)("sends_per_second");
+    // A fifth of the requests are batches of three, so a request has 14,000 bytes on average.
+    assert!((17.0..25.0).contains(&rate), "{rate}");
+    let isolation = "{ kind = 'isolate', target = 'leader', at = 2, lasts = 2 }";
+    for timeout in [100.0, 1000.0] {
+        let failover = figures(
+            0,
+            &format!("raft.election_timeout_millis = {timeout}"),
+            isolation,
+        )("failover_millis");
+        assert!(
+            (0.75 * timeout..1.5 * timeout).contains(&failover),
+            "{failover}"
+        );
+    }
+    let blackout = "{ kind = 'power-loss', target = 'all', at = 2.5, lasts = 0.5 }";
+    let synced = figures(0, "disk.sync_millis = 10", blackout);
+    let unsynced = figures(1, "disk = { sync_millis = 10, sync = false }", blackout);
+    assert!(synced("p50_millis") > 10.0 && unsynced("p50_millis") < 5.0);
+    assert!(synced("lost_messages") < 1.0 && unsynced("lost_messages") > 10.0);
+}
