@@ -36,7 +36,8 @@ describe("console", () => {
     assert.equal(await present.locator(".body.leader").count(), 1);
     assert.equal(await present.locator(".body.follower").count(), 2);
     assert.equal(await present.locator(".way:not(.cut, .slow)").count(), 3);
-    assert.equal(await present.locator(".entry").count(), 9);
+    // The end of each log: as many entries as there is room for, which the load soon fills.
+    await page.waitForFunction(() => document.querySelectorAll("#present .entry").length === 18);
     for (const zone of ["a", "b", "c"]) await present.getByText(`zone ${zone}`).waitFor({ state: "attached" });
     for (const health of await page.locator("#nodes tbody td:last-child").allTextContents()) assert.match(health, /^ok(, \d+ behind)?$/);
     assert.match(await page.locator("#terms li").last().textContent(), /^n\d · term \d+ · \d+ s · when this page was opened$/);
@@ -58,7 +59,7 @@ describe("console", () => {
       await page.locator("#replay").getByRole("button", { name: "Event before" }).click();
     }
     assert.ok([...said].some((words) => /^n\d appends entry \d+ to its log: send\.$/.test(words)), [...said].join("\n"));
-    assert.ok([...said].some((words) => /^Entry \d+ is committed: a majority has it on disk\.$/.test(words)));
+    assert.ok([...said].some((words) => /^Entry \d+ is committed: a quorum has confirmed it\.$/.test(words)));
     assert.equal(await page.locator("#replay .stage .body.leader").count(), 1);
     await page.getByRole("button", { name: "Back to now" }).click();
     await page.locator("#present").waitFor({ state: "visible" });

@@ -203,7 +203,7 @@ def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_ha
 ):
     first = container(CREATE + SEND_ONE)
     assert "POST /admin/reset" in first and "the command `node`" in first, first
-    assert "chaos works only in temporary clusters" in container("ask /admin/chaos\n")
+    assert '"is_allowed":false' in container("ask /admin/chaos\n")
     again = container(RECEIVE + RESET + CREATE + SEND_ONE)
     assert "<Body>shoes" in again and again.count("status: 200") == 4, again
     for command in (["node"], ["container"]):

@@ -42,6 +42,11 @@ const FAULTS: &[(&str, &str)] = &[
         INJECT,
         "fault slow-disk leader --fsync 1ms --dry-run --json",
     ),
+    (
+        INJECT,
+        "fault throttle-disk leader --bytes-per-second 1000000 --dry-run --json",
+    ),
+    (INJECT, "fault chaos duplicate --dry-run --json"),
     (INJECT, "fault full-disk leader --dry-run --json"),
     (INJECT, "fault clients-only leader --dry-run --json"),
     (INJECT, "fault lose-responses leader --dry-run --json"),
@@ -111,7 +116,7 @@ fn assert_complete() {
         let mut asked = all.map(|(_, words)| *words).chain([TESTED_SEPARATELY]);
         assert!(
             asked.any(|words| words.starts_with(&format!("{command} "))),
-            "{command} --json is new: add it to tests/end_to_end/surface/answers.rs"
+            "{command} --json is new: add it to tests/end_to_end/surface/command_output.rs"
         );
     }
 }

@@ -10,6 +10,7 @@ use axum::{Json, Router};
 use serde::Deserialize;
 
 use super::active_faults::ActiveFaults;
+use super::chaos::{Chaos, Report};
 use super::fault::{Fault, FaultError, MAX_MILLIS};
 use crate::admin::responses::FaultList;
 
@@ -46,23 +47,15 @@ async fn list(State(injected): State<ActiveFaults>) -> Json<FaultList> {
 async fn post(State(injected): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
     match injected.post(fault) {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),
-        Err(error) => refusal(&error),
+        Err(error @ FaultError::ChaosNotAllowed) => {
+            (StatusCode::FORBIDDEN, format!("{error}\n")).into_response()
+        }
+        Err(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
     }
 }
 
-fn refusal(error: &FaultError) -> Response {
-    let status = match error {
-        FaultError::ChaosNotAllowed => StatusCode::FORBIDDEN,
-        _ => StatusCode::BAD_REQUEST,
-    };
-    (status, format!("{error}\n")).into_response()
-}
-
-async fn chaos_report(State(injected): State<ActiveFaults>) -> Response {
-    match injected.chaos() {
-        Some(chaos) => Json(chaos.report()).into_response(),
-        None => refusal(&FaultError::ChaosNotAllowed),
-    }
+async fn chaos_report(State(injected): State<ActiveFaults>) -> Json<Report> {
+    Json(injected.chaos().map(Chaos::report).unwrap_or_default())
 }
 
 /// New remaining time of a fault.

@@ -9,6 +9,8 @@ use super::behaviour::Behaviour;
 /// What chaos has done on a node since its start, and what the traffic shows about the clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
+    /// Whether the node allows chaos. Otherwise, it counts nothing.
+    pub is_allowed: bool,
     /// The counts of each behaviour that has had a chance.
     pub behaviours: BTreeMap<Behaviour, Counts>,
     /// At most one for each kind and certainty.

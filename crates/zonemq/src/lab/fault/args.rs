@@ -115,6 +115,7 @@ pub(crate) enum FaultCommand {
     },
     /// Do one thing that AWS is allowed to do, in a cluster of `zonemq with` or `zonemq test`
     Chaos {
+        /// What to do
         #[arg(value_parser = chaos::behaviours())]
         behaviour: Behaviour,
         /// Name of a queue or topic [default: all]
