@@ -36,9 +36,14 @@ function drawing(looks) {
     for (const look of looks) if (style[look] !== "") node.setAttribute(look, style[look]);
     node.removeAttribute("class");
   });
-  const [, , width, height] = copy.getAttribute("viewBox").split(" ");
+  const margin = 12;
+  const [, , ...size] = copy.getAttribute("viewBox").split(" ");
+  const [width, height] = size.map((length) => Number(length) + 2 * margin);
+  copy.setAttribute("viewBox", `${-margin} ${-margin} ${width} ${height}`);
   const ground = document.createElementNS("http://www.w3.org/2000/svg", "rect");
   for (const [name, value] of Object.entries({
+    x: -margin,
+    y: -margin,
     width,
     height,
     rx: 12,
