@@ -20,7 +20,7 @@ fn short_script_breaks_a_guarantee_without_each_rule_and_none_with_it() {
         ("wait-for-commit", "isolate n1, send n1", "no loss"),
         (
             "compare-logs",
-            "isolate n1, send n2, cut-power all, heal",
+            "crash n3, send n1, cut-power all, restart n3, restart n2",
             "no loss",
         ),
         (
@@ -110,8 +110,9 @@ fn settings_of_a_scenario_change_what_is_measured() {
         "network.latency_millis = 20\nworkload.message_bytes = 20000",
         "",
     );
+    // Most clients use a follower, so a send crosses a link four times: to the leader, to a follower, and back.
     assert!(
-        (40.0..90.0).contains(&far("p50_millis")),
+        (80.0..100.0).contains(&far("p50_millis")),
         "{}",
         far("p50_millis")
     );
