@@ -369,6 +369,27 @@ describe("lessons", () => {
     await page.close();
   });
 
+  test("requests that overlap belong to two workers", async () => {
+    const page = await open("learn");
+    const story = await page.evaluate(async () => {
+      const { QueueStory } = await import("/console/queue_story.js");
+      const story = new QueueStory([{ name: "jobs", fifo: false, visibility_seconds: 2 }]);
+      const receives = [
+        { queue: "jobs", bodies: ["job"], began: 10, ended: 30 },
+        { queue: "jobs", bodies: [], began: 20, ended: 40 },
+      ];
+      story.add({}, 0, { sends: [], receives, changes: [] });
+      return story.at(50).moments.map(({ words }) => words);
+    });
+    assert.deepEqual(story, [
+      "Worker 1 asks for messages.",
+      "Worker 2 asks for messages.",
+      "Worker 1 receives “job”. The queue hides it.",
+      "Worker 2 received nothing: no message is visible.",
+    ]);
+    await close(page);
+  });
+
   test("lessons about queues draw the timer, the lock and the workers, and joint consensus has two sets", async () => {
     const page = await openLecture("");
     const drawnAtTheEnd = {

@@ -8,7 +8,7 @@ class QueueState {
   constructor(queues) {
     // A message is { body, times, holder, hiddenUntil }.
     this.queues = queues.map((queue) => ({ ...queue, messages: [], ids: new Set() }));
-    // A worker is { number, holds, request, says }.
+    // A worker is { number, holds, request, says }. Its request is null unless it waits for a response.
     this.workers = [];
   }
 
@@ -25,9 +25,9 @@ class QueueState {
     return `“${body}” is in the queue.`;
   }
 
-  // A request comes from the first worker that is not busy.
+  // A request comes from the first worker that neither works nor waits.
   asks({ request }) {
-    let worker = this.workers.find(({ holds }) => holds.length === 0);
+    let worker = this.workers.find((known) => known.holds.length === 0 && known.request === null);
     if (worker === undefined) {
       worker = { number: this.workers.length + 1, holds: [] };
       this.workers.push(worker);
@@ -39,6 +39,7 @@ class QueueState {
   gets({ at, request, queue: name, bodies, failed }) {
     const queue = this.queue(name);
     const worker = this.workers.find((known) => known.request === request);
+    worker.request = null;
     for (const body of bodies) {
       let message = queue.messages.find((known) => known.body === body && known.holder !== worker);
       // Its send had no answer, and was committed in a later step.
@@ -126,8 +127,9 @@ export class QueueStory {
     // The next request can begin in the microsecond in which one ends.
     for (const [position, receive] of receives.entries()) {
       if (receive.ended < 0) continue;
-      add("asks", position, Math.max(2, receive.began + 2), receive);
-      add("gets", position, Math.max(receive.ended, receive.began + 3), receive);
+      const asked = Math.max(2, receive.began + 2);
+      add("asks", position, asked, receive);
+      add("gets", position, Math.max(receive.ended, asked + 1), receive);
     }
     for (const [position, change] of changes.entries()) {
       // Several receives that are told as one end after the first deletes.
