@@ -114,7 +114,7 @@ impl<N: Network> LessonClient<N> {
             "MaxNumberOfMessages": most,
             "WaitTimeSeconds": wait_seconds,
             "AttributeNames": ["All"],
-        "MessageAttributeNames": [LABEL],
+            "MessageAttributeNames": [LABEL],
         });
         let (through, at) = contacts.other;
         let within = TIMEOUT + Duration::from_secs(wait_seconds);
