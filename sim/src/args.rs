@@ -136,9 +136,12 @@ pub(crate) struct ExploreArgs {
 /// The Raft groups of a cluster.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(crate) struct GroupsArgs {
-    /// Spread queues and topics over so many Raft groups
+    /// Divide queues and topics among so many Raft groups
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=64))]
     pub(crate) queue_groups: Option<u32>,
+    /// Spread each queue over them at a random moment. FIFO queues become high-throughput ones
+    #[arg(long, requires = "queue_groups")]
+    pub(crate) spread: bool,
 }
 
 /// One trial for each bit.
@@ -232,6 +235,8 @@ pub(crate) enum GroupCheck {
     DeposedLeader,
     /// Each waiting receiver gets one message, although others leave and leaders fail
     WaitingReceivers,
+    /// Spread queues keep their order, wake their receivers, and outlast the loss of a group
+    SpreadQueues,
 }
 
 /// Planted bugs.

@@ -52,6 +52,9 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                             scenario if needs_queue_groups(bug) => {
                                 command.args(["run", scenario, "--queue-groups", "3"])
                             }
+                            scenario if needs_spread_queues(bug) => {
+                                command.args(["run", scenario, "--queue-groups", "3", "--spread"])
+                            }
                             scenario => command.args(["run", scenario]),
                         };
                         command.args(["--plant", bug.as_str()]);
@@ -98,7 +101,7 @@ fn print_results(detections: &[Detection]) -> ExitCode {
     println!("{caught} of {} bugs caught", detections.len());
     println!(
         "`cargo sim run SCENARIO --plant BUG --seed N` shows how, where N is the number of seeds. \
-         Bugs of queue groups need `--queue-groups 3` as well"
+         Bugs of queue groups need `--queue-groups 3` as well, and those of partitions also `--spread`"
     );
     if caught == detections.len() {
         ExitCode::SUCCESS
@@ -122,6 +125,13 @@ fn needs_queue_groups(bug: Bug) -> bool {
     )
 }
 
+fn needs_spread_queues(bug: Bug) -> bool {
+    matches!(
+        bug,
+        Bug::RetryInAnotherPartition | Bug::PurgeSkipsAPartition | Bug::CopySkipped
+    )
+}
+
 /// The scenario that can reveal a bug.
 fn scenario_for(bug: Bug) -> &'static str {
     match bug {
@@ -138,10 +148,18 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::DeduplicatedByArrival => "groups stalled-publish",
         Bug::LateReplyConfirmsLeader => "groups deposed-leader",
         Bug::GoneReceiverWaitsOn | Bug::LongPollUnderANewId => "groups waiting-receivers",
+        Bug::DelayedGroupPassedOn
+        | Bug::HandOverEndsWithMessages
+        | Bug::HandOverForgetsDuplicates
+        | Bug::PartitionStartsAtZero
+        | Bug::HomeKeepsReceivers
+        | Bug::WaitNotRenewed
+        | Bug::NameReusedEarly
+        | Bug::QueueIdIgnored => "groups spread-queues",
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",
-        Bug::AnsweredBeforeCommitted => "leader-in-the-minority",
+        Bug::AnsweredBeforeCommitted | Bug::RetryInAnotherPartition => "leader-in-the-minority",
 
         Bug::LeaderRestored | Bug::RuleWithoutGate | Bug::RaisedByMajority => "leader-restart",
         Bug::ClockOfTheReplica
@@ -171,6 +189,8 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::DeadLetterCopied
         | Bug::MoveCopies
         | Bug::MoveLoses
+        | Bug::PurgeSkipsAPartition
+        | Bug::CopySkipped
         | Bug::BatchKeepsTheFirst => "everything",
     }
 }

@@ -52,6 +52,9 @@ pub(crate) struct Case {
     pub(crate) plant: Option<String>,
     /// The number of Raft groups over which queues and topics are spread; `None` if the cluster has one group.
     pub(crate) queue_groups: Option<u32>,
+    /// Whether each queue is spread at a random moment.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) spread: bool,
     /// Working time of clients, if it differs from the scenario.
     pub(crate) seconds: Option<f64>,
     /// Numbers of the faults to inject; `None` means all.
@@ -75,6 +78,7 @@ impl Case {
                 timing: None,
                 plant: args.plant.map(|bug| bug.as_str().to_owned()),
                 queue_groups: args.groups.queue_groups,
+                spread: args.groups.spread,
                 seconds: args.seconds,
                 faults: args.only.clone(),
                 calls: None,
@@ -149,6 +153,9 @@ impl Case {
         }
         if let Some(groups) = self.queue_groups {
             line = format!("{line} --queue-groups {groups}");
+        }
+        if self.spread {
+            line += " --spread";
         }
         if let Some(faults) = &self.faults {
             let numbers: Vec<String> = faults.iter().map(ToString::to_string).collect();

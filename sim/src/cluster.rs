@@ -9,6 +9,7 @@ use anyhow::anyhow;
 use turmoil::Sim;
 use zonemq_node::NodeConfig;
 use zonemq_queue::cluster::members::NodeRole;
+use zonemq_queue::spread::Spreading;
 use zonemq_raft::{Group, GroupId, GroupStatus};
 use zonemq_recording::Recorder;
 use zonemq_scenario::{Members, Size};
@@ -133,7 +134,8 @@ impl Cluster {
         let addresses = AddressBook::default();
         let nodes: Vec<SocketAddr> = hosts.iter().map(|host| host.api).collect();
         for host in &hosts {
-            let config = node_config(host, &hosts, layout, credentials.as_ref());
+            let mut config = node_config(host, &hosts, layout, credentials.as_ref());
+            config.spreading = size.spreads_busy_queues.then_some(Spreading::Busy);
             install(&mut sim, host, config, &addresses);
         }
         Cluster {

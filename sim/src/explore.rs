@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::args::ExploreArgs;
+use crate::args::{ExploreArgs, GroupsArgs};
 use crate::report::HARNESS_FAILED;
 
 /// Runs this command of the simulator with all seeds, and counts their results.
@@ -40,7 +40,7 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
                         command,
                         scenario: &args.scenario,
                         seed,
-                        queue_groups: args.groups.queue_groups,
+                        groups: args.groups,
                     };
                     let (code, text) = if args.twice {
                         run.twice()
@@ -90,7 +90,7 @@ struct Run<'r> {
     command: &'r str,
     scenario: &'r str,
     seed: u64,
-    queue_groups: Option<u32>,
+    groups: GroupsArgs,
 }
 
 impl Run<'_> {
@@ -101,12 +101,15 @@ impl Run<'_> {
             command,
             scenario,
             seed,
-            queue_groups,
+            groups,
         } = self;
-        let groups = queue_groups.map(|groups| format!("--queue-groups={groups}"));
+        let count = groups
+            .queue_groups
+            .map(|count| format!("--queue-groups={count}"));
         let output = Command::new(program)
             .args([*command, scenario, "--seed", &seed.to_string()])
-            .args(groups)
+            .args(count)
+            .args(groups.spread.then_some("--spread"))
             .args(more)
             .output();
         let output = match output {

@@ -125,7 +125,7 @@ fn send_for(busy: Duration, without_recording: bool) -> anyhow::Result<usize> {
         Builds::Newest,
         recorder,
     );
-    let pool = workload::start(&mut cluster, &load, SEED, None);
+    let pool = workload::start(&mut cluster, &load, SEED, None, None);
     while cluster.now() < busy {
         cluster.step()?;
         determinism::advance(EPOCH + cluster.now());

@@ -5,9 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
+use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, GroupStatus, Role};
 
 use crate::cluster::{Cluster, HostIndex};
+use crate::spread;
 
 /// The state that was seen earlier, for comparisons.
 #[derive(Debug, Default)]
@@ -310,6 +312,30 @@ impl Invariants {
             }
             cluster.coverage.add("states compared", 1);
         }
+        if let Some(states) = self.latest_states(&groups) {
+            for violation in spread::violations(&states) {
+                self.report(violation);
+            }
+        }
+    }
+
+    /// The state of each group after the last entry that any node has applied, so that they fit together. `None` while
+    /// no running node has one of them, or if no queue is spread.
+    fn latest_states(&self, replicas: &[(HostIndex, Arc<Group>)]) -> Option<Vec<State>> {
+        let has_spread = |(_, it): &(HostIndex, Arc<Group>)| it.read(State::spread_count) > 0;
+        replicas.iter().any(has_spread).then_some(())?;
+        let of_group = |(group, seen): (&GroupId, &Seen)| {
+            let (last, _) = seen.applied.last_key_value()?;
+            let mut all = replicas
+                .iter()
+                .map(|(_, it)| it)
+                .filter(|it| it.id() == *group);
+            Some(
+                all.find(|it| it.applied_index() >= *last)?
+                    .read(State::clone),
+            )
+        };
+        self.groups.iter().map(of_group).collect()
     }
 
     fn report_of(&mut self, group: GroupId, violation: &str) {

@@ -27,6 +27,7 @@ mod script;
 mod shrink;
 mod signatures;
 mod software;
+mod spread;
 mod syncs;
 mod time_jumps;
 mod timeline;

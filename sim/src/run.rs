@@ -11,7 +11,7 @@ use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::RulesVersion;
 use zonemq_raft::GroupId;
 use zonemq_report::{Fault, Node, Violation};
-use zonemq_scenario::{DiskSettings, Scenario};
+use zonemq_scenario::{DiskSettings, Load, Scenario};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, QUIET};
 use zonemq_world::World;
@@ -25,6 +25,7 @@ use crate::invariants::Invariants;
 use crate::limits;
 use crate::observer::Observer;
 use crate::software::Layout;
+use crate::spread;
 use crate::syncs;
 use crate::time_jumps::TimeJumps;
 use crate::workload;
@@ -107,7 +108,10 @@ pub(crate) fn run(
     watch_panics();
     let wall_start = determinism::wall_elapsed();
     let sim = simulation(seed);
-    let load = &scenario.workload;
+    let load = &Load {
+        high_throughput: scenario.workload.high_throughput || case.spread,
+        ..scenario.workload.clone()
+    };
     let (size, mut store) = (scenario.cluster, scenario.store);
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
@@ -128,14 +132,19 @@ pub(crate) fn run(
     let mut plan = faults::plan(scenario, case.seed);
     let kept = case.faults.as_ref();
     plan.retain(|planned| kept.is_none_or(|kept| kept.contains(&planned.number)));
-    let pool = workload::start(&mut cluster, load, seed, case.calls.as_ref());
-    if queue_groups > 0 {
-        pool.recorder.note(EventKind::QueueGroups);
-    }
+
     let busy = match case.seconds {
         Some(seconds) => Duration::try_from_secs_f64(seconds).context("the length of the work")?,
         None => scenario.run.seconds,
     };
+
+    let operator = case
+        .spread
+        .then(|| spread::at_random_moments(&cluster, load, seed, busy));
+    let pool = workload::start(&mut cluster, load, seed, case.calls.as_ref(), operator);
+    if queue_groups > 0 {
+        pool.recorder.note(EventKind::QueueGroups);
+    }
     let mut injector = Injector::new(plan, seed, &scenario.network);
     for limit in small_limits {
         injector.note(Duration::ZERO, format!("a limit is small: {limit}"));

@@ -225,6 +225,7 @@ pub(crate) fn node_config(
         members: members.collect(),
         bootstrap: host.id == 1,
         queue_groups,
+        spreading: None,
         request_timeout: REQUEST_TIMEOUT,
         account: "000000000000".to_owned(),
         region: "us-east-1".to_owned(),

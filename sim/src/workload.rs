@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::pin::Pin;
 
 use tokio::task::JoinSet;
 use zonemq_history::event::{Event, EventKind};
@@ -12,6 +13,9 @@ use crate::case::Calls;
 use crate::cluster::{ClientHost, Cluster};
 use crate::coverage::Coverage;
 use crate::world::{self, SimNetwork, SimRandom};
+
+/// A task that runs beside the clients.
+pub(crate) type Operator = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Creates an empty history with the simulated clock.
 pub(crate) fn recorder() -> Recorder {
@@ -35,12 +39,13 @@ pub(crate) fn homes(cluster: &Cluster, load: &Load) -> BTreeMap<String, String> 
         .collect()
 }
 
-/// Starts all clients on their hosts.
+/// Starts all clients on their hosts, and an operator on the first one.
 pub(crate) fn start(
     cluster: &mut Cluster,
     load: &Load,
     seed: u64,
     calls: Option<&Calls>,
+    mut operator: Option<Operator>,
 ) -> ClientPool {
     let pool = ClientPool::new(load, recorder());
     let hosts = cluster.clients().to_vec();
@@ -63,8 +68,12 @@ pub(crate) fn start(
     }
     for host in &hosts {
         let crew = crews.remove(&host.ip).unwrap_or_default();
+        let operator = operator.take();
         cluster.sim.client(host.name.as_str(), async move {
             let mut at_work = JoinSet::new();
+            if let Some(operator) = operator {
+                at_work.spawn(operator);
+            }
             for (worker, role) in crew {
                 at_work.spawn(worker.run(role));
             }

@@ -29,6 +29,7 @@ mod replacement;
 mod restarts;
 mod scenario_runs;
 mod send_command;
+mod spread_queues;
 mod surface;
 mod test_server;
 mod tls;

@@ -169,6 +169,28 @@ bugs! {
     GoneReceiverWaitsOn = "gone-receiver-waits-on",
     /// A waiting receive gets a new request id for each leader.
     LongPollUnderANewId = "long-poll-under-a-new-id",
+    /// A send to a spread queue whose outcome is unknown is repeated in another partition.
+    RetryInAnotherPartition = "retry-in-another-partition",
+    /// A message group whose messages at home are all delayed counts as handed over.
+    DelayedGroupPassedOn = "delayed-group-passed-on",
+    /// The hand-over of a FIFO queue ends while its home has messages of other partitions.
+    HandOverEndsWithMessages = "hand-over-ends-with-messages",
+    /// The home of a spread FIFO queue passes on a message whose deduplication id it knows.
+    HandOverForgetsDuplicates = "hand-over-forgets-duplicates",
+    /// A new partition numbers its messages from zero.
+    PartitionStartsAtZero = "partition-starts-at-zero",
+    /// A purge leaves out one partition.
+    PurgeSkipsAPartition = "purge-skips-a-partition",
+    /// One partition does not get changed settings.
+    CopySkipped = "copy-skipped",
+    /// Receivers that wait when a queue is spread go on waiting for its home only.
+    HomeKeepsReceivers = "home-keeps-receivers",
+    /// A node does not wait for a partition again after it was found empty.
+    WaitNotRenewed = "wait-not-renewed",
+    /// The name of a spread queue can be used again before all partitions are deleted.
+    NameReusedEarly = "name-reused-early",
+    /// A partition takes requests that were routed for an earlier queue of the same name.
+    QueueIdIgnored = "queue-id-ignored",
 }
 
 /// Whether the process has this bug.

@@ -153,6 +153,11 @@ impl History {
         !(self.has_queue_groups && self.settings(queue).subscribed)
     }
 
+    /// Whether this FIFO queue may be spread, so that its message groups take turns only within each partition.
+    pub fn may_have_partitions(&self, queue: &str) -> bool {
+        self.has_queue_groups && self.settings(queue).deduplicates_by_group
+    }
+
     /// Whether this queue may deliver a message that is hidden or deleted.
     pub fn may_duplicate(&self, queue: &str) -> bool {
         self.duplicates_allowed && !self.settings(queue).fifo

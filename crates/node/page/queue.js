@@ -113,16 +113,27 @@ const curves = new Poll(
   (error) => say(byId("queue-said"), error.message, "bad"),
 );
 
+function placeOf(number) {
+  const group = groups()[number];
+  return group === undefined
+    ? ""
+    : `${group.leader === null ? "no leader" : `leader n${group.leader}`}, voters ${names(votersOf(group))}`;
+}
+
 function drawPlace() {
-  const group = groups()[queue.group];
-  const place =
-    group === undefined
-      ? ""
-      : `${group.leader === null ? "no leader" : `leader n${group.leader}`}, voters ${names(votersOf(group))}`;
+  const partitions = queue.partitions?.map(({ group, messages }) => [
+    `Partition in group ${group}`,
+    `${placeOf(group)}, messages: ${messages}`,
+  ]);
   drawFacts(byId("queue-facts"), [
     ["ARN", queue.arn],
-    [queue.group === 0 ? "Stored on" : `Queue group ${queue.group}`, place],
-    ["Waiting receivers", String(queue.waiting_receivers)],
+    ...(partitions ?? [
+      [queue.group === 0 ? "Stored on" : `Queue group ${queue.group}`, placeOf(queue.group)],
+    ]),
+    [
+      partitions ? "Nodes with waiting receivers" : "Waiting receivers",
+      String(queue.waiting_receivers),
+    ],
   ]);
 }
 

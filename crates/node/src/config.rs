@@ -8,6 +8,7 @@ use zonemq_keys::{ClusterKey, KmsKeys};
 use zonemq_policy::Subnet;
 use zonemq_queue::cluster::rules::Build;
 use zonemq_queue::command::Cooldown;
+use zonemq_queue::spread::Spreading;
 use zonemq_raft::{GroupConfig, GroupId, LinkKey};
 use zonemq_recording::Recorder;
 use zonemq_wal::Progress;
@@ -206,6 +207,8 @@ pub struct NodeConfig {
     /// Gives the cluster this many queue groups for ever, unless it has some. With 0, this node does not ask for any,
     /// and takes part in those that exist. At most [`MAX_QUEUE_GROUPS`](crate::MAX_QUEUE_GROUPS).
     pub queue_groups: u32,
+    /// Which queues are spread by themselves, unless the cluster has recorded a choice.
+    pub spreading: Option<Spreading>,
     /// How long a request may wait for a leader and a majority before it fails with 503.
     pub request_timeout: Duration,
     /// The account of callers whose access key is not an account id.

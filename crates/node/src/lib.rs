@@ -26,6 +26,7 @@ mod encryption;
 mod cluster_query;
 mod membership;
 mod placement;
+mod spread;
 
 mod data_folder;
 mod disk_space;
@@ -74,6 +75,7 @@ pub use zonemq_policy::{InvalidSubnet, Subnet};
 pub use zonemq_queue::cluster::rules::{Build, RulesVersion};
 pub use zonemq_queue::command::Cooldown;
 pub use zonemq_queue::directory::MAX_QUEUE_GROUPS;
+pub use zonemq_queue::spread::Spreading;
 pub use zonemq_raft::LinkKey;
 pub use zonemq_recording::Recorder;
 pub use zonemq_wal::{OpenError, Progress};

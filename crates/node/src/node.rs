@@ -8,8 +8,7 @@ use futures_util::future::join_all;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_raft::{
-    ExclusionReason, Group, GroupId, Host, LogThrottle, NodeIdentity, PeerServer, Peers,
-    StopReason, is_replica,
+    ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica,
 };
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
@@ -45,6 +44,7 @@ use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::long_polling::Waiters;
 use crate::leader::message_counts::MessageCounters;
+use crate::leader::partition_readings::PartitionReadings;
 use crate::leader::queue_history::QueueHistory;
 use crate::leader::request_ids::Session;
 use crate::leader::rules_upgrade::RulesUpgrade;
@@ -60,6 +60,8 @@ use crate::placement::replicas::Replicas;
 use crate::placement::reports::Reports;
 use crate::routing::forwarding;
 use crate::routing::groups::Groups;
+use crate::spread::{readings, repair};
+
 use crate::routing::route::Absence;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
@@ -155,6 +157,8 @@ impl Node {
             lacks_disk_space: Arc::default(),
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),
+            partition_readings: PartitionReadings::default(),
+            send_load: Arc::default(),
             admission: Admission::default(),
             contracts: ContractChecker::new(&world),
             bootstrap_barrier: bootstrap_barrier.clone(),
@@ -200,7 +204,8 @@ impl Node {
             bootstrap_barrier,
             request_timeout: config.request_timeout,
             stopping,
-            failures: LogThrottle::default(),
+            failures: Arc::default(),
+            turn: Arc::default(),
         };
         let state = Arc::new(NodeState {
             body_sums: zonemq_sqs::SharedMd5::default(),
@@ -343,6 +348,8 @@ fn watch<W: World>(
     background.spawn(reconciler::run(state.clone()));
     background.spawn(planner::run(state.clone()));
     background.spawn(survey::run(state.clone()));
+    background.spawn(readings::run(state.clone()));
+    background.spawn(repair::run(state.clone()));
     for detail in Detail::ALL {
         background.spawn(aggregation::run(state.clone(), detail));
     }

@@ -10,8 +10,8 @@
 //! goes back, or to a dead-letter queue
 //! ```
 //!
-//! Both messages are commands, and may be lost, repeated or late. The receiving group never writes to a channel itself,
-//! so two full channels cannot block each other.
+//! Both messages are commands, and may be lost, repeated or late. The receiving group never waits for a channel of its
+//! own, so two full channels cannot block each other.
 
 mod inspect;
 pub(crate) mod item;
@@ -22,13 +22,14 @@ mod requests;
 mod sending;
 pub(crate) mod snapshot;
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
+use crate::collections::counts::Counts;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::directory::Directory;
@@ -38,6 +39,7 @@ use crate::time::Millis;
 
 pub use inspect::InChannel;
 pub use item::Item;
+use item::Kind;
 pub use protocol::{Acknowledgement, Delivery, GroupCommand, Refusal};
 
 /// A channel with this much in it takes nothing new. It fills only while the receiving group is unavailable or slow.
@@ -59,8 +61,14 @@ pub(crate) struct Channels {
     /// For queues that were purged while channels had items: their first key after the purge. Earlier messages never
     /// return.
     purged_below: PagedMap<QueueId, MessageKey>,
-    /// The number of items of each move task. It follows from `outgoing`.
-    moving: BTreeMap<MoveTaskId, u64>,
+    /// The number of items of each move task. Like the next fields, it follows from `outgoing`.
+    moving: Counts<MoveTaskId>,
+    /// The number of messages that may return to each message group of a FIFO queue.
+    leaving: Counts<(QueueId, Arc<str>)>,
+    /// The number of copies of each spread queue for queue groups. Nobody waits for those to the cluster's own group.
+    copies: Counts<QueueKey>,
+    /// The number of items that are messages.
+    messages: u64,
 }
 
 /// The channel to one group.
@@ -131,9 +139,7 @@ impl Channels {
 
     /// Appends an item, whether or not the channel is full. Returns the number after it.
     fn append(&mut self, to: GroupId, item: Arc<Item>) -> u64 {
-        if let Some(task) = item.move_task() {
-            *self.moving.entry(task).or_default() += 1;
-        }
+        self.count(to, &item, 1);
         let channel = self.outgoing.entry(to).or_default();
         channel.bytes += item.size_bytes();
         channel.items.insert(channel.next, item);
@@ -150,13 +156,43 @@ impl Channels {
         }
         let item = channel.items.remove(&number)?;
         channel.bytes -= item.size_bytes();
-        if let Some(Entry::Occupied(mut count)) = item.move_task().map(|it| self.moving.entry(it)) {
-            *count.get_mut() -= 1;
-            if *count.get() == 0 {
-                count.remove();
-            }
-        }
+        self.count(to, &item, -1);
         Some((number, item))
+    }
+
+    fn count(&mut self, to: GroupId, item: &Item, change: i64) {
+        self.moving.change(item.move_task(), change);
+        self.leaving.change(item.message_group(), change);
+        match &item.kind {
+            Kind::Copy(_) if to == GroupId::CLUSTER => {}
+            Kind::Copy(copy) => self.copies.change(Some(copy.0.clone()), change),
+            _ => self.messages = self.messages.wrapping_add_signed(change),
+        }
+    }
+
+    pub(crate) fn group(&self) -> GroupId {
+        self.group
+    }
+
+    pub(crate) fn has_copies_of(&self, queue: &QueueKey) -> bool {
+        self.copies.of(queue) > 0
+    }
+
+    /// Whether a message of this message group has left its queue, and may return.
+    pub(crate) fn is_leaving(&self, queue: QueueId, group: &str) -> bool {
+        !self.leaving.is_empty() && self.leaving.of(&(queue, group.into())) > 0
+    }
+
+    /// The message groups of a FIFO queue with such messages.
+    pub(crate) fn leaving_groups(&self, queue: QueueId) -> impl Iterator<Item = &str> {
+        let all = self.leaving.from(Bound::Included((queue, Arc::default())));
+        all.take_while(move |(id, _)| *id == queue)
+            .map(|(_, group)| &**group)
+    }
+
+    /// The number of messages in all channels.
+    pub(crate) fn messages(&self) -> u64 {
+        self.messages
     }
 
     pub(crate) fn is_full(&self, to: GroupId) -> bool {
@@ -185,7 +221,7 @@ impl Channels {
 
     /// The messages of a move task that have left and are not acknowledged.
     pub(crate) fn in_transit(&self, task: MoveTaskId) -> u64 {
-        self.moving.get(&task).copied().unwrap_or(0)
+        self.moving.of(&task)
     }
 
     /// A queue was purged, and continues with this key.

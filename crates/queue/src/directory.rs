@@ -16,7 +16,7 @@ pub const MAX_QUEUE_GROUPS: u32 = 64;
 /// replicas agree on it at every entry. By default, the cluster's own group holds everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Directory {
-    /// Queues and topics are spread over the groups from 1 to this number.
+    /// Queues and topics are divided among the groups from 1 to this number.
     pub(crate) queue_groups: u32,
     /// Hashes of the names that were in use when the cluster got queue groups. They stay in the cluster's own group.
     pub(crate) pinned_names: Arc<BTreeSet<u64>>,
@@ -67,6 +67,26 @@ impl Directory {
         (first..=self.queue_groups).map(GroupId)
     }
 
+    /// All groups of the cluster, with its own.
+    pub fn all_groups(&self) -> impl DoubleEndedIterator<Item = GroupId> + use<> {
+        (0..=self.queue_groups).map(GroupId)
+    }
+
+    /// The groups that hold the partitions of a queue once it is [spread](crate::spread), in the order of their message
+    /// keys: its home first.
+    pub fn partitions_of(&self, queue: &QueueKey) -> impl Iterator<Item = GroupId> + use<> {
+        let home = self.group_of_queue(queue);
+        let others = self.all_groups().skip(1).filter(move |it| *it != home);
+        std::iter::once(home).chain(others)
+    }
+
+    /// The queue group that owns a message group of a spread FIFO queue.
+    pub fn owner_of(&self, message_group: &str) -> GroupId {
+        let mut hasher = StableHasher::default();
+        hasher.write(message_group.as_bytes());
+        self.queue_group_of(hasher.finish())
+    }
+
     fn group_of(&self, account: &str, region: &str, name: &str) -> GroupId {
         if !self.is_in_force() {
             return GroupId::CLUSTER;
@@ -75,6 +95,10 @@ impl Directory {
         if self.pinned_names.contains(&hash) {
             return GroupId::CLUSTER;
         }
+        self.queue_group_of(hash)
+    }
+
+    fn queue_group_of(&self, hash: u64) -> GroupId {
         // The high bits of this hash are the well mixed ones. The result is less than a `u32`.
         let index = (((hash >> 32) * u64::from(self.queue_groups)) >> 32) as u32;
         GroupId(1 + index)

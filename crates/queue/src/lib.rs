@@ -13,6 +13,7 @@
 //! | [`messages`] | the messages of a queue: order, delays, visibility timeouts, deduplication, retention, dead letters |
 //! | [`topics`] | topics, subscriptions, publishing |
 //! | [`directory`], [`channels`] | which Raft group holds a queue, and how messages get to queues of other groups |
+//! | [`spread`] | queues with a partition in every group |
 //! | [`cluster`] | the cluster itself: nodes, access keys, secrets, rules versions |
 //!
 //! [`ids`], [`message`] and [`time`] hold the types that all of them use, and `collections` the maps and sets that make
@@ -27,6 +28,7 @@ pub mod ids;
 pub mod message;
 pub mod messages;
 pub mod queues;
+pub mod spread;
 pub mod state;
 #[doc(hidden)]
 pub mod testing;

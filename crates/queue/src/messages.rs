@@ -251,6 +251,11 @@ impl Messages {
         delayed.into_iter().chain(in_flight).chain(expiry).min()
     }
 
+    /// Sets the first key of a new partition.
+    pub(crate) fn begin_at(&mut self, first: MessageKey) {
+        self.next = first.0;
+    }
+
     /// Skips a message key.
     pub(crate) fn leave_gap(&mut self) {
         self.next += 1;
@@ -305,6 +310,9 @@ impl Messages {
         self.age(key, &message);
         if let Order::Standard(order) = &mut self.order {
             order.sent(message.group(), now);
+        }
+        if delay != Delay::None {
+            self.count_delayed(message.group(), 1);
         }
         self.by_key.insert(key, message);
         match delay {
@@ -381,7 +389,9 @@ impl Messages {
             Visibility::InFlight { until } => drop(self.in_flight.remove(&(until, key))),
         }
         match (&mut self.order, message.visibility) {
-            (_, Visibility::Delayed { .. } | Visibility::DelayedByQueue) => {}
+            (_, Visibility::Delayed { .. } | Visibility::DelayedByQueue) => {
+                self.count_delayed(group, -1);
+            }
             (Order::Standard(order), Visibility::Visible) => {
                 order.hide(Position::of(key), key, group);
             }

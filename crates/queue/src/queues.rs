@@ -3,4 +3,5 @@
 pub mod access_policy;
 pub mod attributes;
 pub(crate) mod catalog;
+pub(crate) mod entry;
 mod lifecycle;

@@ -28,6 +28,7 @@ use crate::messages::partition::Partitions;
 use crate::messages::redrive::move_task::MoveTasks;
 use crate::queues::access_policy::Permission;
 use crate::queues::catalog::Catalog;
+use crate::spread::SpreadQueues;
 use crate::state::clock::QueueClock;
 use crate::state::garbage::Garbage;
 use crate::state::hash::stable_hash;
@@ -56,6 +57,7 @@ pub struct State {
     /// Policies from before rules 10.
     pub(crate) policies_without_partitions: LegacyPolicies,
     pub(crate) channels: Channels,
+    pub(crate) spread: SpreadQueues,
 }
 
 /// What a command needs besides its parameters, and where it reports events.
@@ -166,7 +168,7 @@ impl State {
                     return reply;
                 }
                 let earlier_events = events.len();
-                let context = Context {
+                let context = &mut Context {
                     nonce: batch.nonce,
                     ordinal,
                     logged,
@@ -175,13 +177,14 @@ impl State {
                     budget: &mut budget,
                 };
                 let mut reply = self.execute(&request.command, context);
-                if self.channels.are_used() {
-                    let events = &events[earlier_events..];
-                    reply = reply.map(|it| Sending::around(it, &request.command, events));
-                }
                 if reply.is_ok() {
                     self.legacy_policies.note(&request.command);
                     self.policies_without_partitions.note(&request.command);
+                }
+                if reply.is_ok() && self.channels.are_used() {
+                    self.copy_changes(&request.command, context);
+                    let events = &events[earlier_events..];
+                    reply = reply.map(|it| Sending::around(it, &request.command, events));
                 }
                 if is_worth_remembering(&request.command, &reply) {
                     self.sessions.remember(request, reply.clone());
@@ -204,11 +207,11 @@ impl State {
         Ok(outcome)
     }
 
-    fn execute(&mut self, command: &Command, mut context: Context<'_>) -> Reply<ContentLocation> {
-        let context = &mut context;
+    fn execute(&mut self, command: &Command, context: &mut Context<'_>) -> Reply<ContentLocation> {
         let now = self.clock.now();
         match command {
             _ if self.is_misdirected(command) => Err(CommandError::NeedsDirectory),
+            _ if self.lacks_room_for_copies(command) => Err(CommandError::ChannelFull),
             Command::CreateQueue {
                 queue,
                 attributes,
@@ -300,7 +303,7 @@ impl State {
             Command::DeleteMessagesById { queue, messages } => {
                 self.delete_by_id(queue, messages, context)
             }
-            Command::Group(command) => Ok(self.apply_to_group(command, context)),
+            Command::Group(command) => self.apply_to_group(command, context),
             Command::Deliver(delivery) => Ok(self.take_delivery(delivery, context)),
         }
     }

@@ -13,6 +13,10 @@ pub const BUNDLED: &[(&str, &str)] = &[
         include_str!("../scenarios/between-queues.toml"),
     ),
     (
+        "one-busy-queue",
+        include_str!("../scenarios/one-busy-queue.toml"),
+    ),
+    (
         "leader-restart",
         include_str!("../scenarios/leader-restart.toml"),
     ),

@@ -53,6 +53,8 @@ pub struct Size {
     pub nodes_per_zone: u8,
     /// The number of queue groups, if the cluster has any.
     pub queue_groups: Option<u32>,
+    /// Whether busy queues are spread over them, as after `zonemq scale`.
+    pub spreads_busy_queues: bool,
 }
 
 /// The form in the file, before it is checked.
@@ -61,6 +63,8 @@ pub struct Size {
 struct WrittenSize {
     zones: Option<u8>,
     nodes_per_zone: Option<u8>,
+    #[serde(default)]
+    spread_busy_queues: bool,
     queue_groups: Option<u32>,
 }
 
@@ -82,6 +86,7 @@ impl TryFrom<WrittenSize> for Size {
             zones,
             nodes_per_zone,
             queue_groups: written.queue_groups.filter(|count| *count > 0),
+            spreads_busy_queues: written.spread_busy_queues,
         })
     }
 }
@@ -92,6 +97,7 @@ impl Default for Size {
             zones: 3,
             nodes_per_zone: 1,
             queue_groups: None,
+            spreads_busy_queues: false,
         }
     }
 }

@@ -235,6 +235,11 @@ pub struct Load {
     /// The size of message bodies; 0 for the shortest ones.
     #[serde(deserialize_with = "message_bytes")]
     pub message_bytes: usize,
+    /// Whether FIFO queues are high-throughput ones, which can be spread.
+    pub high_throughput: bool,
+    /// If set, each FIFO message gets one of so many message groups at random.
+    #[serde(deserialize_with = "message_groups")]
+    pub message_groups: Option<u64>,
 }
 
 /// When a sender sends its next request.
@@ -253,6 +258,10 @@ fn rate<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u32>, D::Error> {
 fn message_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<usize, D::Error> {
     // The limit of SNS. A batch of three is within that of SQS.
     usize::try_from(within(from, 0..=256 << 10)?).map_err(de::Error::custom)
+}
+
+fn message_groups<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+    within(from, 1..=1_000_000).map(Some)
 }
 
 fn lanes<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Workload>, D::Error> {
@@ -292,6 +301,8 @@ impl Default for Load {
             send_pause_millis: 20,
             sends_per_second: None,
             message_bytes: 0,
+            high_throughput: false,
+            message_groups: None,
         }
     }
 }

@@ -108,6 +108,11 @@ impl Call {
         self.command.as_ref()
     }
 
+    /// Whether this is a `GetQueueAttributes` that names none of the counts of messages.
+    pub fn asks_only_for_settings(&self) -> bool {
+        matches!(&self.completion, Completion::GetQueueAttributes(it) if !it.has_counts())
+    }
+
     /// Whether this is a batch that will be rejected because two of its entries have the same id.
     pub fn repeats_entry_ids(&self) -> bool {
         matches!(&self.completion, Completion::Refused(error) if error.code == ErrorCode::BatchEntryIdsNotDistinct)

@@ -379,13 +379,20 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
         }
         CommandError::MoveTaskHasEnded => invalid("Only active tasks can be cancelled."),
         CommandError::StorageFull => Error::service_unavailable(DISK_IS_FULL),
+        CommandError::ChannelFull => Error::service_unavailable(
+            "Nothing was changed, because too many messages are waiting for a partition of the queue whose nodes are unavailable or out of disk space. Try again later.",
+        ),
+        CommandError::CopiesPending => Error::service_unavailable(
+            "The change is stored, but a partition of the queue has not confirmed it, and goes by the old settings until it does. See `zonemq status`.",
+        ),
         CommandError::RequestAbandoned => Error::service_unavailable(
             "The request was cancelled before it was executed. Try again.",
         ),
         CommandError::AccessDenied(why) => Error::new(ErrorCode::AccessDenied, why),
         CommandError::MasterKey(why) => master_key(why),
         CommandError::Topic(_)
-        | CommandError::ChannelFull
+        | CommandError::IsSpread(_)
+        | CommandError::CannotBeSpread
         | CommandError::NeedsDirectory
         | CommandError::AccessKey(_)
         | CommandError::Member(_) => Error::unexpected_reply(),

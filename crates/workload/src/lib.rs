@@ -106,7 +106,7 @@ impl ClientPool {
             permits: Permits::new(config.kept, phases.clone()),
             body_bytes: self.load.message_bytes,
         };
-        Worker::new(client, workload, phases, self.load.pace())
+        Worker::new(client, workload, phases, &self.load)
     }
 
     /// Stops senders. Receivers that received nothing for as long as `quiet` declare their queues empty.

@@ -183,6 +183,10 @@ impl<N: Network, C> RecordedClient<N, C> {
         if settings.fifo {
             attributes["FifoQueue"] = json!("true");
         }
+        if settings.deduplicates_by_group {
+            attributes["DeduplicationScope"] = json!("messageGroup");
+            attributes["FifoThroughputLimit"] = json!("perMessageGroupId");
+        }
         if let Some(retention) = settings.retention_millis {
             attributes["MessageRetentionPeriod"] = json!(seconds(retention));
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use zonemq_history::event::{Delivery, NewMessage};
-use zonemq_scenario::{Pace, Role, Workload};
+use zonemq_scenario::{Load, Pace, Role, Workload};
 use zonemq_world::{Network, Random};
 
 use crate::Phase;
@@ -32,6 +32,8 @@ pub struct Worker<N: Network, C> {
     workload: Workload,
     phases: watch::Receiver<Phase>,
     pace: Pace,
+    high_throughput: bool,
+    message_groups: Option<u64>,
     /// The time of the next send at a fixed rate.
     next_send: Option<Instant>,
 }
@@ -41,14 +43,16 @@ impl<N: Network, C: Random> Worker<N, C> {
         client: RecordedClient<N, C>,
         workload: Workload,
         phases: watch::Receiver<Phase>,
-        pace: Pace,
+        load: &Load,
     ) -> Self {
         Worker {
             stale: VecDeque::new(),
             client,
             workload,
             phases,
-            pace,
+            pace: load.pace(),
+            high_throughput: load.high_throughput,
+            message_groups: load.message_groups,
             next_send: None,
         }
     }
@@ -79,7 +83,8 @@ impl<N: Network, C: Random> Worker<N, C> {
 
     /// Works until the queues are empty. Senders stop when draining begins.
     pub async fn run(mut self, role: Role) {
-        for (queue, settings) in self.workload.queues() {
+        for (queue, mut settings) in self.workload.queues() {
+            settings.deduplicates_by_group = settings.fifo && self.high_throughput;
             while self.client.create_queue(queue, &settings).await != CallResult::Done {
                 sleep(RETRY_PAUSE).await;
             }
@@ -180,8 +185,12 @@ impl<N: Network, C: Random> Worker<N, C> {
         let body = format!("{}-{number}", self.client.name);
         let delay = || self.happens(0.5).then_some(1_000 * (number % 3));
         let groups = self.workload.groups();
+        let group = |usual| match self.message_groups {
+            Some(groups) => self.client.random.next_u64() % groups,
+            None => number % usual,
+        };
         NewMessage {
-            group: groups.map(|groups| format!("g{}", number % groups)),
+            group: groups.map(|groups| format!("g{}", group(groups))),
             deduplication_id: groups.map(|_| body.clone()),
             delay_millis: (self.workload == Workload::Delays).then(delay).flatten(),
             body,

@@ -25,6 +25,7 @@ use crate::operate::member::MemberArgs;
 use crate::operate::peek::PeekArgs;
 use crate::operate::policy::PolicyArgs;
 use crate::operate::recover::RecoverArgs;
+use crate::operate::scale::{ScaleArgs, SpreadArgs};
 use crate::operate::send::{PublishArgs, SendArgs};
 use crate::operate::status::StatusArgs;
 use crate::operate::test_server::TestArgs;
@@ -48,7 +49,7 @@ pub(crate) const GROUPS: [(&str, &str); 7] = [
         "for inspecting a cluster",
         "status top health console peek trace events",
     ),
-    ("for running a cluster", "node member"),
+    ("for running a cluster", "node member scale spread"),
     ("for security", "cluster-key keys policy ca"),
     (
         "for backup and recovery",
@@ -103,6 +104,10 @@ pub(crate) enum Command {
     Node(Box<NodeArgs>),
     /// Add, replace, drain and remove nodes
     Member(MemberArgs),
+    /// Turn queue groups on in a running cluster, so that more nodes make it faster, even for one queue
+    Scale(ScaleArgs),
+    /// Give a queue a partition in every queue group
+    Spread(SpreadArgs),
     /// Create a cluster key, with which nodes authenticate each other: `zonemq cluster-key > cluster.key`
     ClusterKey,
     /// Print a link that opens the web console

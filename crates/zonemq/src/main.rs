@@ -90,6 +90,8 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Recover(args) => operate::recover::run(args).await,
         Command::Node(args) => Box::pin(server::run(*args)).await,
         Command::Member(args) => operate::member::run(args).await,
+        Command::Scale(args) => operate::scale::scale(args).await,
+        Command::Spread(args) => operate::scale::spread(args).await,
         Command::Keys(args) => operate::keys::run(args).await,
         Command::Policy(args) => operate::policy::run(args).await,
         Command::Console(args) => operate::keys::link_to_console(&args),

@@ -9,6 +9,7 @@ mod outage;
 mod queue_time;
 mod quiet_group;
 mod recovery;
+mod spread_queues;
 mod stalled_publish;
 mod waiting_receivers;
 
@@ -30,7 +31,10 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
             .to_possible_value()
             .map(|it| it.get_name().to_owned())
             .unwrap_or_default();
-        let groups = GroupsArgs { queue_groups: None };
+        let groups = GroupsArgs {
+            queue_groups: None,
+            spread: false,
+        };
         let all = ExploreArgs {
             scenario: name,
             seeds,
@@ -63,6 +67,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::StalledPublish => stalled_publish::check(args.seed)?,
         GroupCheck::DeposedLeader => deposed_leader::check(args.seed)?,
         GroupCheck::WaitingReceivers => waiting_receivers::check(args.seed)?,
+        GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,
     };
     trace.as_ref().map(Trace::finish).transpose()?;
     violations.extend(run::panics().iter().map(|panic| format!("panic: {panic}")));

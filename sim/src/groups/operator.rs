@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::spread::Spread;
 use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
 use zonemq_scenario::{Size, Store};
@@ -36,6 +37,8 @@ pub(super) enum Request {
     Sqs(&'static str, Value),
     Sns(String),
     Admin(&'static str, Value),
+    /// Spreads this queue.
+    Spread(String),
     /// The body of the response, as text.
     Get(&'static str),
 }
@@ -255,6 +258,35 @@ impl Operator {
             .context(action)
     }
 
+    /// Gives a queue a partition in each group. It must succeed.
+    pub(super) fn spread(&mut self, queue: &str) -> anyhow::Result<()> {
+        let response = self.ask(self.contact, Request::Spread(queue.to_owned()))?;
+        response.map(drop).context("spread")
+    }
+
+    /// What each group knows of a spread queue, beginning with the cluster's own.
+    pub(super) fn views_of(&self, queue: &str) -> Vec<Option<Spread>> {
+        let key = QueueKey::of_arn(&arn("sqs", queue));
+        let view = |group| {
+            let leader = self
+                .cluster
+                .replica(self.cluster.leader_of(group)?, group)?;
+            leader.read(|state| state.spread_of(key.as_ref()?))
+        };
+        self.directory
+            .all_groups()
+            .map(|group| view(GroupId(group.0)))
+            .collect()
+    }
+
+    /// A message group that this queue group owns.
+    pub(super) fn message_group_of(&self, owner: GroupId) -> anyhow::Result<String> {
+        let mut names = (0..1_000).map(|number| format!("g{number}"));
+        names
+            .find(|name| self.directory.owner_of(name).0 == owner.0)
+            .context("the group owns no message group")
+    }
+
     /// Calls an operation of SNS. It must succeed.
     pub(super) fn sns(&mut self, form: &str) -> anyhow::Result<()> {
         let response = self.ask(self.contact, Request::Sns(form.to_owned()))?;
@@ -354,6 +386,12 @@ async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) 
                 Request::Sns(form) => client.ask_topics(&form, TIMEOUT).await?.into(),
                 Request::Admin(path, input) => {
                     post_as_operator(&network, node, path, &input).await?.into()
+                }
+                Request::Spread(queue) => {
+                    let path = format!("/admin/queues/{queue}/spread");
+                    post_as_operator(&network, node, &path, &json!({}))
+                        .await?
+                        .into()
                 }
                 Request::Get(path) => send_as_operator(&network, node, "GET", path, "")
                     .await?

@@ -43,7 +43,7 @@ const TESTED_SEPARATELY: [&str; 5] = [
 
 /// Scenarios with repeating faults, and the second at which their first rounds end. `cargo sim explore` runs all
 /// rounds.
-const FIRST_ROUNDS: [(&str, &str); 23] = [
+const FIRST_ROUNDS: [(&str, &str); 24] = [
     ("addresses-changed", "12"),
     ("all-apart", "16"),
     ("between-queues", "5"),
@@ -57,6 +57,7 @@ const FIRST_ROUNDS: [(&str, &str); 23] = [
     ("learner-behind", "17"),
     ("lossy", "12"),
     ("lost-response", "11"),
+    ("one-busy-queue", "1"),
     ("one-way", "15"),
     ("power-cuts", "19"),
     ("power-loss-of-all", "14"),
@@ -176,6 +177,12 @@ fn scenarios_pass_with_several_raft_groups_per_node() {
     }
 }
 
+#[test]
+fn queues_are_spread_at_random_moments_without_violations() {
+    let options = ["--queue-groups", "3", "--spread", "--seconds", "8"];
+    simulate(0, &[&["run", "everything"], &options[..]].concat());
+}
+
 /// With this seed, a node learns of a leader only from a snapshot, and leads next. It must not continue from its own
 /// queue time, which is ahead, or hidden messages become visible too early.
 #[test]
@@ -220,6 +227,7 @@ fn scripted_checks_of_groups_pass() {
         "stalled-publish",
         "deposed-leader",
         "waiting-receivers",
+        "spread-queues",
     ] {
         simulate(0, &["groups", check]);
     }
@@ -286,9 +294,12 @@ fn injected_bugs_are_detected() {
             "late-reply-confirms-leader",
             "gone-receiver-waits-on",
             "long-poll-under-a-new-id",
+            "retry-in-another-partition",
+            "hand-over-ends-with-messages",
+            "wait-not-renewed",
         ],
     );
-    assert!(text.contains("27 of 27 bugs caught"), "{text}");
+    assert!(text.contains("30 of 30 bugs caught"), "{text}");
 }
 
 #[test]

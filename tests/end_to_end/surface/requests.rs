@@ -106,8 +106,10 @@ const FAULT: &str = r#"{"words": "our-fault", "left_millis": 600000, "effects": 
     {"on": "disk", "node": 1, "rule": {"fsync_millis": 1, "bytes_per_second": 1000000000}},
     {"on": "clients", "node": 1, "rule": {}}]}"#;
 /// Paths that other tests ask: they need a link that `zonemq console` prints, the certificate of a real topic, a
-/// message that a queue holds, or a node that waits for its setup.
-const TESTED_SEPARATELY: [&str; 7] = [
+/// message that a queue holds, a node that waits for its setup, or a cluster that they may change for good.
+const TESTED_SEPARATELY: [&str; 9] = [
+    "/admin/scale",
+    "/admin/queues/{name}/spread",
     "/_aws/sqs/messages",
     "/_aws/sqs/messages/",
     "/_aws/sqs/messages/{region}/{account}/{name}",

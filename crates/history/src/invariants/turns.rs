@@ -69,6 +69,7 @@ fn was_redelivered(messages: &Messages<'_>, first: &Delivered<'_>, second: &Deli
     messages.history.keeps(RULES, first.call)
         && settings.fifo
         && settings.delay_millis == 0
+        && !messages.history.may_have_partitions(first.queue)
         && first.queue == second.queue
         && first.delivery.message_id == second.delivery.message_id
         && first.delivery.receive_count < second.delivery.receive_count

@@ -38,7 +38,7 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 52] = [
+pub(crate) const PATHS: [(&str, Access); 54] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -52,6 +52,8 @@ pub(crate) const PATHS: [(&str, Access); 52] = [
     ("/admin/keys", Access::Operator),
     ("/admin/policy", Access::Operator),
     ("/admin/members", Access::Operator),
+    ("/admin/scale", Access::Operator),
+    ("/admin/queues/{name}/spread", Access::Operator),
     ("/admin/overview", Access::OperatorOrLocal),
     ("/admin/log", Access::OperatorOrLocal),
     ("/admin/queues", Access::OperatorOrLocal),

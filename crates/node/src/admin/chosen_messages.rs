@@ -7,6 +7,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
+use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -98,9 +99,9 @@ impl Chosen {
         let queue = queue_named(node, name, uri).await?;
         let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
         let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
-        let messages = question
-            .ask(node, node.groups.route_to_queue(&queue), here)
-            .await?;
+        let routes = node.groups.routes_to_partitions(&queue).into_iter();
+        let parts = try_join_all(routes.map(|route| question.ask(node, route, &here))).await?;
+        let messages = parts.concat();
         Ok((queue, messages))
     }
 }

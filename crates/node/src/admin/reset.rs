@@ -98,7 +98,12 @@ pub(crate) async fn names_in<W: World>(
         let current = node.router.until_current(&replica).await;
         current.map_err(|unavailable| unavailable.to_string())?;
         replica.group.read(|state| {
-            queues.extend(state.queue_keys().filter(|key| !key.is_outbox()).cloned());
+            queues.extend(
+                state
+                    .queue_keys()
+                    .filter(|key| !key.is_outbox() && !state.is_guest(key))
+                    .cloned(),
+            );
             topics.extend(state.topics().details().map(|topic| topic.key));
         });
     }

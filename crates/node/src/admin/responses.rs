@@ -8,11 +8,15 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use zonemq_queue::spread::Spreading;
 
 pub use zonemq_raft::GroupMembers;
 
 pub use crate::disk_space::monitor::DiskSpace;
 use crate::fault_injection::fault::Fault;
+
+/// The number of queue groups that `/admin/scale` creates unless it is told another.
+pub const DEFAULT_QUEUE_GROUPS: u32 = 12;
 
 /// The response of `/admin/status`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -66,6 +70,9 @@ pub struct Status {
     /// Whether the queue groups are still being created.
     #[serde(default)]
     pub bootstraps_queue_groups: bool,
+    /// Absent unless the cluster has queue groups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spread: Option<SpreadQueues>,
     /// The number of changes of the members, as far as this node knows them.
     #[serde(default)]
     pub members_revision: u64,
@@ -75,6 +82,36 @@ pub struct Status {
     /// The replicas of this node, that of the cluster's own group first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Vec<Replica>>,
+}
+
+/// The queues that have a partition in every queue group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpreadQueues {
+    /// Which queues are spread by themselves.
+    pub spread_queues: Spreading,
+    /// Whether the cluster has enough nodes to spread busy queues.
+    pub is_large: bool,
+    pub queues: usize,
+    /// The first names. Never on a public path.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub queue_names: Vec<String>,
+}
+
+/// The response of `/admin/scale`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Scale {
+    pub queue_groups: usize,
+    pub spread_queues: Spreading,
+    /// Whether the cluster has enough nodes to spread busy queues.
+    pub is_large: bool,
+}
+
+/// The response of `/admin/queues/{name}/spread`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SpreadQueue {
+    pub queue: String,
+    /// The groups of its partitions, its home first.
+    pub groups: Vec<u32>,
 }
 
 /// A member in `/admin/status`.
@@ -136,6 +173,9 @@ pub struct Contents {
     /// The first names. Never on a public path.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queue_names: Vec<String>,
+    /// How many of the queues are spread, so that the replica holds only a partition of them.
+    #[serde(default)]
+    pub partitions: u64,
 }
 
 /// A queue group, and this node's replica of it.

@@ -10,7 +10,7 @@ use zonemq_world::World;
 use super::responses::{Status, StatusMember};
 use crate::config::Member;
 use crate::node_state::NodeState;
-use crate::placement::replica_status::{QueueNames, replicas};
+use crate::placement::replica_status::{QueueNames, replicas, spread_queues};
 use crate::placement::status::{lacks_data, queue_groups};
 
 impl Status {
@@ -79,6 +79,7 @@ impl Status {
             refuses_sends: Some(disk_monitor.are_sends_refused(group.role == Role::Leader)),
             queue_groups: queue_groups(node),
             bootstraps_queue_groups: desired.is_bootstrapping(),
+            spread: spread_queues(node, QueueNames::Hidden),
             replicas: None,
         }
     }
@@ -87,6 +88,7 @@ impl Status {
     pub(crate) fn with_replicas<W: World>(node: &NodeState<W>, names: QueueNames) -> Status {
         Status {
             replicas: Some(replicas(node, names)),
+            spread: spread_queues(node, names),
             ..Status::of(node)
         }
     }

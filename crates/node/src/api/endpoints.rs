@@ -28,7 +28,7 @@ use crate::sns_signatures::certificate_endpoint;
 use crate::sns_signatures::key::PATH_PREFIX;
 use crate::tls::certificate_authority;
 use crate::tls::plain_http::PLAIN_HTTP_PATHS;
-use crate::{event_catalog, fault_injection, membership, setup};
+use crate::{event_catalog, fault_injection, membership, setup, spread};
 
 /// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.
 const OWN_PREFIXES: [&str; 8] = [
@@ -131,6 +131,7 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router 
         .with_state(node.clone())
         .merge(access_keys::routes(node))
         .merge(membership::endpoints::routes(node))
+        .merge(spread::endpoints::routes(node))
         .merge(certificate_authority::routes(node))
         .merge(clock::routes(node))
         .merge(reset::routes(node))

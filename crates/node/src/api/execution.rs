@@ -63,6 +63,9 @@ pub(crate) async fn answer<W: World>(
     }
     let by = requester.as_deref();
     let reply = match node.config.chaos() {
+        None if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
+            Box::pin(router.describe_settings(&command, by)).await
+        }
         None => router.execute_borrowed(&command, by).await,
         // Boxed, so that the future of a send stays small.
         Some(chaos) => {

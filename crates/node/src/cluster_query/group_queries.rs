@@ -51,6 +51,12 @@ pub(crate) enum GroupQuery {
     /// The numbers of queues and messages, and the first names.
     Contents,
     Report(QueueKey),
+    /// The counts of the partitions of spread queues.
+    Partitions,
+    /// The spread queues that a group knows now.
+    SpreadQueues,
+    /// What a partition has of its queue.
+    Settings(QueueKey),
 }
 
 impl GroupQuery {
@@ -58,7 +64,10 @@ impl GroupQuery {
     fn is_for_leaders(&self) -> bool {
         matches!(
             self,
-            GroupQuery::Overview | GroupQuery::Queues(_) | GroupQuery::Topics
+            GroupQuery::Overview
+                | GroupQuery::Queues(_)
+                | GroupQuery::Topics
+                | GroupQuery::Partitions
         )
     }
 
@@ -70,6 +79,7 @@ impl GroupQuery {
             | GroupQuery::Topics
             | GroupQuery::QueuesNamed(_)
             | GroupQuery::Contents
+            | GroupQuery::Partitions
             | GroupQuery::Report(_)
             | GroupQuery::InChannels(..) => Duration::from_secs(2),
             _ => Duration::from_secs(10),

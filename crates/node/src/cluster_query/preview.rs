@@ -25,12 +25,25 @@ pub(crate) async fn preview<W: World>(
     queue: &QueueKey,
     query: PreviewQuery,
 ) -> Result<Option<Preview>, String> {
-    let route = node.groups.route_to_queue(queue);
-    let question = GroupQuery::Preview(queue.clone(), query);
-    let asked = question.ask(node, route, |replica| {
-        preview_in(node, replica, queue, query)
-    });
-    asked.await.map_err(|unanswered| unanswered.to_string())?
+    let (question, mut all) = (GroupQuery::Preview(queue.clone(), query), None::<Vec<_>>);
+    let routes = node.groups.routes_to_partitions(queue);
+    for route in &routes {
+        let asked = question.ask(node, route, |replica| {
+            preview_in(node, replica, queue, query)
+        });
+        if let Some((messages, states)) =
+            asked.await.map_err(|unanswered| unanswered.to_string())??
+        {
+            all.get_or_insert_default()
+                .extend(messages.into_iter().zip(states));
+        }
+    }
+    Ok(all.map(|mut all| {
+        if routes.len() > 1 {
+            all.sort_by_key(|(it, _)| it.message.sent_at);
+        }
+        all.into_iter().take(MAX_MESSAGES).unzip()
+    }))
 }
 
 /// The same from a replica on this node.

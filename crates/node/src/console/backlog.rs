@@ -29,6 +29,8 @@ pub(super) struct Backlog {
     pub(super) is_dead_letter_queue: bool,
     /// Whether its replica has no leader with a majority.
     pub(super) is_unavailable: bool,
+    /// The partitions in other groups that do not answer, or have no leader.
+    pub(super) unavailable_partitions: usize,
 }
 
 /// Why a queue needs attention. Stable: tools read it.
@@ -41,12 +43,16 @@ pub(super) enum Condition {
     NoConsumer,
     NotDeleted,
     Growing,
+    PartitionsUnavailable,
 }
 
 impl Condition {
     /// Whether nothing but a person's action ends it.
     pub(super) fn is_urgent(self) -> bool {
-        matches!(self, Condition::Unavailable | Condition::DeadLetters)
+        matches!(
+            self,
+            Condition::Unavailable | Condition::PartitionsUnavailable | Condition::DeadLetters
+        )
     }
 }
 
@@ -55,6 +61,8 @@ impl Condition {
 pub(super) enum Reason {
     /// No request is served.
     Unavailable,
+    /// So many partitions serve no requests.
+    PartitionsUnavailable(usize),
     /// There are no messages.
     Empty,
     /// They were moved here from other queues.
@@ -88,6 +96,9 @@ impl Backlog {
         } = self.rates;
         if self.is_unavailable {
             return Reason::Unavailable;
+        }
+        if self.unavailable_partitions > 0 {
+            return Reason::PartitionsUnavailable(self.unavailable_partitions);
         }
         if self.visible + self.in_flight + self.delayed == 0 {
             return Reason::Empty;
@@ -143,6 +154,7 @@ impl Backlog {
     pub(super) fn condition(&self) -> Option<Condition> {
         match self.reason() {
             Reason::Unavailable => Some(Condition::Unavailable),
+            Reason::PartitionsUnavailable(_) => Some(Condition::PartitionsUnavailable),
             Reason::DeadLetters => Some(Condition::DeadLetters),
             Reason::Locked(_) => self.is_old().then_some(Condition::Locked),
             Reason::NobodyReceives(_) => Some(Condition::NoConsumer),
@@ -163,6 +175,14 @@ impl fmt::Display for Reason {
         match self {
             Reason::Empty | Reason::Unknown => Ok(()),
             Reason::Unavailable => write!(f, "unavailable: no leader"),
+            Reason::PartitionsUnavailable(1) => write!(
+                f,
+                "one partition is unavailable: its messages wait, and are counted as last seen"
+            ),
+            Reason::PartitionsUnavailable(count) => write!(
+                f,
+                "{count} partitions are unavailable: their messages wait, and are counted as last seen"
+            ),
             Reason::DeadLetters => write!(f, "dead letters"),
             Reason::Locked(left) => write!(f, "locked for {} more by consumers", duration(*left)),
             Reason::NobodyReceives(idle) => {
@@ -212,6 +232,7 @@ mod tests {
     use super::*;
 
     const WAITING: Backlog = Backlog {
+        unavailable_partitions: 0,
         visible: 260,
         in_flight: 40,
         delayed: 0,

@@ -7,7 +7,7 @@ use zonemq_world::World;
 
 use super::message_trace::trace_of;
 use super::overview::overview_of;
-use super::queue_list::{page_of, part_in};
+use super::queue_list::{curves_here, page_of, part_in};
 use super::queue_report::QueueReport;
 use super::raft_log::log_of_group;
 use super::recording::recorded_here;
@@ -65,8 +65,7 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             serde_json::to_string(&QueueReport::detailed(node, queue).await?).ok()
         }
         Inspection::QueueHistory(queue, window) => {
-            let replica = node.groups.route_to_queue(queue).replica()?;
-            serde_json::to_string(&replica.queue_history.curves(queue, *window)).ok()
+            serde_json::to_string(&curves_here(node, queue, *window)?).ok()
         }
     }
 }

@@ -160,39 +160,47 @@ fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
     let stamp = service.group.time().now();
     let waiting = service.waiters.by_queue();
     let message_counters = &service.message_counters;
-    let mut queues = Vec::new();
-    service.group.read(|state| {
-        let now = state.queue_time(stamp);
-        let all = state.queues().filter(|(key, _)| !key.is_outbox());
-        for (key, description) in all.take(MAX_QUEUES + 1) {
-            let policy = description.attributes.redrive_policy;
-            let target = policy.map(|policy| policy.dead_letter_queue);
-            let oldest = state.oldest_sent_at(key);
-            let age = oldest.map(|sent_at| now.millis_since(sent_at) / 1000);
-            let overview = QueueOverview {
-                name: key.name.clone(),
-                account: key.account.clone(),
-                region: key.region.clone(),
-                fifo: key.is_fifo(),
-                visible: description.visible,
-                in_flight: description.in_flight,
-                delayed: description.delayed,
-                oldest_age_seconds: age,
-                waiting_receivers: waiting.get(key).copied().unwrap_or(0),
-                counts: message_counters.counts(key),
-                noisy_groups: description.noisy_groups,
-                dead_letter_queue: target.as_ref().map(|target| target.name.clone()),
-                dead_letter_sources: Vec::new(),
-            };
-            queues.push(OverviewEntry {
-                key: key.clone(),
-                dead_letter_queue: target,
-                overview,
-            });
+    // A clone, so that the other partitions can be looked up meanwhile.
+    let state = service.group.read(Clone::clone);
+    let now = state.queue_time(stamp);
+    let all = state
+        .queues()
+        .filter(|(key, _)| !key.is_outbox() && !state.is_guest(key));
+    let queues = all.take(MAX_QUEUES + 1).map(|(key, description)| {
+        let policy = description.attributes.redrive_policy;
+        let target = policy.map(|policy| policy.dead_letter_queue);
+        let holds =
+            service.with_other_partitions(key, state.statistics_of(key).unwrap_or_default());
+        let mut counts = message_counters.counts(key);
+        for other in service.other_partitions(key) {
+            counts.add(other.reading.moved);
+        }
+        let overview = QueueOverview {
+            name: key.name.clone(),
+            account: key.account.clone(),
+            region: key.region.clone(),
+            fifo: key.is_fifo(),
+            visible: holds.visible,
+            in_flight: holds.in_flight,
+            delayed: holds.delayed,
+            oldest_age_seconds: holds
+                .oldest_sent_at
+                .map(|sent_at| now.millis_since(sent_at) / 1000),
+            waiting_receivers: waiting.get(key).copied().unwrap_or(0),
+            counts,
+            noisy_groups: holds.noisy_groups,
+            dead_letter_queue: target.as_ref().map(|target| target.name.clone()),
+            dead_letter_sources: Vec::new(),
+        };
+        OverviewEntry {
+            key: key.clone(),
+            dead_letter_queue: target,
+            overview,
         }
     });
+    let queues: Vec<OverviewEntry> = queues.collect();
     if queues.len() <= MAX_QUEUES {
-        message_counters.retain_queues(queues.iter().map(|it| &it.key));
+        message_counters.retain_queues(state.queue_keys());
     }
     queues
 }

@@ -15,7 +15,7 @@ use zonemq_world::World;
 
 use super::channel_messages;
 use super::shown_message::PeekedMessage;
-use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::PeekQuery;
 use crate::http::url_query::{number_in, text_in};
@@ -86,24 +86,57 @@ pub(super) async fn peek<W: World>(
         search: search.map(|text| text.to_lowercase()),
     };
     let queue = queue_named(&node, &name, &uri).await?;
-    let (route, question) = (
-        node.groups.route_to_queue(&queue),
-        GroupQuery::Peek(queue.clone(), query.clone()),
-    );
-    let peeked = question.ask(&node, route, |replica| {
-        peek_in(&node, replica, &queue, &query)
-    });
     let missing = || {
         (
             StatusCode::NOT_FOUND,
             format!("there is no queue {name} on this node\n"),
         )
     };
-    let mut peeked = peeked.await?.ok_or_else(missing)?;
+    let mut peeked = peek_all(&node, &queue, &query).await?.ok_or_else(missing)?;
     if query.after.is_none() && query.search.is_none() {
         peeked["in_channels"] = json!(channel_messages::of_queue(&node, &queue, query.limit).await);
     }
     Ok(Json(peeked))
+}
+
+/// Peeks at one partition after the other: their keys rise in that order. `None` if the queue does not exist.
+async fn peek_all<W: World>(
+    node: &NodeState<W>,
+    queue: &QueueKey,
+    query: &PeekQuery,
+) -> Result<Option<Value>, Unanswered> {
+    let mut routes = node.groups.routes_to_partitions(queue);
+    let first = query.after.and_then(MessageKey::partition);
+    let first = routes
+        .iter()
+        .position(|it| first.is_some_and(|first| it.id.0 == first.0));
+    let (mut all, mut rest) = (None::<Value>, query.clone());
+    for route in routes.split_off(first.unwrap_or(0)) {
+        let question = GroupQuery::Peek(queue.clone(), rest.clone());
+        let part = question.ask(node, route, |replica| peek_in(node, replica, queue, &rest));
+        let Some(mut part) = part.await? else {
+            continue;
+        };
+        let found = part["messages"]
+            .as_array_mut()
+            .map(std::mem::take)
+            .unwrap_or_default();
+        rest.limit -= found.len().min(rest.limit);
+        let searched = |it: &Value| it["searched"].as_u64().unwrap_or(0);
+        let before = all.as_ref().map_or(0, searched);
+        let all = all.get_or_insert_with(|| part.clone());
+        if let Some(messages) = all["messages"].as_array_mut() {
+            messages.extend(found);
+        }
+        all["searched"] = json!(before + searched(&part));
+        (all["more"], all["last"]) = (part["more"].take(), part["last"].take());
+        // The position in this partition is before all keys of the next one.
+        rest.after = all["last"].as_u64().map(MessageKey);
+        if all["more"] == true {
+            break;
+        }
+    }
+    Ok(all)
 }
 
 /// The response as JSON; `None` if the queue does not exist.

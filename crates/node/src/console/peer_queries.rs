@@ -18,6 +18,7 @@ use crate::cluster_query::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
 use crate::cluster_query::{preview, queue_key};
 use crate::event_catalog::{correlation, endpoints, topics};
 use crate::node_state::NodeState;
+use crate::spread::{readings, repair};
 
 /// Further queries about queue groups are not answered.
 const MAX_GROUP_QUERIES: usize = 32;
@@ -92,6 +93,9 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
         GroupQuery::Preview(queue, query) => {
             json(&preview::preview_in(node, one, &queue, query).await)
         }
+        GroupQuery::Partitions => json(&readings::read_in(&all)),
+        GroupQuery::SpreadQueues => json(&repair::known_in(node, one).await),
+        GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
         GroupQuery::Names => json(&reset::names_in(node, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
     }

@@ -10,7 +10,7 @@ use serde::Serialize;
 use zonemq_world::World;
 
 use super::node_queries::{answer_of_leader, query_node};
-use super::queue_list::{page_of, part_in};
+use super::queue_list::{curves_here, page_of, part_in};
 use super::queue_report::QueueReport;
 use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
@@ -106,8 +106,10 @@ pub(super) async fn history<W: World>(
     let mut window = own.window(service.group.time().now(), intervals);
     window.from_millis = number_in(&uri, "from_millis", window.from_millis)?;
     window.interval_millis = number_in(&uri, "interval_millis", window.interval_millis)?.max(1);
+    let mut curves =
+        curves_here(&node, &queue, window).unwrap_or_else(|| own.curves(&queue, window));
     if text_in(&uri, NODE_PARAMETER).is_some() {
-        return Ok(Json(own.curves(&queue, window)).into_response());
+        return Ok(Json(curves).into_response());
     }
     let query = Inspection::QueueHistory(queue.clone(), window);
     let leader = route.leader().unwrap_or(node.config.id);
@@ -118,7 +120,6 @@ pub(super) async fn history<W: World>(
         let asking = tokio::spawn(async move { query_node(&node, &member, &query).await });
         asked.push((id, asking));
     }
-    let mut curves = own.curves(&queue, window);
     for (id, asking) in asked {
         // A node that does not answer, or runs an earlier release, adds nothing.
         let Ok(Ok(answer)) = asking.await else {

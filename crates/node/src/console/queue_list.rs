@@ -15,7 +15,7 @@ use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
 use crate::cluster_query::group_queries::Replicas;
 use crate::cluster_query::queue_query::{QueueQuery, Show};
-use crate::leader::queue_history::QueueReading;
+use crate::leader::queue_history::{Curves, QueueReading, Window};
 use crate::leader::queue_readings::{read_all_queues, read_queue};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
@@ -159,6 +159,21 @@ pub(super) async fn part_in<W: World>(
             matching: matching().count(),
         },
     }
+}
+
+/// What the replicas on this node have recorded of a queue. `None` if none of them holds a partition of it.
+pub(super) fn curves_here<W: World>(
+    node: &NodeState<W>,
+    queue: &QueueKey,
+    window: Window,
+) -> Option<Curves> {
+    let routes = node.groups.routes_to_partitions(queue).into_iter();
+    let each =
+        routes.filter_map(|route| Some(route.replica()?.queue_history.curves(queue, window)));
+    each.reduce(|mut all, other| {
+        all.add(&other);
+        all
+    })
 }
 
 /// Merges parts, and keeps `limit` queues after the first `offset`.

@@ -28,11 +28,14 @@ pub(super) struct QueueReport {
     fifo: bool,
     /// The Raft group that holds it: a queue group, or 0 for the cluster's own group.
     group: u32,
+    /// If it is spread: its partitions, the one in `group` first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    partitions: Vec<PartitionReport>,
     visible: u64,
     in_flight: u64,
     delayed: u64,
     oldest_age_seconds: Option<u64>,
-    /// Long polls that wait at this moment.
+    /// Long polls that wait at this moment. For a spread queue, the nodes on which any wait.
     waiting_receivers: usize,
     #[serde(flatten)]
     rates: Rates,
@@ -44,6 +47,15 @@ pub(super) struct QueueReport {
     condition: Option<Condition>,
     /// Why messages wait, in a few words. Empty if there are none.
     reason: String,
+}
+
+/// A partition of a spread queue. Stable: tools read it.
+#[derive(Debug, Serialize, Deserialize)]
+struct PartitionReport {
+    group: u32,
+    /// Visible, in flight and delayed. As last seen, if it is not available.
+    messages: u64,
+    available: bool,
 }
 
 /// What this node knows of the messages that wait in a queue.
@@ -63,15 +75,25 @@ pub(super) fn backlog_of(
         rates: leader.queue_history.rates(key),
         ..Backlog::default()
     };
+    let others = leader.other_partitions(key);
+    for other in &others {
+        backlog.unavailable_partitions += usize::from(!other.is_available);
+        backlog.rates.sent += other.reading.rates.sent;
+        backlog.rates.received += other.reading.rates.received;
+        backlog.rates.deleted += other.reading.rates.deleted;
+    }
     // Most queues are empty, and need no more.
     if holds.messages() == 0 {
         return backlog;
     }
-    backlog.waiting_receivers = leader.waiters.at(key);
-    let last_receive = leader.message_counters.last_receive(key);
+    let others = others.iter().map(|it| it.reading);
+    let waiting = others.clone().map(|it| it.waiting_nodes);
+    backlog.waiting_receivers = waiting.fold(leader.waiters.at(key), usize::max);
+    let last_receives = others.clone().map(|it| it.last_receive);
+    let last_receive = last_receives.fold(leader.message_counters.last_receive(key), Option::max);
     let since = last_receive.max(leader.queue_history.leads_since());
     backlog.idle_millis = since.map(|since| now.millis_since(since));
-    let is_locked = key.is_fifo() && holds.visible > 0;
+    let is_locked = key.is_fifo() && holds.visible > 0 && !others.clone().any(|it| it.can_receive);
     let readiness = is_locked.then(|| leader.readiness(key));
     backlog.is_dead_letter_queue =
         elsewhere.contains_key(key) || leader.group.read(|state| state.is_dead_letter_queue(key));
@@ -98,6 +120,19 @@ impl QueueReport {
         sources.extend(elsewhere.get(key).into_iter().flatten().cloned());
         sources.sort();
         sources.truncate(MAX_SOURCES);
+        let others = replica
+            .other_partitions(key)
+            .into_iter()
+            .map(|it| PartitionReport {
+                group: it.group,
+                messages: it.reading.holds.messages(),
+                available: it.is_available,
+            });
+        let own = replica.spread_of(key).map(|_| PartitionReport {
+            group: replica.group.id().0,
+            messages: replica.group.read(|state| state.messages_in(key)),
+            available: !backlog.is_unavailable,
+        });
         QueueReport {
             name: key.name.clone(),
             arn: key.arn(),
@@ -105,6 +140,7 @@ impl QueueReport {
             region: key.region.clone(),
             fifo: key.is_fifo(),
             group: replica.group.id().0,
+            partitions: own.into_iter().chain(others).collect(),
             visible: holds.visible,
             in_flight: holds.in_flight,
             delayed: holds.delayed,

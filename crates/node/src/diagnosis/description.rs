@@ -97,8 +97,14 @@ fn consequence(group: &GroupDiagnosis, has_queue_groups: bool) -> String {
         _ if names.is_empty() => all.to_string(),
         more => format!("{names} and {more} more"),
     };
+    let spread = match affected.partitions {
+        0 => String::new(),
+        count => format!(
+            " Spread queues among them: {count}. Their other partitions serve, but their counts and settings need all."
+        ),
+    };
     format!(
-        "{own} Unavailable queues: {queues}. Messages: {}.",
+        "{own} Unavailable queues: {queues}. Messages: {}.{spread}",
         affected.messages
     )
 }

@@ -59,7 +59,9 @@ pub(crate) fn catalog_in(
     // Clones, so that requests are not blocked: clones share their pages.
     for state in replicas.iter().map(|it| it.group.read(Clone::clone)) {
         topics.extend(state.topics().details());
-        let of_clients = state.queues().filter(|(key, _)| !key.is_outbox());
+        let of_clients = state
+            .queues()
+            .filter(|(key, _)| !key.is_outbox() && !state.is_guest(key));
         queues.extend(of_clients.map(|(key, description)| (key.clone(), description)));
     }
     (topics, queues)

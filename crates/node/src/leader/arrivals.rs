@@ -13,6 +13,9 @@ use zonemq_queue::ids::GroupId;
 /// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
+/// A change of a spread queue waits this long for its partitions, which is enough for an election.
+const LONGEST_WAIT_FOR_COPIES: Duration = Duration::from_secs(3);
+
 /// The channels from one group, by receiving group. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Arrivals(Arc<BTreeMap<GroupId, Channel>>);
@@ -62,6 +65,24 @@ impl Arrivals {
         };
         // The items are durable, and arrive later.
         let _ = timeout(LONGEST_WAIT, all).await;
+    }
+
+    /// Whether all queue groups acknowledge the items before these numbers in time.
+    pub(super) async fn wait_for_copies(&self, ends: &BTreeMap<GroupId, u64>) -> bool {
+        let all = async {
+            self.wait_for(ends).await;
+            for (to, end) in ends.iter().filter(|(to, _)| **to != GroupId::CLUSTER) {
+                if let Some(channel) = self.0.get(to) {
+                    // The sender lives as long as `self`.
+                    let _ = channel
+                        .progress
+                        .subscribe()
+                        .wait_for(|now| now.end >= *end)
+                        .await;
+                }
+            }
+        };
+        timeout(LONGEST_WAIT_FOR_COPIES, all).await.is_ok()
     }
 
     pub(super) fn note_appended(&self, to: GroupId) {

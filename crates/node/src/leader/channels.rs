@@ -46,7 +46,9 @@ enum Stalled {
 pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, from: Arc<LeaderService>) {
     let (router, from) = (&node.router, &*from);
     let directory = node.groups.until_directory().await;
-    let others = directory.groups().filter(|to| to.0 != from.group.id().0);
+    let others = directory
+        .all_groups()
+        .filter(|to| to.0 != from.group.id().0);
     let channels: Vec<Channel<'_>> = others.map(|to| Channel { router, from, to }).collect();
     let lead = || async {
         let all = join_all(channels.iter().map(Channel::run));
@@ -150,15 +152,16 @@ impl Channel<'_> {
                 "no node has a readable copy of a published message: it does not reach its queues in another group"
             );
         }
+        let has_copies = delivery.has_copies();
         let command = Command::Deliver(Box::new(delivery));
         let Outcome::Delivered(answer) = self.router.execute(command, None).await?? else {
             return Err(Stalled::NoAcknowledgement);
         };
-        if answer.refused.is_empty() {
+        if answer.refused.is_empty() && !has_copies {
             self.from.arrivals.note_arrived(self.to, answer.end);
             return Ok(Some(*answer));
         }
-        // What was refused gets to its place only by the acknowledgement.
+        // Only the acknowledgement returns what was refused, and frees the name of a deleted queue.
         self.acknowledge(*answer).await?;
         Ok(None)
     }

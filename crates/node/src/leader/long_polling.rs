@@ -133,8 +133,10 @@ impl WaitLists {
             Event::VisibleAt { queue, stamp } => {
                 self.set_alarm(stamp, &queue);
             }
-            // They find out that the queue is gone, and report it.
-            Event::QueueDeleted { queue } => self.wake(&queue, u64::MAX),
+            // They find out that the queue is gone or spread, and report it.
+            Event::QueueDeleted { queue } | Event::QueueSpread { queue } => {
+                self.wake(&queue, u64::MAX);
+            }
             Event::ClockAdvanced => self.wake_all(),
             Event::Published { .. } | Event::Moved(_) | Event::Appended { .. } => {}
         }

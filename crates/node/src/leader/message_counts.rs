@@ -70,6 +70,14 @@ pub(crate) struct Counts {
     pub(crate) deleted: u64,
 }
 
+impl Counts {
+    pub(crate) fn add(&mut self, other: Counts) {
+        self.sent += other.sent;
+        self.received += other.received;
+        self.deleted += other.deleted;
+    }
+}
+
 /// A request that is counted once its reply is known.
 #[derive(Debug)]
 pub(crate) struct CountedRequest {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::spread::Spread;
 use zonemq_queue::time::Seconds;
 
 /// A request to the leader, on this node or forwarded to another one.
@@ -25,6 +26,8 @@ pub(crate) enum LeaderRequest {
     ExecutePart(Option<Box<Requester>>, Box<Request>),
     /// Wait for messages, and receive them. Since rules 11.
     LongPoll(Box<LongPoll>),
+    /// Execute a command in one partition of a spread queue, for a router that knows this much of it. Since rules 12.
+    ToPartition(Box<Spread>, Option<Box<Requester>>, Box<Request>),
 }
 
 /// A receive that the leader proposes whenever there may be a message, until it finds one. It takes effect once: the
@@ -60,6 +63,8 @@ pub(crate) enum LeaderReply {
     Ready,
     /// The last entry that the leader has applied, after it has caught up.
     Applied(u64),
+    /// A partition has no message yet for a receiver that may wait this long in all.
+    NothingWithin(Seconds),
 }
 
 impl LeaderReply {

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::state::State;
+use zonemq_queue::state::inspect::QueueStatistics;
+use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::Millis;
 
+use super::partition_readings::{GroupReadings, KnownPartition, PartitionReading};
 use super::queue_history::{QueueReading, STEP};
 use super::service::LeaderService;
 
@@ -19,18 +21,39 @@ pub(crate) fn read_queue(leader: &LeaderService, queue: &QueueKey) -> Option<Que
     let stamp = leader.group.time().now();
     let read = |state: &State| Some((state.queue_time(stamp), state.statistics_of(queue)?));
     let (now, holds) = leader.group.read(read)?;
-    Some(QueueReading {
-        key: queue.clone(),
-        holds,
-        oldest_age_millis: holds.oldest_sent_at.map(|at| now.millis_since(at)),
-        moved: leader.message_counters.counts(queue),
-    })
+    Some(reading(leader, queue.clone(), holds, now, true))
 }
 
-/// The queues of all groups, in the order of their keys.
+/// The messages of a spread queue are those of all its partitions.
+fn reading(
+    leader: &LeaderService,
+    key: QueueKey,
+    mut holds: QueueStatistics,
+    now: Millis,
+    may_be_spread: bool,
+) -> QueueReading {
+    if may_be_spread {
+        holds = leader.with_other_partitions(&key, holds);
+    }
+    QueueReading {
+        moved: leader.message_counters.counts(&key),
+        oldest_age_millis: holds.oldest_sent_at.map(|at| now.millis_since(at)),
+        key,
+        holds,
+    }
+}
+
+/// The queues of all groups, each once, in the order of their keys.
 pub(crate) fn read_all_queues(groups: &[Arc<LeaderService>]) -> Vec<QueueReading> {
     let mut all: Vec<QueueReading> = groups.iter().flat_map(|it| read_queues(it)).collect();
     all.sort_by(|one, other| one.key.cmp(&other.key));
+    all.dedup_by(|partition, first| {
+        let is_same_queue = partition.key == first.key;
+        if is_same_queue {
+            first.moved.add(partition.moved);
+        }
+        is_same_queue
+    });
     all
 }
 
@@ -41,17 +64,15 @@ fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
     let mut all: Vec<QueueReading> = Vec::new();
     loop {
         let after = all.last().map(|queue| &queue.key);
-        let (now, next) = leader.group.read(|state| {
+        let (now, next, has_spread) = leader.group.read(|state| {
             let next = state.queue_statistics(after, QUEUES_PER_READ);
-            (state.queue_time(stamp), next)
+            (state.queue_time(stamp), next, state.spread_count() > 0)
         });
         let is_last = next.len() < QUEUES_PER_READ;
-        all.extend(next.into_iter().map(|(key, holds)| QueueReading {
-            moved: counters.counts(&key),
-            oldest_age_millis: holds.oldest_sent_at.map(|at| now.millis_since(at)),
-            key,
-            holds,
-        }));
+        all.extend(
+            next.into_iter()
+                .map(|(key, holds)| reading(leader, key, holds, now, has_spread)),
+        );
         if is_last {
             counters.retain_queues(all.iter().map(|queue| &queue.key));
             return all;
@@ -71,5 +92,54 @@ pub(crate) async fn keep_history(me: u64, leader: Arc<LeaderService>) {
         let leads = leadership.borrow().leader == Some(me);
         leader.queue_history.note_leadership(leads, at);
         leader.queue_history.record(at, &read_queues(&leader));
+    }
+}
+
+impl LeaderService {
+    /// The partitions of a queue in other groups than this one. Empty if it is not spread.
+    pub(crate) fn other_partitions(&self, queue: &QueueKey) -> Vec<KnownPartition> {
+        let groups = self.group.read(|state| {
+            let spread = state.spread_of(queue);
+            spread.map(|_| state.directory().partitions_of(queue))
+        });
+        let others = groups.into_iter().flatten().map(|group| group.0);
+        let known = |group| self.partition_readings.of(queue, group);
+        others
+            .filter(|group| *group != self.group.id().0)
+            .map(known)
+            .collect()
+    }
+
+    /// The messages of a whole queue, of which this group holds `own`.
+    pub(crate) fn with_other_partitions(
+        &self,
+        queue: &QueueKey,
+        mut own: QueueStatistics,
+    ) -> QueueStatistics {
+        for other in self.other_partitions(queue) {
+            // A message group can be noisy in several partitions.
+            let noisy_groups = own.noisy_groups.max(other.reading.holds.noisy_groups);
+            own.add(&other.reading.holds);
+            own.noisy_groups = noisy_groups;
+        }
+        own
+    }
+
+    /// The partitions in this group.
+    pub(crate) fn read_partitions(&self) -> GroupReadings {
+        // A clone, so that no entry waits.
+        let (state, now) = (self.group.read(Clone::clone), self.group.time().now());
+        let readings = state.spread_queues().filter_map(|(queue, _)| {
+            let reading = PartitionReading {
+                holds: state.statistics_of(queue)?,
+                moved: self.message_counters.counts(queue),
+                rates: self.queue_history.rates(queue),
+                waiting_nodes: self.waiters.at(queue),
+                last_receive: self.message_counters.last_receive(queue),
+                can_receive: state.readiness(queue, now) == Readiness::Now,
+            };
+            (reading != PartitionReading::default()).then(|| (queue.clone(), reading))
+        });
+        readings.collect()
     }
 }

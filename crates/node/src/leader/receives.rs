@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::state::Readiness;
@@ -24,14 +25,18 @@ const MAX_OFFERS: usize = 128;
 enum End {
     /// There may be a message.
     Message(Wakeup),
-    /// Its node does not respond, and would not get the message.
-    Unreachable,
+    /// Its node must ask again: it does not respond and would not get the message, or the queue was spread.
+    AskAgain,
     Deadline,
 }
 
 impl LeaderService {
     /// Proposes a receive if the log must decide; otherwise there is nothing to receive.
-    pub(super) async fn receive(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
+    pub(super) async fn receive(
+        &self,
+        request: Box<Request>,
+        is_partition: bool,
+    ) -> Result<LeaderReply, ProposeError> {
         let Command::ReceiveMessages {
             queue,
             wait_time,
@@ -41,7 +46,16 @@ impl LeaderService {
         else {
             return Ok(LeaderReply::nothing());
         };
-        let (queue, is_long) = (queue.clone(), !self.wait_time(queue, *wait_time).is_zero());
+        let (queue, wait_time) = (queue.clone(), self.wait_time(queue, *wait_time));
+        let is_long = wait_time > Seconds(0);
+        // The receivers of a spread queue wait on their own nodes, which do not know its settings.
+        let nothing_yet = || {
+            if is_partition {
+                LeaderReply::NothingWithin(wait_time)
+            } else {
+                LeaderReply::NothingYet
+            }
+        };
         // The log also decides on queues that do not exist, and on short polls above the in-flight limit.
         let must_be_logged = || match self.readiness(&queue) {
             Readiness::Now | Readiness::NoQueue => true,
@@ -59,7 +73,7 @@ impl LeaderService {
             }
             if !must_be_logged() {
                 return Ok(if is_long {
-                    LeaderReply::NothingYet
+                    nothing_yet()
                 } else {
                     LeaderReply::nothing()
                 });
@@ -69,7 +83,7 @@ impl LeaderService {
         let reply = self.after_receive(&queue, reply).await?;
         // Another receiver was faster.
         Ok(if is_long && is_empty(&reply) {
-            LeaderReply::NothingYet
+            nothing_yet()
         } else {
             LeaderReply::Done(reply)
         })
@@ -85,6 +99,11 @@ impl LeaderService {
         };
         // The previous leader may have committed this receive.
         self.ensure_current().await?;
+        if self.may_need_partitions(&poll.request.command)
+            && let Some(reply) = Box::pin(self.reply_of_partition(None, &poll.request)).await?
+        {
+            return Ok(LeaderReply::Done(reply));
+        }
         let (queue, deadline) = (
             queue.clone(),
             self.deadline(queue, *wait_time, poll.waited_millis),
@@ -106,7 +125,7 @@ impl LeaderService {
             };
             let wakeup = match end {
                 End::Message(wakeup) => wakeup,
-                End::Unreachable => return Ok(LeaderReply::Ready),
+                End::AskAgain => return Ok(LeaderReply::Ready),
                 End::Deadline => break,
             };
             // Boxed, since most of the time is spent waiting.
@@ -209,6 +228,14 @@ impl LeaderService {
             });
         }
         loop {
+            if node.is_some()
+                && self.spread_of(queue).is_some()
+                && !is_injected(Bug::HomeKeepsReceivers)
+            {
+                return Ok(waiter
+                    .leave()
+                    .map_or(End::AskAgain, |reply| End::Message(Some(reply))));
+            }
             // Checked after joining, so that messages from now on wake a receiver.
             match self.readiness(queue) {
                 Readiness::Now | Readiness::NoQueue => return Ok(End::Message(waiter.leave())),
@@ -228,7 +255,7 @@ impl LeaderService {
             }
             if node.is_some_and(|node| !self.group.can_reach(node)) {
                 self.waiters.wake(queue, 1);
-                return Ok(End::Unreachable);
+                return Ok(End::AskAgain);
             }
             waiter.rejoin();
         }
@@ -292,7 +319,7 @@ impl LeaderService {
         })
     }
 
-    fn has_reply(&self, id: RequestId) -> bool {
+    pub(super) fn has_reply(&self, id: RequestId) -> bool {
         self.group.read(|state| state.has_reply(id))
     }
 
@@ -303,12 +330,13 @@ impl LeaderService {
         waited_millis: u64,
     ) -> Instant {
         let already = Duration::from_millis(waited_millis);
-        Instant::now() + self.wait_time(queue, wait_time).saturating_sub(already)
+        let wait_time = Duration::from_secs(self.wait_time(queue, wait_time).0.into());
+        Instant::now() + wait_time.saturating_sub(already)
     }
 
-    fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Duration {
+    fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Seconds {
         let wait = requested.or_else(|| self.group.read(|state| state.receive_wait_time(queue)));
-        Duration::from_secs(wait.unwrap_or(Seconds(0)).0.into())
+        wait.unwrap_or(Seconds(0))
     }
 
     /// Whether a receive would find a message, as far as this node has applied the log.

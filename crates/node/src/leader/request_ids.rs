@@ -48,6 +48,11 @@ impl Session {
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The number of open requests, without long polls.
+    pub(crate) fn open_requests(&self) -> usize {
+        self.locked().open.len()
+    }
+
     /// Numbers a request that stays open for long. It has a session to itself meanwhile, so that it keeps no other
     /// reply in memory. The state machine learns of that session only if the request is proposed.
     pub(crate) fn begin_alone(self: &Arc<Self>) -> LoneTicket {

@@ -22,9 +22,11 @@ use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
 use super::message_counts::CountedRequest;
 use super::message_counts::MessageCounters;
+use super::partition_readings::PartitionReadings;
 use super::protocol::{LeaderReply, LeaderRequest};
 use super::queue_history::QueueHistory;
 use super::request_ids::Session;
+use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
 use crate::access::policies::authorizer::{Authorizer, States};
 use crate::access::policies::new_policy::NewPolicy;
@@ -47,6 +49,8 @@ pub(crate) struct LeaderService {
     pub(crate) lacks_disk_space: Arc<AtomicBool>,
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
+    pub(crate) partition_readings: PartitionReadings,
+    pub(crate) send_load: Arc<SendLoad>,
     pub(crate) admission: Admission,
     pub(crate) contracts: ContractChecker,
     pub(crate) bootstrap_barrier: BootstrapBarrier,
@@ -66,10 +70,15 @@ impl LeaderService {
             Box::pin(self.prepare_queue_group(cluster)).await?;
         }
         let is_part = matches!(request, LeaderRequest::ExecutePart(..));
+        let mut known = None;
         let (by, mut request) = match request {
             LeaderRequest::Execute(request) => (None, request),
             LeaderRequest::ExecuteFor(by, request) => (Some(by), request),
             LeaderRequest::ExecutePart(by, request) => (by, request),
+            LeaderRequest::ToPartition(spread, by, request) => {
+                known = Some(spread);
+                (by, request)
+            }
             // Boxed, so that the future of a send is smaller than that of a waiting receiver.
             LeaderRequest::Wait(wait) => return Box::pin(self.wait(*wait)).await,
             LeaderRequest::LongPoll(poll) => return Box::pin(self.long_poll(*poll)).await,
@@ -98,8 +107,21 @@ impl LeaderService {
         {
             policy.warn_of_absent_keys();
         }
+        if known.is_some() || self.may_need_partitions(&request.command) {
+            let known = known.as_deref().copied();
+            if let Some(reply) = Box::pin(self.reply_of_partition(known, &request)).await? {
+                return Ok(LeaderReply::Done(reply));
+            }
+        }
         let counted = self.counted(&request.command);
-        let reply = self.execute(request).await?;
+        let watched = known
+            .is_none()
+            .then(|| self.send_load.begin(&request.command))
+            .flatten();
+        let reply = self.execute(request, known.is_some()).await?;
+        if let Some(send) = watched {
+            self.send_load.end(*send);
+        }
         if let (Some(counted), LeaderReply::Done(reply)) = (counted, &reply) {
             let now = self.group.time().now();
             self.message_counters.count(counted, reply, now);
@@ -225,8 +247,19 @@ impl LeaderService {
         Ok(sending.outcome)
     }
 
-    async fn execute(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
+    async fn execute(
+        &self,
+        request: Box<Request>,
+        is_partition: bool,
+    ) -> Result<LeaderReply, ProposeError> {
         match &request.command {
+            Command::Deliver(delivery)
+                if delivery.has_copies() && delivery.contents().next().is_none() =>
+            {
+                let reply = self.group.propose(request).await;
+                self.move_task_started.notify_one();
+                reply.map(LeaderReply::Done)
+            }
             Command::SendMessages { .. } | Command::Publish { .. } | Command::Deliver(_)
                 if self.refuses_sends() =>
             {
@@ -238,7 +271,7 @@ impl LeaderService {
             // Boxed, as below.
             Command::Publish { .. } => Box::pin(self.publish(request)).await,
             // Boxed, so that the future of a send is smaller than that of a receive.
-            Command::ReceiveMessages { .. } => Box::pin(self.receive(request)).await,
+            Command::ReceiveMessages { .. } => Box::pin(self.receive(request, is_partition)).await,
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
                 self.group.propose(request).await.map(LeaderReply::Done)
@@ -260,13 +293,18 @@ impl LeaderService {
             Command::StartMessageMoveTask { .. } => {
                 let reply = self.group.propose(request).await;
                 self.move_task_started.notify_one();
-                reply.map(LeaderReply::Done)
+                Ok(LeaderReply::Done(Box::pin(self.after_copies(reply?)).await))
             }
             Command::ReturnDeadLetters { .. } => {
                 let reply = self.group.propose(request).await?;
                 Ok(LeaderReply::Done(Box::pin(self.after_arrival(reply)).await))
             }
-            _ => self.group.propose(request).await.map(LeaderReply::Done),
+            _ => match self.group.propose(request).await? {
+                reply @ Ok(Outcome::Sending(_)) => {
+                    Ok(LeaderReply::Done(Box::pin(self.after_copies(reply)).await))
+                }
+                reply => Ok(LeaderReply::Done(reply)),
+            },
         }
     }
 

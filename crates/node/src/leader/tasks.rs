@@ -8,7 +8,7 @@ use zonemq_queue::command::Event;
 use zonemq_world::World;
 
 use super::service::LeaderService;
-use super::{channels, expirations, message_moves, queue_readings};
+use super::{channels, expirations, message_moves, queue_readings, spreading};
 use crate::node_state::NodeState;
 
 /// Applied entries whose events may wait to be handled.
@@ -33,4 +33,5 @@ pub(crate) fn start<W: World>(
     ));
     tasks.spawn(expirations::run(me, group.clone(), session.clone()));
     tasks.spawn(channels::run(node.clone(), service.clone()));
+    tasks.spawn(spreading::run(node.clone(), service.clone()));
 }

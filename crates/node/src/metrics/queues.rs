@@ -140,9 +140,7 @@ impl QueueMetrics {
             });
         let mut moved = Counts::default();
         for counts in groups.replicas().map(|it| it.message_counters.total()) {
-            moved.sent += counts.sent;
-            moved.received += counts.received;
-            moved.deleted += counts.deleted;
+            moved.add(counts);
         }
         let read = Read::of(all.collect(), named, MAX_SERIES_BYTES, moved);
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = read;

@@ -279,7 +279,7 @@ impl Metrics {
             }
         }
         self.queues.read(groups, named);
-        let waiting: usize = groups.replicas().map(|it| it.waiters.count()).sum();
+        let waiting = groups.waiting_receivers();
         self.waiting_receivers.set(gauge_value(waiting as u64));
         let disk = &groups.of_cluster().disk_monitor;
         self.disk_free.set(gauge_value(disk.free_bytes()));

@@ -73,8 +73,30 @@ async fn next<W: World>(
     members: &Members,
     warnings: &LogThrottle,
 ) -> Option<Command> {
+    let (rules, spreading) = node
+        .cluster()
+        .read(|state| (state.cluster().rules, state.spreading()));
+    if let Some(wanted) = node.config.spreading
+        && spreading.is_none()
+        && rules.supports_spread_queues()
+    {
+        return Some(Command::Group(Box::new(GroupCommand::InitSpreading(
+            wanted,
+        ))));
+    }
     let placement = if members.placement().is_empty() {
-        first_placement(node, members, warnings).await?
+        if node.config.queue_groups == 0 || !rules.supports_queue_groups() || !members.are_known() {
+            return None;
+        }
+        let warn = |why: &String| {
+            if warnings.admits(why) {
+                tracing::warn!("{why}");
+            }
+        };
+        return founding(node, members, node.config.queue_groups)
+            .await
+            .inspect_err(warn)
+            .ok();
     } else if node.cluster().led_term().is_none() {
         return None;
     } else if members.is_bootstrapping() {
@@ -91,39 +113,34 @@ async fn next<W: World>(
         let placement = placed(members.placement(), members, is_ready);
         (placement != *members.placement()).then_some(placement)?
     };
-    let revision = members.revision();
-    let command = MemberCommand::Place {
-        revision,
-        placement,
-    };
-    Some(Command::Member(Box::new(command)))
+    Some(place(members, placement))
 }
 
-/// The placement with which the queue groups are bootstrapped, if this node is configured for them, and all nodes can take part.
-async fn first_placement<W: World>(
+fn place(members: &Members, placement: Placement) -> Command {
+    let revision = members.revision();
+    Command::Member(Box::new(MemberCommand::Place {
+        revision,
+        placement,
+    }))
+}
+
+/// The command with which so many queue groups are bootstrapped, or why not all nodes can take part.
+pub(crate) async fn founding<W: World>(
     node: &NodeState<W>,
     members: &Members,
-    warnings: &LogThrottle,
-) -> Option<Placement> {
-    let groups = node.config.queue_groups as usize;
-    let rules = node.cluster().read(|state| state.cluster().rules);
-    if groups == 0 || !rules.supports_queue_groups() || !members.are_known() {
-        return None;
-    }
+    groups: u32,
+) -> Result<Command, String> {
     let all = node.member_list.current();
     let asked = all.iter().map(|it| responds(node, it, &Inspection::Status));
     let answers = join_all(asked).await;
     if let Some((silent, _)) = all.iter().zip(answers).find(|(_, responds)| !responds) {
-        let why = format!(
+        return Err(format!(
             "queue groups are bootstrapped once all nodes run: n{} does not answer",
             silent.id
-        );
-        if warnings.admits(&why) {
-            tracing::warn!("{why}");
-        }
-        return None;
+        ));
     }
-    Some(placed(&vec![Vec::new(); groups], members, |_| true))
+    let placement = placed(&vec![Vec::new(); groups as usize], members, |_| true);
+    Ok(place(members, placement))
 }
 
 /// A queue group has as many voters as its zones justify, but no more than the cluster's own group.

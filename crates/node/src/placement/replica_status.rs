@@ -1,10 +1,11 @@
 //! The replicas of this node, as it reports them for a [diagnosis](crate::diagnosis).
 
+use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_raft::{CopyState, GroupMembers};
 use zonemq_world::World;
 
-use crate::admin::responses::{Contents, Replica, ReplicaCopy};
+use crate::admin::responses::{Contents, Replica, ReplicaCopy, SpreadQueues};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 use crate::routing::route::{Absence, Route};
@@ -17,6 +18,17 @@ const MAX_QUEUE_NAMES: usize = 20;
 pub(crate) enum QueueNames {
     Shown,
     Hidden,
+}
+
+impl QueueNames {
+    fn first_of(self, names: impl Iterator<Item = String>) -> Vec<String> {
+        let shown = if self == QueueNames::Shown {
+            MAX_QUEUE_NAMES
+        } else {
+            0
+        };
+        names.take(shown).collect()
+    }
 }
 
 /// The replicas that run, and those that are being opened or were given up.
@@ -46,19 +58,33 @@ pub(crate) fn replicas<W: World>(node: &NodeState<W>, names: QueueNames) -> Vec<
 
 pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
     let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
-    let shown = if names == QueueNames::Shown {
-        MAX_QUEUE_NAMES
-    } else {
-        0
+    let name = |queue: &QueueKey| match state.spread_of(queue) {
+        Some(_) => format!("{} (a partition)", queue.name),
+        None => queue.name.clone(),
     };
+    let partitions = state
+        .spread_queues()
+        .filter(|(queue, _)| state.visibility_timeout(queue).is_some());
     Contents {
         messages: state.messages(),
         queues: queues().count() as u64,
-        queue_names: queues()
-            .take(shown)
-            .map(|queue| queue.name.clone())
-            .collect(),
+        queue_names: names.first_of(queues().map(name)),
+        partitions: partitions.count() as u64,
     }
+}
+
+/// The spread queues of the cluster. `None` if it has no queue groups.
+pub(crate) fn spread_queues<W: World>(
+    node: &NodeState<W>,
+    names: QueueNames,
+) -> Option<SpreadQueues> {
+    let is_large = node.groups.is_sharded().then(|| node.groups.is_large())?;
+    Some(node.cluster().read(|state| SpreadQueues {
+        spread_queues: state.spreading().unwrap_or_default(),
+        is_large,
+        queues: state.spread_count(),
+        queue_names: names.first_of(state.spread_queues().map(|(queue, _)| queue.name.clone())),
+    }))
 }
 
 fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {

@@ -1,5 +1,6 @@
 //! The Raft groups of the cluster: which of them holds what, and which have a replica on this node.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
@@ -10,6 +11,7 @@ use zonemq_queue::ids::{self, QueueKey, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, Leadership};
 
+use super::lines::Lines;
 use super::route::Route;
 use crate::leader::service::LeaderService;
 
@@ -27,6 +29,8 @@ pub(crate) struct Groups {
     pub(crate) placed: watch::Sender<Arc<Members>>,
     /// Notifies when a replica of a queue group on this node comes or goes, or has a new leader or new members.
     pub(crate) news: watch::Sender<()>,
+    /// The receivers of spread queues.
+    pub(super) polls: Lines,
 }
 
 impl Groups {
@@ -57,6 +61,7 @@ impl Groups {
             no_directory: Directory::default(),
             placed: watch::Sender::default(),
             news: watch::Sender::default(),
+            polls: Lines::default(),
         };
         (groups, leaders)
     }
@@ -93,7 +98,7 @@ impl Groups {
         self.directory()
     }
 
-    /// Whether queues are spread over queue groups.
+    /// Whether queues are divided among queue groups.
     pub(crate) fn is_sharded(&self) -> bool {
         self.directory().is_in_force()
     }
@@ -118,6 +123,41 @@ impl Groups {
         self.queue_groups()
             .iter()
             .all(|route| route.current_report().is_some())
+    }
+
+    /// Whether a group has a leader with a majority, as far as this node can tell.
+    pub(crate) fn serves(&self, route: &Route) -> bool {
+        if route.id == GroupId::CLUSTER {
+            let status = self.cluster().status();
+            return status.hears_majority.or(status.hears_leader) == Some(true);
+        }
+        route.current_report().is_some() && route.leader().is_some()
+    }
+
+    /// Whether the queue groups are on enough nodes for two separate sets of voters. On fewer, a spread queue gains little.
+    pub(crate) fn is_large(&self) -> bool {
+        let placed = self.placed.borrow();
+        let nodes: BTreeSet<&u64> = placed.placement().iter().flatten().collect();
+        let first = placed.placement().first();
+        first.is_some_and(|voters| nodes.len() >= 2 * voters.len())
+    }
+
+    /// The number of spread queues, according to the replica on this node that knows most.
+    pub(crate) fn spread_queues(&self) -> usize {
+        let counts = self.replicas().map(|it| it.group.read(State::spread_count));
+        counts.max().unwrap_or(0)
+    }
+
+    /// The ways to the partitions of a queue, its home first. There is no other unless this node knows that it is spread.
+    pub(crate) fn routes_to_partitions(&self, queue: &QueueKey) -> Vec<&Route> {
+        let is_spread = self.replicas().any(|it| it.spread_of(queue).is_some());
+        let groups = self
+            .directory()
+            .partitions_of(queue)
+            .map(|group| self.route(group));
+        groups
+            .take(if is_spread { usize::MAX } else { 1 })
+            .collect()
     }
 
     /// The ways to the groups that hold queues and topics.
@@ -149,6 +189,23 @@ impl Groups {
     pub(crate) fn replicas(&self) -> impl Iterator<Item = Arc<LeaderService>> {
         let held = &self.routes[..=self.last_held.load(Relaxed)];
         held.iter().filter_map(Route::replica)
+    }
+
+    /// The receivers that wait on this node: at its leaders, and for spread queues.
+    pub(crate) fn waiting_receivers(&self) -> usize {
+        let at_leader = |replica: Arc<LeaderService>| {
+            // For a spread queue, nodes wait in place of their receivers.
+            let nodes: usize = if replica.group.read(State::spread_count) == 0 {
+                0
+            } else {
+                let all = replica.waiters.by_queue().into_iter();
+                all.filter(|(queue, _)| replica.spread_of(queue).is_some())
+                    .map(|(_, count)| count)
+                    .sum()
+            };
+            replica.waiters.count().saturating_sub(nodes)
+        };
+        self.replicas().map(at_leader).sum::<usize>() + self.polls.count()
     }
 
     /// Adds or removes the replica of a queue group.

@@ -1,10 +1,15 @@
 //! Routes requests to the leader of their group, on this node or on another one.
 
 mod all_groups;
+mod fifo_sends;
 pub(crate) mod forwarding;
 pub(crate) mod groups;
+mod lines;
+mod partitions;
+mod polls;
 mod recovery_orders;
 mod references;
 pub(crate) mod route;
 mod routed_request;
 pub(crate) mod router;
+mod spread_requests;

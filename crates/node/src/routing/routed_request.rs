@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::spread::Spread;
 use zonemq_queue::time::Seconds;
 
 use crate::leader::protocol::{LeaderRequest, LongPoll, WaitingReceiver};
@@ -18,6 +19,7 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 pub(super) enum RoutedRequest<'c> {
     Execute(&'c Command, Option<&'c Requester>, Ticket),
     ExecutePart(&'c Command, Option<&'c Requester>, Ticket),
+    ToPartition(Spread, &'c Command, Option<&'c Requester>, Ticket),
     Check(&'c Command, Option<&'c Requester>),
     CatchUp(u64),
     Wait {
@@ -50,6 +52,14 @@ impl RoutedRequest<'_> {
             RoutedRequest::ExecutePart(command, requester, ticket) => {
                 let request = ticket.request((*command).clone());
                 LeaderRequest::ExecutePart(requester.cloned().map(Box::new), request)
+            }
+            RoutedRequest::ToPartition(spread, command, requester, ticket) => {
+                let request = ticket.request((*command).clone());
+                LeaderRequest::ToPartition(
+                    Box::new(*spread),
+                    requester.cloned().map(Box::new),
+                    request,
+                )
             }
             RoutedRequest::CatchUp(index) => LeaderRequest::CatchUp(*index),
             RoutedRequest::Check(command, requester) => LeaderRequest::Check(

@@ -2,6 +2,7 @@
 //! until the deadline.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -11,13 +12,16 @@ use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::GroupId;
+use zonemq_queue::spread::Spread;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
 use zonemq_raft::{Continuation, LogThrottle, Peers};
 
 use super::groups::Groups;
+
 use super::route::Route;
 use super::routed_request::RoutedRequest;
+
 use super::{forwarding, recovery_orders};
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
@@ -25,7 +29,7 @@ use crate::leader::protocol::{LeaderReply, LeaderRequest};
 /// How long a node that shuts down asks for the messages that its waiting receivers may have been given.
 const LAST_ATTEMPT: Duration = Duration::from_millis(500);
 /// Pause between retries, unless leadership changes.
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long the first queues of a new cluster wait for its queue groups. Then they are created in its own group.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(5);
 
@@ -42,15 +46,15 @@ impl Unavailable {
         Unavailable { reason }
     }
 
-    fn unexpected(reply: &LeaderReply) -> Unavailable {
+    pub(super) fn unexpected(reply: &LeaderReply) -> Unavailable {
         Unavailable::because(&format!(
             "The leader has given an unexpected reply: {reply:?}."
         ))
     }
 }
 
-/// Routes the requests of this node.
-#[derive(Debug)]
+/// Routes the requests of this node. Clones share all parts.
+#[derive(Clone, Debug)]
 pub(crate) struct Router {
     pub(crate) me: u64,
     pub(crate) peers: Peers,
@@ -63,7 +67,9 @@ pub(crate) struct Router {
     /// Turns true when the node shuts down: receivers stop waiting.
     pub(crate) stopping: watch::Receiver<bool>,
     /// Limits log messages about failed requests.
-    pub(crate) failures: LogThrottle,
+    pub(crate) failures: Arc<LogThrottle>,
+    /// Which partition is tried next, as a fraction of all.
+    pub(crate) turn: Arc<AtomicU32>,
 }
 
 impl Router {
@@ -91,19 +97,34 @@ impl Router {
         {
             let _ = Box::pin(timeout(BOOTSTRAP_WAIT, self.groups.until_directory())).await;
         }
+        let since = Instant::now();
         loop {
             let directory = self.groups.directory();
             let home = command.group(directory);
             let home = self.groups.route(home.unwrap_or(GroupId::CLUSTER));
-            let reply = if directory.is_in_force() && command.spans_groups() {
+            let reply = if !directory.is_in_force() {
+                self.execute_single_group(home, command, requester).await?
+            } else if command.spans_groups() {
                 Box::pin(self.execute_cross_group(home, command, requester)).await?
-            } else if directory.is_in_force() && command.confirmation_token().is_some() {
+            } else if command.confirmation_token().is_some() {
                 Box::pin(self.confirm_anywhere(home, command, requester)).await?
+            } else if self.names_partitions(command) {
+                Box::pin(self.execute_by_keys(home, command, requester)).await?
+            } else if let Some(spread) = self.known_spread(command) {
+                Box::pin(self.execute_spread(command, requester, spread, since)).await?
             } else {
                 self.execute_single_group(home, command, requester).await?
             };
-            if directory.is_in_force() || !matches!(reply, Err(CommandError::NeedsDirectory)) {
-                return Ok(reply);
+            match (Spread::told_by(&reply), directory.is_in_force()) {
+                (Some(spread), true) => {
+                    return Box::pin(self.execute_spread(command, requester, spread, since)).await;
+                }
+                (None, is_in_force)
+                    if is_in_force || !matches!(reply, Err(CommandError::NeedsDirectory)) =>
+                {
+                    return Ok(reply);
+                }
+                _ => {}
             }
             Box::pin(self.until_current(self.groups.of_cluster())).await?;
         }
@@ -128,6 +149,9 @@ impl Router {
         }
         match self.check_references(home, command, requester).await? {
             Some(error) => Ok(Err(error)),
+            None if self.has_running_part(command).await? => {
+                Ok(Err(CommandError::MoveTaskIsRunning))
+            }
             None => self.execute_group_part(home, command, requester).await,
         }
     }
@@ -173,7 +197,7 @@ impl Router {
                 LeaderReply::Done(reply) => return Ok(reply),
                 LeaderReply::NothingYet => waits = true,
                 LeaderReply::Ready => waits = false,
-                other @ LeaderReply::Applied(_) => return Err(Unavailable::unexpected(&other)),
+                other => return Err(Unavailable::unexpected(&other)),
             }
         }
     }
@@ -283,7 +307,7 @@ impl Router {
     }
 
     /// Retries until there is a reply.
-    async fn retry_until_reply(
+    pub(super) async fn retry_until_reply(
         &self,
         route: &Route,
         routed: &RoutedRequest<'_>,

@@ -197,6 +197,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
     let [api, peers] = addresses[usize::try_from(id).unwrap() - 1];
     NodeConfig {
         queue_groups: QUEUE_GROUPS,
+        spreading: None,
         cluster: "test".to_owned(),
         id,
         zone: format!("zone-{id}"),

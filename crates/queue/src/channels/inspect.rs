@@ -1,58 +1,78 @@
 //! Read-only views of the messages that wait in channels, and of the queues that use channels.
 
-use super::item::{Item, Kind};
+use super::item::{Item, Kind, Transfer};
 use crate::ids::{MessageId, QueueKey};
 use crate::message::ContentLocation;
 use crate::state::State;
 use crate::time::Millis;
+use crate::topics::published::{Published, Recipient};
 
 /// A message in a channel, as shown to operators.
 #[derive(Clone, Copy, Debug)]
-pub struct InChannel<'s>(&'s Item);
+pub struct InChannel<'s> {
+    message: Message<'s>,
+    since: Millis,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Message<'s> {
+    Transfer(&'s Transfer),
+    Published(&'s Published, &'s [Recipient]),
+}
 
 impl<'s> InChannel<'s> {
+    fn of(item: &'s Item) -> Option<InChannel<'s>> {
+        let message = match &item.kind {
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => Message::Transfer(transfer),
+            Kind::Published(published, recipients) => Message::Published(published, recipients),
+            Kind::Copy(_) => return None,
+        };
+        let since = item.appended_at;
+        Some(InChannel { message, since })
+    }
+
     /// The id that it had in its queue, or that its publisher was given.
     pub fn id(self) -> MessageId {
-        match &self.0.kind {
-            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => transfer.message.id(),
-            Kind::Published(published, _) => published.id,
+        match self.message {
+            Message::Transfer(transfer) => transfer.message.id(),
+            Message::Published(published, _) => published.id,
         }
     }
 
     /// The name of its queue or topic.
     pub fn origin(self) -> &'s str {
-        match &self.0.kind {
-            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => &transfer.from.name,
-            Kind::Published(published, _) => &published.topic.name,
+        match self.message {
+            Message::Transfer(transfer) => &transfer.from.name,
+            Message::Published(published, _) => &published.topic.name,
         }
     }
 
     /// The queues that it is for.
     pub fn destinations(self) -> impl Iterator<Item = &'s QueueKey> {
-        let (one, many) = match &self.0.kind {
-            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => (Some(&*transfer.to), &[][..]),
-            Kind::Published(_, recipients) => (None, &recipients[..]),
+        let (one, many) = match self.message {
+            Message::Transfer(transfer) => (Some(&*transfer.to), &[][..]),
+            Message::Published(_, recipients) => (None, recipients),
         };
         one.into_iter().chain(many.iter().map(|it| &*it.queue))
     }
 
     /// Whether it has left this queue, or is for it.
     pub fn concerns(self, queue: &QueueKey) -> bool {
-        let has_left = match &self.0.kind {
-            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => *transfer.from == *queue,
-            Kind::Published(..) => false,
-        };
+        let has_left = matches!(self.message, Message::Transfer(it) if *it.from == *queue);
         has_left || self.destinations().any(|it| it == queue)
     }
 
     /// The stamp of the entry that put it into the channel.
     pub fn since(self) -> Millis {
-        self.0.appended_at
+        self.since
     }
 
     /// Where its content is stored in the log of the sending group.
     pub fn content(self) -> ContentLocation {
-        self.0.content()
+        match self.message {
+            Message::Transfer(transfer) => transfer.message.content(),
+            Message::Published(published, _) => published.content,
+        }
     }
 }
 
@@ -60,10 +80,10 @@ impl State {
     /// The messages in all channels of this group. Those that have just arrived are among them until they are
     /// acknowledged.
     pub fn in_channels(&self) -> impl Iterator<Item = InChannel<'_>> {
-        self.channels.items().map(InChannel)
+        self.channels.items().filter_map(InChannel::of)
     }
 
-    /// The stamp of the oldest message in the channels of this group.
+    /// The stamp of the oldest item in the channels of this group.
     pub fn oldest_in_channels(&self) -> Option<Millis> {
         let first = self
             .channels
@@ -76,6 +96,6 @@ impl State {
     /// The dead-letter queues in other groups, each with each of its sources in this one, in order.
     pub fn dead_letter_queues_elsewhere(&self) -> impl Iterator<Item = &(QueueKey, QueueKey)> {
         let links = self.catalog.dead_letter_links();
-        links.filter(|(target, _)| !self.is_home_of(target))
+        links.filter(|(target, source)| !self.is_home_of(target) && self.is_home_of(source))
     }
 }

@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{MessageId, MoveTaskId, QueueId, QueueKey, TopicKey};
 use crate::message::ContentLocation;
 use crate::messages::Removed;
+use crate::spread::settings::QueueCopy;
 use crate::time::Millis;
 use crate::topics::published::{Published, Recipient};
 
-/// A message on its way to another group. Its content stays in the log of the sending group until it has arrived.
+/// A message on its way to another group, or the copy of a spread queue. A message's content stays in the log of the sending group until it has arrived.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Item {
     pub(crate) kind: Kind,
@@ -26,6 +27,8 @@ pub(crate) enum Kind {
     Moved(Transfer, Option<MoveTaskId>),
     /// One item for many queues, so that the receiving group writes the content once.
     Published(Published, Vec<Recipient>),
+    /// From the home of a spread queue. Since rules 12.
+    Copy(Arc<(QueueKey, QueueCopy)>),
 }
 
 /// A message that has left its queue for another one.
@@ -40,10 +43,23 @@ pub(crate) struct Transfer {
 
 impl Item {
     /// Where the content is stored in the log of the sending group.
-    pub(crate) fn content(&self) -> ContentLocation {
+    pub(crate) fn content(&self) -> Option<ContentLocation> {
         match &self.kind {
-            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => transfer.message.content(),
-            Kind::Published(published, _) => published.content,
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => {
+                Some(transfer.message.content())
+            }
+            Kind::Published(published, _) => Some(published.content),
+            Kind::Copy(_) => None,
+        }
+    }
+
+    /// The FIFO queue and message group to which it returns if it is refused.
+    pub(super) fn message_group(&self) -> Option<(QueueId, Arc<str>)> {
+        match &self.kind {
+            Kind::DeadLetter(it) | Kind::Moved(it, _) if it.from.is_fifo() => {
+                Some((it.from_id, it.message.group().unwrap_or_default().into()))
+            }
+            _ => None,
         }
     }
 
@@ -51,14 +67,14 @@ impl Item {
     pub fn publication(&self) -> Option<(&TopicKey, MessageId)> {
         match &self.kind {
             Kind::Published(published, _) => Some((&published.topic, published.id)),
-            Kind::DeadLetter(_) | Kind::Moved(..) => None,
+            Kind::DeadLetter(_) | Kind::Moved(..) | Kind::Copy(_) => None,
         }
     }
 
     pub(super) fn move_task(&self) -> Option<MoveTaskId> {
         match self.kind {
             Kind::Moved(_, task) => task,
-            Kind::DeadLetter(_) | Kind::Published(..) => None,
+            Kind::DeadLetter(_) | Kind::Published(..) | Kind::Copy(_) => None,
         }
     }
 
@@ -67,6 +83,7 @@ impl Item {
         match &self.kind {
             Kind::DeadLetter(_) | Kind::Moved(..) => 1,
             Kind::Published(_, recipients) => recipients.len(),
+            Kind::Copy(_) => 0,
         }
     }
 
@@ -81,11 +98,12 @@ impl Item {
                 let recipients = recipients.iter().map(|it| 24 + it.queue.encoded_bytes());
                 16 + published.encoded_bytes() + recipients.sum::<usize>()
             }
+            Kind::Copy(copy) => copy.0.encoded_bytes() + copy.1.encoded_bytes(),
         }
     }
 
     /// The same with the content.
     pub(super) fn size_bytes(&self) -> usize {
-        self.encoded_bytes() + self.content().length as usize
+        self.encoded_bytes() + self.content().map_or(0, |it| it.length as usize)
     }
 }

@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::item::Item;
 use crate::cluster::rules::RulesVersion;
 use crate::directory::Directory;
-use crate::ids::{GroupId, QueueKey};
+use crate::ids::{GroupId, QueueId, QueueKey};
 use crate::message::Content;
+use crate::spread::{Settings, Spreading};
 
 /// A command that nodes propose to keep a queue group and its channels going. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +39,16 @@ pub enum GroupCommand {
         /// It is lower than `from` only after a recovery has set back the cluster's own group.
         to: u64,
     },
+    /// In the cluster's own group: chooses which queues are spread by themselves. Since rules 12, like the next ones.
+    SetSpreading(Spreading),
+    /// The same unless it has been chosen before, as a node proposes it from its options.
+    InitSpreading(Spreading),
+    /// At the home of a queue: gives it a partition in every queue group, unless it has them.
+    Spread(QueueKey),
+    /// At the home of a spread FIFO queue: no message of other partitions has been here for five minutes.
+    EndHandOver(QueueKey, QueueId),
+    /// At the home of a queue on which the groups disagree after a recovery, with the settings of a partition.
+    RestoreSpread(QueueKey, Option<Settings>),
 }
 
 impl GroupCommand {
@@ -49,6 +60,11 @@ impl GroupCommand {
             GroupCommand::FollowClock(_) => "FollowClock",
             GroupCommand::BeginDirectory => "BeginDirectory",
             GroupCommand::RequireKeys { .. } => "RequireKeys",
+            GroupCommand::SetSpreading(_) => "SetSpreading",
+            GroupCommand::InitSpreading(_) => "InitSpreading",
+            GroupCommand::Spread(_) => "Spread",
+            GroupCommand::EndHandOver(..) => "EndHandOver",
+            GroupCommand::RestoreSpread(..) => "RestoreSpread",
         }
     }
 }
@@ -63,7 +79,7 @@ pub struct Delivery<C = Content> {
     pub rules: RulesVersion,
     /// The number of the first item. All earlier ones were taken, or their refusal is in the log of the sending group.
     pub first: u64,
-    /// An item has no content if no node can read it. It is then refused.
+    /// A message has no content if no node can read it, and is then refused. Copies of spread queues never have one.
     pub items: Vec<(Arc<Item>, Option<C>)>,
 }
 
@@ -91,6 +107,11 @@ impl<C> Delivery<C> {
     /// An upper estimate of the encoded size, with the contents.
     pub fn size_bytes(&self) -> usize {
         self.items.iter().map(|(item, _)| item.size_bytes()).sum()
+    }
+
+    /// Whether an item is the copy of a spread queue, for whose acknowledgement a client may wait.
+    pub fn has_copies(&self) -> bool {
+        self.items.iter().any(|(item, _)| item.content().is_none())
     }
 
     /// Whether a message of a topic lacks its content. Other refused messages return to their queues, but this one may

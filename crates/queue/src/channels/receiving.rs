@@ -2,9 +2,9 @@
 
 use zonemq_bug_injection::{Bug, is_injected};
 
-use super::item::{Item, Kind};
+use super::item::{Item, Kind, Transfer};
 use super::protocol::{Acknowledgement, Delivery, Refusal};
-use crate::command::Outcome;
+use crate::command::{CommandError, Outcome};
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::state::{Context, State};
 use crate::topics::fan_out::FanOut;
@@ -38,10 +38,7 @@ impl State {
                 }
                 channel.next = end.saturating_add(1);
                 channel.latest = channel.latest.max(item.appended_at);
-                let refused = match logged {
-                    Some(logged) => self.take_item(item, *logged, &mut fan_out, context),
-                    None => (0..item.recipients()).collect(),
-                };
+                let refused = self.take_item(item, logged.copied(), &mut fan_out, context);
                 let refusal = |recipient| Refusal {
                     item: end,
                     recipient,
@@ -64,21 +61,24 @@ impl State {
     fn take_item(
         &mut self,
         item: &Item,
-        logged: LoggedMessage,
+        logged: Option<LoggedMessage>,
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> Vec<usize> {
-        let added = match &item.kind {
-            Kind::DeadLetter(transfer) => {
-                let letter = [transfer.message.clone().stored_at(logged.content)];
-                self.add_dead_letters(&transfer.from, &transfer.to, letter, context)
+        let added = match (&item.kind, logged) {
+            (Kind::Copy(copy), _) => {
+                self.take_copy(&copy.0, &copy.1, context);
+                Ok(())
             }
-            Kind::Moved(transfer, _) => {
-                let message = transfer.message.clone().stored_at(logged.content);
-                let (from, to) = (&transfer.from, &transfer.to);
-                self.add_moved(from, to, message, logged.identity, context)
+            (_, None) => return (0..item.recipients()).collect(),
+            (Kind::DeadLetter(transfer) | Kind::Moved(transfer, _), Some(logged)) => {
+                let transfer = Transfer {
+                    message: transfer.message.clone().stored_at(logged.content),
+                    ..transfer.clone()
+                };
+                self.take_transfer(&item.kind, transfer, logged, context)
             }
-            Kind::Published(published, recipients) => {
+            (Kind::Published(published, recipients), Some(logged)) => {
                 let published = Published {
                     content: logged.content,
                     ..published.clone()
@@ -86,11 +86,38 @@ impl State {
                 let positions = 0..recipients.len();
                 let refused = positions.filter(|at| {
                     let (to, ordinal) = (&recipients[*at], fan_out.next_ordinal());
-                    self.add_copy(&published, to, ordinal, context).is_none()
+                    self.add_copy(&published, to, ordinal, fan_out, context)
+                        .is_none()
                 });
-                return refused.collect();
+                let refused = refused.collect();
+                self.send_copies(fan_out, context);
+                return refused;
             }
         };
         added.map_or_else(|_| vec![0], |()| Vec::new())
+    }
+
+    /// Adds a dead letter or a moved message to its queue, or passes it on to the owner of its message group.
+    fn take_transfer(
+        &mut self,
+        kind: &Kind,
+        transfer: Transfer,
+        logged: LoggedMessage,
+        context: &mut Context<'_>,
+    ) -> Result<(), CommandError> {
+        let is_dead_letter = matches!(kind, Kind::DeadLetter(_));
+        let (from, to) = (&transfer.from, &transfer.to);
+        match self.passes_on(to, transfer.message.group()) {
+            Some(owner) if is_dead_letter => {
+                self.send_item(owner, Kind::DeadLetter(transfer), context);
+            }
+            // Its move task is one of the sending group, which counts it as moved now.
+            Some(owner) => self.send_item(owner, Kind::Moved(transfer, None), context),
+            None if is_dead_letter => {
+                self.add_dead_letters(from, to, [transfer.message], context)?;
+            }
+            None => self.add_moved(from, to, transfer.message, logged.identity, context)?,
+        }
+        Ok(())
     }
 }

@@ -67,6 +67,9 @@ impl State {
     /// Checks what a command requires of the queues of this group, wherever it will be applied. For a move task, the
     /// reply names a queue of this group whose dead letters go to its source, if there is one. A confirmation requires
     /// its token.
+    ///
+    /// For spread queues, `GetQueueUrl` fails with `IsSpread`, a send returns the duplicates that this partition knows,
+    /// and a receive returns `Exists` if its attempt id is known here.
     pub fn check_references(&self, command: &Command) -> Reply {
         let token = command.confirmation_token();
         if token.is_some_and(|token| self.topics.topic_of_token(token).is_none()) {
@@ -93,6 +96,16 @@ impl State {
                     more: false,
                 })
             }
+            Command::GetQueueUrl { queue } => match self.spread_of(queue) {
+                Some(spread) => Err(CommandError::IsSpread(Box::new(spread))),
+                None => Ok(Outcome::Done),
+            },
+            Command::SendMessages { queue, messages } => self.find_duplicates(queue, messages),
+            Command::ReceiveMessages {
+                queue,
+                attempt_id: Some(id),
+                ..
+            } if self.partitions.find(queue)?.messages.knows_attempt(id) => Ok(Outcome::Exists),
             _ => Ok(Outcome::Done),
         }
     }

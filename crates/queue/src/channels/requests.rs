@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use zonemq_bug_injection::{Bug, is_injected};
 
 use super::protocol::GroupCommand;
-use crate::command::{Command, Event, Outcome, Sending};
+use crate::command::{Command, Event, Outcome, Reply, Sending};
 use crate::directory::Directory;
 use crate::ids::{GroupId, QueueKey};
 use crate::message::ContentLocation;
@@ -16,7 +16,7 @@ impl State {
         &mut self,
         command: &GroupCommand,
         context: &mut Context<'_>,
-    ) -> Outcome<ContentLocation> {
+    ) -> Reply<ContentLocation> {
         match command {
             GroupCommand::SetDirectory { .. } | GroupCommand::BeginDirectory
                 if self.channels.are_used() => {}
@@ -36,8 +36,17 @@ impl State {
                 self.clock.follow(*millis);
                 context.events.push(Event::ClockAdvanced);
             }
+            GroupCommand::SetSpreading(spreading) => self.spread.spreading = Some(*spreading),
+            GroupCommand::InitSpreading(spreading) => {
+                self.spread.spreading.get_or_insert(*spreading);
+            }
+            GroupCommand::Spread(queue) => self.spread_queue(queue, context)?,
+            GroupCommand::EndHandOver(queue, id) => self.end_hand_over(queue, *id, context),
+            GroupCommand::RestoreSpread(queue, known) => {
+                self.restore_spread(queue, known.as_ref(), context);
+            }
         }
-        Outcome::Done
+        Ok(Outcome::Done)
     }
 
     /// Names in use stay here. So do those of recently deleted queues, which cannot be created again yet.
@@ -66,7 +75,15 @@ impl State {
         self.channels.are_used()
             && home().is_some_and(|home| home != self.channels.group)
             && !self.confirms_own_subscription(command)
+            && !self.is_for_own_partition(command)
             && !is_injected(Bug::DirectoryDisagrees)
+    }
+
+    /// Only the home changes the settings of a spread queue.
+    fn is_for_own_partition(&self, command: &Command) -> bool {
+        !command.is_copied()
+            && !matches!(command, Command::CreateQueue { .. })
+            && command.queue().is_some_and(|queue| self.is_guest(queue))
     }
 
     /// Whether this is a ConfirmSubscription whose token is here. That decides, whichever topic the request names.
@@ -95,7 +112,11 @@ impl Sending<ContentLocation> {
             _ => None,
         });
         let ends: BTreeMap<GroupId, u64> = ends.collect();
-        let is_internal = matches!(command, Command::MoveMessages { .. } | Command::Group(_));
+        let is_internal = match command {
+            Command::Group(command) => !matches!(**command, GroupCommand::Spread(_)),
+            Command::MoveMessages { .. } | Command::Deliver(_) => true,
+            _ => false,
+        };
         if ends.is_empty() || is_internal {
             return outcome;
         }

@@ -34,8 +34,13 @@ impl State {
         let channel = self.channels.outgoing.get(&to)?;
         let first = channel.first().max(taken);
         let (mut bytes, mut items) = (0, Vec::new());
+        // A group without disk space takes a delivery only if it has no messages.
+        let only_copies = channel.items.get(&first)?.content().is_none();
         for (_, item) in channel.items.range_from(Bound::Included(first)) {
-            items.push((Arc::clone(item), Some(item.content())));
+            if only_copies && item.content().is_some() {
+                break;
+            }
+            items.push((Arc::clone(item), item.content()));
             bytes += item.size_bytes();
             if bytes >= limit(Limit::BytesInADelivery, DELIVERY_BYTES) {
                 break;
@@ -60,7 +65,7 @@ impl State {
 
     /// The number of messages that wait in channels to other groups.
     pub fn messages_in_channels(&self) -> u64 {
-        self.channels.len()
+        self.channels.messages()
     }
 
     /// Dead-letter queues of other groups that have refused a letter, and whether a queue still names each. The leader
@@ -84,7 +89,7 @@ impl State {
                     self.put_back(transfer, context);
                     self.channels.missing.insert(QueueKey::clone(&transfer.to));
                 }
-                Kind::DeadLetter(_) => {}
+                Kind::DeadLetter(_) | Kind::Copy(_) => {}
                 Kind::Moved(transfer, task) => {
                     if is_refused(0) {
                         self.put_back(transfer, context);

@@ -45,7 +45,7 @@ impl ChannelsPart {
 
     pub(crate) fn content_location(&self) -> Option<ContentLocation> {
         match self {
-            ChannelsPart::Item(_, item) => Some(item.content()),
+            ChannelsPart::Item(_, item) => item.content(),
             _ => None,
         }
     }

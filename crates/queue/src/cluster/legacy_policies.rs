@@ -108,6 +108,15 @@ impl LegacyPolicies {
         }
     }
 
+    /// Gives the partition of a spread queue the mark that its home has.
+    pub(crate) fn mark_queue(&mut self, queue: &QueueKey, is_legacy: bool) {
+        if is_legacy {
+            Arc::make_mut(&mut self.0).queues.insert(queue.clone());
+        } else if self.0.queues.contains(queue) {
+            Arc::make_mut(&mut self.0).queues.remove(queue);
+        }
+    }
+
     /// For snapshots, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = LegacyPoliciesPart> + Send {
         let Owners {

@@ -18,7 +18,8 @@
 //! | 9 | a cluster can get queue groups | the same |
 //! | 10 | filter policies can have wildcards and nested match types; access policies can have all condition keys of AWS, default values of variables, and ARNs in the partition of their region, which AddPermission writes as well, and existing policies are marked, since they keep their decisions; ConfirmSubscription only checks the region of its topic | the release after that |
 //! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy; each long poll has a session of its own, so far more sessions are kept; operators can delete messages by their ids | the same |
-//! | 12, only in the simulator's build | message keys have gaps | |
+//! | 12 | queues can be spread over all queue groups | the same |
+//! | 13, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules of the released build.
-const RELEASED: u16 = 11;
+const RELEASED: u16 = 12;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -164,6 +165,11 @@ impl RulesVersion {
     /// Whether messages can be deleted by their ids.
     pub fn supports_deletes_by_id(self) -> bool {
         self.0 >= 11
+    }
+
+    /// Whether queues can be [spread](crate::spread).
+    pub fn supports_spread_queues(self) -> bool {
+        self.0 >= 12
     }
 
     /// Whether message keys have gaps, which is only visible when states are compared.

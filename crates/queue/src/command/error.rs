@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::access_keys::AccessKeyError;
 use crate::cluster::members::MemberError;
+use crate::spread::Spread;
 use crate::topics::command::TopicError;
 
 /// Why a command failed. A failed command changes nothing.
@@ -123,12 +124,25 @@ pub enum CommandError {
     /// A command about the nodes of the cluster failed.
     #[error(transparent)]
     Member(#[from] MemberError),
-    /// Publish: too many messages wait for the group of a subscribed queue.
-    #[error("too many messages wait for a subscribed queue, whose group does not take them")]
+    /// Publish, and changes of a spread queue: too many messages wait for another group.
+    #[error("too many messages wait for another queue group, which does not take them")]
     ChannelFull,
     /// The node that sent the command does not know yet that there are queue groups. It catches up and tries again.
     #[error("the request was routed without the directory of queue groups")]
     NeedsDirectory,
+    /// The queue is spread, and the request or message belongs to other partitions. Clients never see it.
+    #[error("the queue is spread over the queue groups")]
+    IsSpread(Box<Spread>),
+    /// A FIFO queue without high throughput cannot be spread.
+    #[error(
+        "a FIFO queue can be spread only with high throughput: set DeduplicationScope to messageGroup, and \
+         FifoThroughputLimit to perMessageGroupId"
+    )]
+    CannotBeSpread,
+    /// A change of a spread queue is committed, but a partition has not confirmed it. Returned by the leader, never
+    /// stored in the log.
+    #[error("a partition of the queue has not confirmed the change, which will reach it later")]
+    CopiesPending,
 }
 
 /// Why a KMS key cannot be used. New variants go at the end.

@@ -29,6 +29,8 @@ pub enum Event {
     Moved(Moved),
     /// The queue was deleted, which ends all long polls on it.
     QueueDeleted { queue: QueueKey },
+    /// The queue was spread, so its receivers must wait for all partitions.
+    QueueSpread { queue: QueueKey },
     /// The clock was advanced, so any queue may have new visible messages.
     ClockAdvanced,
     /// An item was appended to the channel to another group.

@@ -71,7 +71,9 @@ impl Outcome {
 /// Returns whether elements were cut off.
 fn merge<T, K: Ord>(page: &mut Vec<T>, others: Vec<T>, limit: u16, key: impl Fn(&T) -> K) -> bool {
     page.extend(others);
-    page.sort_by_cached_key(key);
+    page.sort_by_cached_key(&key);
+    // Every partition of a spread queue lists it.
+    page.dedup_by_key(|it| key(it));
     let is_longer = page.len() > limit.into();
     page.truncate(limit.into());
     is_longer

@@ -67,9 +67,9 @@ impl State {
         let target = &policy.dead_letter_queue;
         let takes_letters = match self.channels.other_group_of(target) {
             Some(group) => self.channels.takes_dead_letters(group, target),
-            None => target != key && self.partitions.find(target).is_ok(),
+            None => self.partitions.find(target).is_ok(),
         };
-        takes_letters.then(|| (target.clone(), policy.max_receive_count))
+        (takes_letters && target != key).then(|| (target.clone(), policy.max_receive_count))
     }
 
     /// Moves letters that a receive has removed to their queue, or into the channel to its group.
@@ -84,10 +84,12 @@ impl State {
             return Ok(());
         }
         let (from, to) = (Arc::new(source.clone()), Arc::new(target));
-        let Some(group) = self.channels.other_group_of(&to) else {
-            return self.add_dead_letters(&from, &to, letters, context);
-        };
+        let mut staying = Vec::new();
         for message in letters {
+            let Some(group) = self.next_group_of(&to, message.group()) else {
+                staying.push(message);
+                continue;
+            };
             let transfer = Transfer {
                 from: Arc::clone(&from),
                 from_id,
@@ -96,7 +98,10 @@ impl State {
             };
             self.send_item(group, Kind::DeadLetter(transfer), context);
         }
-        Ok(())
+        if staying.is_empty() {
+            return Ok(());
+        }
+        self.add_dead_letters(&from, &to, staying, context)
     }
 
     /// Fails if the dead-letter queue does not exist.

@@ -150,6 +150,10 @@ impl Deduplication {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.accepted.is_empty()
+    }
+
     /// The original reply, if a message with this key was accepted in the last five minutes.
     pub(crate) fn find(&self, now: Millis, key: &DeduplicationKey) -> Option<&SentMessage> {
         let mut keys = std::iter::once(&key.own).chain(&key.earlier);

@@ -4,10 +4,11 @@
 //! the queue applies to all delayed messages (since rules 8; before, it was fixed as well). These become visible in
 //! the order of arrival whatever the delay is, so changing the delay needs no update of messages.
 
+use std::sync::Arc;
 use zonemq_bug_injection::{Bug, is_injected};
 
 use super::stored_message::Visibility;
-use super::{Messages, Order};
+use super::{Messages, Order, group_of};
 use crate::cluster::rules::RulesVersion;
 use crate::ids::MessageKey;
 use crate::state::work_budget::WorkBudget;
@@ -44,6 +45,19 @@ impl Messages {
         }
     }
 
+    /// A message of this group is delayed (1), or not any more (-1).
+    pub(super) fn count_delayed(&mut self, group: Option<&Arc<str>>, change: i64) {
+        if let Order::Fifo { order, .. } = &mut self.order {
+            order.count_delayed(group_of(group.cloned()), change);
+        }
+    }
+
+    fn end_delay(&mut self, key: MessageKey, rules: RulesVersion) {
+        let group = self.by_key.get(key).and_then(|it| it.group().cloned());
+        self.count_delayed(group.as_ref(), -1);
+        self.show(key, rules);
+    }
+
     /// Makes messages visible whose delay has ended, as far as the work budget of the batch allows.
     pub(super) fn end_delays(
         &mut self,
@@ -68,13 +82,13 @@ impl Messages {
             && until <= now
             && budget.take_step()
         {
-            self.show(key, rules);
+            self.end_delay(key, rules);
         }
         while let Some((until, key)) = self.first_waiting(delay)
             && until <= now
             && budget.take_step()
         {
-            self.show(key, rules);
+            self.end_delay(key, rules);
         }
     }
 

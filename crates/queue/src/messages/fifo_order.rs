@@ -7,10 +7,12 @@
 //! Groups are ordered by their first message: by its key or, if it became visible again after a delivery, behind all
 //! messages that were there at that time. So a message that cannot be processed only delays its own group.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, is_injected};
 
+use crate::collections::counts::Counts;
 use crate::collections::key_set::KeySet;
 use crate::collections::paged_map::PagedMap;
 use crate::ids::MessageKey;
@@ -45,6 +47,8 @@ pub(crate) struct FifoOrder {
     unlocked: PagedMap<Position, Arc<str>>,
     /// Positions of visible messages that were delivered before. The position of all others follows from their key.
     returned: PagedMap<MessageKey, Position>,
+    /// The number of delayed messages of each group.
+    delayed: Counts<Arc<str>>,
     visible: u64,
 }
 
@@ -68,6 +72,24 @@ impl FifoOrder {
     pub(crate) fn name_of(&self, group: &str) -> Option<Arc<str>> {
         let (name, _) = self.lines.get_key_value(group)?;
         Some(Arc::clone(name))
+    }
+
+    /// Whether the group has a message, in any state.
+    pub(crate) fn has(&self, group: &str) -> bool {
+        self.lines.get(group).is_some()
+            || (self.delayed.of(group) > 0 && !is_injected(Bug::DelayedGroupPassedOn))
+    }
+
+    /// The groups with messages. Some can come twice.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
+        let lines = self.lines.iter().map(|(name, _)| name);
+        let all = lines.chain(self.delayed.from(Bound::Unbounded));
+        all.map(|name| &**name)
+    }
+
+    /// A message of the group is delayed (1), or not any more (-1).
+    pub(crate) fn count_delayed(&mut self, group: Arc<str>, change: i64) {
+        self.delayed.change(Some(group), change);
     }
 
     /// Makes a message visible: it is new, its delay has ended, or its visibility timeout has. Returns whether this

@@ -8,6 +8,20 @@ use crate::state::inspect::{InspectedMessage, MessageState};
 use crate::time::{Millis, Seconds};
 
 impl Messages {
+    /// Whether a FIFO queue has a message of this group, in any state.
+    pub(crate) fn has_group(&self, group: &str) -> bool {
+        matches!(&self.order, Order::Fifo { order, .. } if order.has(group))
+    }
+
+    /// The groups of a FIFO queue that have messages.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
+        let groups = match &self.order {
+            Order::Standard(_) => None,
+            Order::Fifo { order, .. } => Some(order.groups()),
+        };
+        groups.into_iter().flatten()
+    }
+
     /// The messages after this one in the order of arrival. `delay` is the delay of the queue.
     pub(crate) fn inspect(
         &self,

@@ -3,8 +3,7 @@
 //! As text, a handle is base64url (without padding) of 33 bytes: version 1, queue, message, receive count, token
 //! (big-endian), and a CRC32C of these, which distinguishes malformed handles from outdated ones.
 //!
-//! Handles of version 1 belong to group 0, which holds all queues. If there are more groups one day, a new version
-//! will name the group.
+//! In a spread queue, the key of the message [names its partition](MessageKey::partition).
 
 use std::fmt;
 use std::str::FromStr;

@@ -199,6 +199,10 @@ impl Messages {
         received
     }
 
+    pub(crate) fn knows_attempt(&self, attempt_id: &str) -> bool {
+        matches!(&self.order, Order::Fifo { attempts, .. } if attempts.find(attempt_id).is_some())
+    }
+
     /// Stores the result of a receive under its ReceiveRequestAttemptId.
     pub(crate) fn remember_attempt(
         &mut self,

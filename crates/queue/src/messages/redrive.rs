@@ -46,10 +46,18 @@ impl State {
         if !self.catalog.is_dead_letter_queue(source) && !self.channels.are_used() {
             return Err(CommandError::MoveSourceIsNotDeadLetterQueue);
         }
-        let started = self
-            .move_tasks
-            .start(source, destination, max_per_second, to_move, now);
-        started
+        let home = self.spread_of(source).map(|_| self.channels.group());
+        let task = MoveTask {
+            id: self.move_tasks.next_id(home),
+            destination: destination.cloned(),
+            max_per_second,
+            status: MoveTaskStatus::Running,
+            moved: 0,
+            to_move,
+            started_at: now,
+        };
+        self.move_tasks
+            .start(source, task)
             .map(Outcome::MoveTaskStarted)
             .ok_or(CommandError::MoveTaskIsRunning)
     }
@@ -111,9 +119,14 @@ impl State {
         if self.touch(source, context)?.holds_expired_messages(now) {
             return Ok(Outcome::MessagesMoved { count: 0 });
         }
+        let parts = if id.is_of_spread_queue() {
+            self.directory().partitions_of(source).count()
+        } else {
+            1
+        };
         let (mut count, mut arrived, mut end) = (0, 0, None);
         // No more messages than there were at the start, since some may return as dead letters in the meantime.
-        for ordinal in 0..allowance(&task, self.channels.in_transit(id), now) {
+        for ordinal in 0..allowance(&task, parts, self.channels.in_transit(id), now) {
             match self.move_first(source, &task, ordinal, context) {
                 Ok(Step::Arrived) => arrived += 1,
                 Ok(Step::InTransit) => {}
@@ -198,7 +211,9 @@ impl State {
         ordinal: usize,
         context: &mut Context<'_>,
     ) -> Result<Step, CommandError> {
-        let group = self.channels.other_group_of(&to);
+        let message = self.partitions.find(from)?.messages.visible_message(key);
+        let message_group = message.and_then(|it| it.group()).map(|it| &**it);
+        let group = self.next_group_of(&to, message_group);
         match group {
             Some(group) if self.channels.is_full(group) => return Ok(Step::ChannelFull),
             Some(_) => {}
@@ -265,14 +280,15 @@ enum Step {
     NothingLeft,
 }
 
-/// The number of messages that the task may move now.
-fn allowance(task: &MoveTask, in_transit: u64, now: Millis) -> u64 {
+/// The number of messages that the task may move now, if so many partitions share its rate.
+fn allowance(task: &MoveTask, parts: usize, in_transit: u64, now: Millis) -> u64 {
     let gone = task.moved + in_transit;
     let left = (task.to_move - gone).min(MESSAGES_PER_COMMAND);
     let Some(rate) = task.max_per_second else {
         return left;
     };
-    let since_start = u128::from(now.millis_since(task.started_at)) * u128::from(rate) / 1000;
+    let since_start =
+        u128::from(now.millis_since(task.started_at)) * u128::from(rate) / (1000 * parts as u128);
     // One message is due at the start, so that a slow task does not begin with a pause.
     let due = u64::try_from(since_start)
         .unwrap_or(u64::MAX)

@@ -32,6 +32,10 @@ impl Removed {
         self.message.id()
     }
 
+    pub(crate) fn group(&self) -> Option<&str> {
+        self.message.group().map(|group| &**group)
+    }
+
     pub(crate) fn content(&self) -> ContentLocation {
         self.message.content
     }

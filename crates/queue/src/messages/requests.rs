@@ -37,6 +37,7 @@ impl State {
     ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let now = clock.now();
+        let mut passed_on = self.passed_on(key, messages).into_iter();
         let partition = self.touch(key, context)?;
         if rules.leave_gaps() {
             partition.messages.leave_gap();
@@ -47,7 +48,9 @@ impl State {
         }
         let mut sent = Vec::with_capacity(messages.len());
         for (ordinal, (message, logged)) in messages.iter().zip(context.logged).enumerate() {
-            let accepted = if ordinal > 0 && is_injected(Bug::BatchKeepsTheFirst) {
+            let accepted = if let Some(Some(is_spread)) = passed_on.next() {
+                Err(is_spread)
+            } else if ordinal > 0 && is_injected(Bug::BatchKeepsTheFirst) {
                 let sent = SentMessage {
                     id: logged.identity.id,
                     sequence_number: None,
@@ -201,7 +204,7 @@ impl Partition {
     }
 
     /// Whether each message has a deduplication id or gets one from its body, if it needs one.
-    fn can_name(&self, messages: &[NewMessage]) -> bool {
+    pub(crate) fn can_name(&self, messages: &[NewMessage]) -> bool {
         let mut ids = messages
             .iter()
             .map(|message| &message.content.deduplication_id);

@@ -130,7 +130,9 @@ impl Messages {
         }
         match (&mut self.order, message.visibility) {
             (Order::Standard(_), Visibility::DelayedByQueue) => return None,
-            (_, Visibility::Delayed { .. } | Visibility::DelayedByQueue) => {}
+            (_, Visibility::Delayed { .. } | Visibility::DelayedByQueue) => {
+                self.count_delayed(group, 1);
+            }
             (Order::Standard(order), Visibility::Visible) => {
                 order.restore_visible(Position::of(key), key, group)?;
             }

@@ -103,7 +103,7 @@ impl StoredMessage {
         self.id
     }
 
-    pub(super) fn group(&self) -> Option<&Arc<str>> {
+    pub(crate) fn group(&self) -> Option<&Arc<str>> {
         self.optional.as_ref()?.group.as_ref()
     }
 

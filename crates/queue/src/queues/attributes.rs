@@ -39,7 +39,7 @@ pub struct FifoAttributes {
     pub content_based_deduplication: bool,
     /// Whether duplicates are detected in the queue or in each message group.
     pub deduplication_scope: DeduplicationScope,
-    /// Stored and returned, but without effect: throughput is not limited.
+    /// Throughput is not limited, but only a queue with the limit per message group can be [spread](crate::spread).
     pub throughput_limit: FifoThroughputLimit,
 }
 

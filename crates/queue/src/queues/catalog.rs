@@ -16,6 +16,7 @@ use crate::queues::access_policy;
 use crate::queues::attributes::{
     AttributeChanges, DeduplicationScope, FifoThroughputLimit, QueueAttributes, Tags,
 };
+use crate::queues::entry::CatalogEntry;
 use crate::time::{Millis, Seconds};
 
 /// The waiting time of AWS after DeleteQueue and between purges.
@@ -38,34 +39,12 @@ pub(crate) struct Catalog {
     deleted_by_age: PagedSet<(Millis, QueueKey)>,
 }
 
-/// A queue without its messages.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct CatalogEntry {
-    pub(crate) id: QueueId,
-    /// Shared with the [partition](crate::messages::partition) of the queue.
-    pub(crate) attributes: Arc<QueueAttributes>,
-    pub(crate) tags: Tags,
-    pub(crate) created_at: Millis,
-    pub(crate) last_modified_at: Millis,
-    purged_at: Option<Millis>,
-}
-
 /// The catalog without its queues, in snapshots.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct CatalogHead {
     created: u64,
     deleted: BTreeMap<QueueKey, Millis>,
     deleted_by_age: BTreeSet<(Millis, QueueKey)>,
-}
-
-impl CatalogEntry {
-    /// An upper estimate of the encoded size.
-    pub(crate) fn size_bytes(&self) -> usize {
-        let tags = self.tags.iter();
-        let tags = tags.map(|(key, value)| 8 + key.len() + value.len());
-        let policy = self.attributes.policy.as_ref().map_or(0, String::len);
-        2048 + policy + tags.sum::<usize>()
-    }
 }
 
 impl Catalog {
@@ -148,9 +127,7 @@ impl Catalog {
             };
         }
         self.forget_deleted(now);
-        let deleted_at = self.deleted.get(key);
-        let is_too_early = deleted_at.is_some_and(|at| *at + COOLDOWN > now);
-        if cooldown == Cooldown::Minute && is_too_early {
+        if cooldown == Cooldown::Minute && self.was_just_deleted(now, key) {
             return Err(CommandError::QueueDeletedRecently);
         }
         if tags.len() > TAG_LIMIT {
@@ -171,6 +148,28 @@ impl Catalog {
         };
         self.queues.insert(key.clone(), Arc::new(entry));
         Ok(())
+    }
+
+    /// Whether a queue of this name was deleted in the last minute.
+    pub(crate) fn was_just_deleted(&self, now: Millis, key: &QueueKey) -> bool {
+        self.deleted.get(key).is_some_and(|at| *at + COOLDOWN > now)
+    }
+
+    /// Adds or replaces the entry of a spread queue, which its home has checked.
+    pub(crate) fn put(&mut self, key: &QueueKey, entry: CatalogEntry) {
+        let entry = Arc::new(entry);
+        let old = self.queues.insert(key.clone(), Arc::clone(&entry));
+        self.note_dead_letter_queue(
+            key,
+            old.as_ref().map(|it| &*it.attributes),
+            &entry.attributes,
+        );
+    }
+
+    /// No new queue gets this id, which the group had assigned before it was set back.
+    pub(crate) fn reserve(&mut self, id: QueueId, channels: &Channels) {
+        let number = id.0.saturating_sub(channels.queue_ids_from().0);
+        self.created = self.created.max(number);
     }
 
     pub(crate) fn delete(&mut self, now: Millis, key: &QueueKey) -> Result<(), CommandError> {

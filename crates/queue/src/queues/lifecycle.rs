@@ -3,12 +3,14 @@
 
 use std::sync::Arc;
 
-use crate::command::{Cooldown, Event, Outcome, Reply};
+use zonemq_bug_injection::{Bug, is_injected};
+
+use crate::command::{CommandError, Cooldown, Event, Outcome, Reply};
 use crate::ids::QueueKey;
 use crate::message::ContentLocation;
 use crate::messages::partition::Partition;
 use crate::queues::attributes::{AttributeChanges, QueueDescription, Tags};
-use crate::queues::catalog::CatalogEntry;
+use crate::queues::entry::CatalogEntry;
 use crate::state::{Context, State};
 
 impl State {
@@ -20,6 +22,13 @@ impl State {
         cooldown: Cooldown,
     ) -> Reply<ContentLocation> {
         let now = self.clock.now();
+        // A partition of the deleted queue would accept messages, and lose them.
+        if self.has_pending_copies(key)
+            && self.catalog.find(key).is_err()
+            && !is_injected(Bug::NameReusedEarly)
+        {
+            return Err(CommandError::QueueDeletedRecently);
+        }
         self.catalog
             .create(now, key, attributes, tags, cooldown, &self.channels)?;
         self.channels.note_changes(attributes);
@@ -53,14 +62,23 @@ impl State {
             .set_attributes(clock.now(), key, changes, &self.channels)?;
         self.channels.note_changes(changes);
         self.update_partition_attributes(key)?;
-        if rules.delay_waiting_messages() && key.is_fifo() && changes.delay.is_some() {
-            let partition = self.touch(key, context)?;
-            let delay = partition.attributes.delay;
-            if let Some(moment) = partition.messages.next_delay_ends_at(delay) {
-                context.report_visible_at(key, clock.stamp_of(moment));
-            }
+        if rules.delay_waiting_messages() && changes.delay.is_some() {
+            self.report_end_of_delay(key, context);
         }
         Ok(Outcome::Done)
+    }
+
+    /// A new delay of a FIFO queue applies to the messages that wait.
+    pub(crate) fn report_end_of_delay(&mut self, key: &QueueKey, context: &mut Context<'_>) {
+        let clock = self.clock;
+        if key.is_fifo()
+            && let Ok(partition) = self.touch(key, context)
+            && let Some(moment) = partition
+                .messages
+                .next_delay_ends_at(partition.attributes.delay)
+        {
+            context.report_visible_at(key, clock.stamp_of(moment));
+        }
     }
 
     /// Passes changed attributes on to the partition of the queue.

@@ -74,7 +74,7 @@ pub struct DeadLetterLinks {
 }
 
 /// Message counts of a queue.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueStatistics {
     /// Messages that can be received, or wait for earlier messages of their group.
     pub visible: u64,
@@ -201,7 +201,8 @@ impl State {
         let (mut found, mut first) = (Vec::new(), next(None));
         while let Some(mut queue) = first {
             name.clone_into(&mut queue.name);
-            if !queue.is_outbox() && self.partitions.find(&queue).is_ok() {
+            if !queue.is_outbox() && self.partitions.find(&queue).is_ok() && self.is_home_of(&queue)
+            {
                 found.push(queue.clone());
             }
             // Skips the other queues of this account and region.

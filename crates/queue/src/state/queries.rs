@@ -99,7 +99,7 @@ impl State {
     pub fn messages(&self) -> u64 {
         let partitions = self.partitions.iter();
         let queued = partitions.map(|(_, partition)| partition.messages.len());
-        queued.sum::<u64>() + self.channels.len()
+        queued.sum::<u64>() + self.channels.messages()
     }
 
     /// Whether this request has taken effect, and a retry would get its reply.
@@ -123,7 +123,7 @@ impl State {
     pub fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
         let partitions = self.partitions.iter();
         let queued = partitions.flat_map(|(_, partition)| partition.messages.content_locations());
-        queued.chain(self.channels.items().map(Item::content))
+        queued.chain(self.channels.items().filter_map(Item::content))
     }
 
     /// The same without duplicates: queues that are subscribed to a topic share the contents of its messages.

@@ -17,7 +17,9 @@ use crate::messages::MessagesPart;
 use crate::messages::deduplication::Accepted;
 use crate::messages::partition::{Partition, Partitions};
 use crate::messages::redrive::move_task::MoveTasks;
-use crate::queues::catalog::{Catalog, CatalogEntry, CatalogHead};
+use crate::queues::catalog::{Catalog, CatalogHead};
+use crate::queues::entry::CatalogEntry;
+use crate::spread::{SpreadPart, SpreadQueues};
 use crate::state::State;
 use crate::state::clock::QueueClock;
 use crate::state::sessions::{Sessions, SessionsPart};
@@ -63,6 +65,8 @@ enum Part {
     Channels(ChannelsPart),
     /// After the channels. Since rules 10.
     PoliciesWithoutPartitions(LegacyPoliciesPart),
+    /// After these policies. Since rules 12.
+    Spread(SpreadPart),
 }
 
 /// Small parts of the state that are stored together.
@@ -89,6 +93,7 @@ impl SnapshotChunk {
             | Part::Members(_)
             | Part::LegacyPolicies(_)
             | Part::PoliciesWithoutPartitions(_)
+            | Part::Spread(_)
             | Part::Channels(_) => None,
         });
         let items = self.parts.iter().filter_map(|part| match part {
@@ -114,6 +119,7 @@ impl Part {
             Part::Members(part) => part.size_bytes(),
             Part::LegacyPolicies(part) | Part::PoliciesWithoutPartitions(part) => part.size_bytes(),
             Part::Channels(part) => part.size_bytes(),
+            Part::Spread(part) => part.size_bytes(),
         }
     }
 }
@@ -169,6 +175,7 @@ impl State {
             legacy_policies,
             policies_without_partitions,
             channels,
+            spread,
         } = self;
         let (catalog, entries) = catalog.into_parts();
         let metadata = SnapshotMetadata {
@@ -197,6 +204,7 @@ impl State {
                     .into_parts()
                     .map(Part::PoliciesWithoutPartitions),
             )
+            .chain(spread.into_parts().map(Part::Spread))
             .chain(queues)
     }
 }
@@ -216,6 +224,7 @@ pub struct SnapshotAssembly {
     legacy_policies: LegacyPolicies,
     policies_without_partitions: LegacyPolicies,
     channels: Channels,
+    spread: SpreadQueues,
     /// The queue whose messages are being restored.
     partition: Option<(QueueKey, Partition)>,
 }
@@ -290,6 +299,7 @@ impl SnapshotAssembly {
             Part::LegacyPolicies(part) => self.legacy_policies.restore(part),
             Part::PoliciesWithoutPartitions(part) => self.policies_without_partitions.restore(part),
             Part::Channels(part) => self.channels.restore(part),
+            Part::Spread(part) => self.spread.restore(part),
             Part::Queue(key, entry) => {
                 self.finish_partition()?;
                 let partition = Partition::new(&key, entry.id, Arc::clone(&entry.attributes));
@@ -341,6 +351,7 @@ impl SnapshotAssembly {
             legacy_policies: self.legacy_policies,
             policies_without_partitions: self.policies_without_partitions,
             channels: self.channels,
+            spread: self.spread,
         })
     }
 }

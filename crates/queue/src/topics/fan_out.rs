@@ -33,6 +33,12 @@ impl FanOut {
         }
     }
 
+    fn add_remote(&mut self, group: GroupId, published: &Published, to: Recipient) {
+        let copies = self.remote.entry((group, published.content));
+        let (_, recipients) = copies.or_insert_with(|| (published.clone(), Vec::new()));
+        recipients.push(to);
+    }
+
     /// The ordinal from which the ids of the next copy are derived.
     pub(crate) fn next_ordinal(&mut self) -> usize {
         self.copies += 1;
@@ -59,10 +65,11 @@ impl State {
         context: &mut Context<'_>,
     ) {
         if let Some(group) = self.channels.other_group_of(&to.queue) {
-            let copies = fan_out.remote.entry((group, published.content));
-            let (_, recipients) = copies.or_insert_with(|| (published.clone(), Vec::new()));
-            recipients.push(to);
-        } else if self.add_copy(published, &to, ordinal, context).is_none() {
+            fan_out.add_remote(group, published, to);
+        } else if self
+            .add_copy(published, &to, ordinal, fan_out, context)
+            .is_none()
+        {
             self.redirect_copy(published, &to, ordinal, fan_out, context);
         }
     }
@@ -88,19 +95,27 @@ impl State {
         }
     }
 
-    /// `None` if the queue does not exist or rejects the message.
+    /// `None` if the queue does not exist or rejects the message. The home of a spread FIFO queue may pass it on.
     pub(crate) fn add_copy(
         &mut self,
         published: &Published,
         to: &Recipient,
         ordinal: usize,
+        fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> Option<()> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let now = clock.now();
+        let owner = self.passes_on(&to.queue, published.message_group.as_deref());
         let partition = self.touch(&to.queue, context).ok()?;
         if published.size_bytes > partition.attributes.maximum_message_size as usize {
             return None;
+        }
+        if let Some(owner) = owner {
+            if !partition.has_seen(published)? {
+                fan_out.add_remote(owner, published, to.clone());
+            }
+            return Some(());
         }
         let copy = LoggedMessage {
             identity: Identity::derived(context.nonce, context.ordinal, ordinal),
@@ -127,6 +142,14 @@ impl State {
 }
 
 impl Partition {
+    /// Whether the message is a duplicate in this FIFO queue. `None` if the queue rejects it.
+    fn has_seen(&self, published: &Published) -> Option<bool> {
+        let (fifo, group) = (self.attributes.fifo?, published.message_group.as_deref());
+        let key = DeduplicationKey::of(fifo, group, published.deduplication.clone()?);
+        let seen = &self.deduplication;
+        Some(seen.find(published.at, &key).is_some() && !seen.is_used_again(published.at, &key))
+    }
+
     /// Adds the message, unless it is a duplicate in a FIFO queue. `None` if the queue rejects it.
     fn take_copy(
         &mut self,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use zonemq_queue::channels::{Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, Event, Reply};
+use zonemq_queue::command::{Batch, Command, Event, Outcome, Reply};
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::GroupId;
 use zonemq_queue::testing::{self, LoggedState, queue_key, topic_key};
@@ -22,20 +22,40 @@ impl Groups {
     /// A new cluster. Without queue groups, it has one group.
     pub(crate) fn new(rules: RulesVersion, queue_groups: u32) -> Groups {
         let directory = Directory::new(queue_groups);
-        let by_number = directory
-            .groups()
-            .map(|group| (group, LoggedState::new(rules)));
         let mut groups = Groups {
-            directory: directory.clone(),
-            by_number: by_number.collect(),
+            directory,
+            by_number: BTreeMap::new(),
         };
-        for group in directory.groups() {
-            let directory = directory.clone();
-            let command = GroupCommand::SetDirectory { group, directory };
-            let command = Command::Group(Box::new(command));
-            groups.apply(group, Millis(0), (0, 0), command).0.unwrap();
+        for group in groups.directory.groups() {
+            groups.found(rules, group);
         }
         groups
+    }
+
+    /// Starts a group without data.
+    pub(crate) fn found(&mut self, rules: RulesVersion, group: GroupId) {
+        self.by_number.insert(group, LoggedState::new(rules));
+        let directory = self.directory.clone();
+        let command = Command::Group(Box::new(GroupCommand::SetDirectory { group, directory }));
+        self.apply(group, Millis(0), (0, 0), command).0.unwrap();
+    }
+
+    /// Delivers and acknowledges until the channels between the queue groups are empty. Returns the number of items.
+    pub(crate) fn flush(&mut self, now: Millis) -> usize {
+        let groups = || self.directory.groups();
+        let mut channels = groups().flat_map(|from| groups().map(move |to| (from, to)));
+        let Some(delivery) = channels.find_map(|(from, to)| self.next_delivery(from, to)) else {
+            return 0;
+        };
+        drop(channels);
+        let (from, to, items) = (delivery.from, delivery.to, delivery.items.len());
+        let (reply, _) = self.apply(to, now, (0, 0), Command::Deliver(Box::new(delivery)));
+        let Ok(Outcome::Delivered(answer)) = reply else {
+            panic!("a delivery was answered with {reply:?}");
+        };
+        let command = Command::Group(Box::new(GroupCommand::Acknowledge(*answer)));
+        self.apply(from, now, (0, 0), command).0.unwrap();
+        items + self.flush(now)
     }
 
     /// The group that executes a command of a client, or a delivery.

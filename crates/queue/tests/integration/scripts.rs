@@ -7,7 +7,8 @@
 //! the second delivery of apple.
 //!
 //! After `in-groups`, each queue is in the group that its name decides, and a script names a group by any queue or
-//! topic in it. Nothing passes through a channel before the script says `deliver` and `acknowledge`.
+//! topic in it. Nothing passes through a channel before the script says `deliver` and `acknowledge`, or
+//! `flush`. A command with `in=N` goes to the partition in that group.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -95,6 +96,24 @@ impl Script {
                     GroupCommand::QueueFound(queue_key(&text(step, "name").expect("a name")));
                 self.apply_in(self.group_of(&queue(step)), Command::Group(Box::new(found)))
             }
+            "spread" | "restore" => {
+                let (queue, from) = (queue(step), number(step, "from").map(GroupId));
+                let known =
+                    from.and_then(|it| self.groups.by_number[&it].state.settings_of(&queue));
+                let command = match step.directive.as_str() {
+                    "spread" => GroupCommand::Spread(queue.clone()),
+                    _ => GroupCommand::RestoreSpread(queue.clone(), known),
+                };
+                self.apply_in(self.group_of(&queue), Command::Group(Box::new(command)))
+            }
+            "flush" => format!("{} items", self.groups.flush(self.now)),
+            "abandon" => {
+                self.groups.found(
+                    RulesVersion::NEWEST,
+                    GroupId(number(step, "group").expect("a group")),
+                );
+                "done".to_owned()
+            }
             "advance-clock" => {
                 let millis = Seconds(number(step, "seconds").expect("seconds")).as_millis();
                 self.apply(Command::AdvanceClock { millis })
@@ -106,7 +125,10 @@ impl Script {
                 match text(step, "checked-by") {
                     Some(name) => self
                         .print_reply(self.state_of(&queue_key(&name)).check_references(&command)),
-                    None => self.apply(command),
+                    None => match number(step, "in") {
+                        Some(group) => self.apply_in(GroupId(group), command),
+                        None => self.apply(command),
+                    },
                 }
             }
         };
@@ -436,6 +458,7 @@ fn print_event(event: &Event) -> String {
         Event::Visible { count, .. } => format!("{count} became visible"),
         Event::VisibleAt { stamp, .. } => format!("next message visible at {} ms", stamp.0),
         Event::QueueDeleted { queue } => format!("{} is gone", queue.name),
+        Event::QueueSpread { queue } => format!("{} is spread", queue.name),
         Event::Published { queue, .. } => format!("{} got a message of a topic", queue.name),
         Event::Moved(moved) => format!(
             "a message moved from {} to {}",

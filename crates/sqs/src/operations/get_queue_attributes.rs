@@ -52,6 +52,10 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
 }
 
 impl Completion {
+    pub(crate) fn has_counts(&self) -> bool {
+        self.selection.as_ref().is_some_and(Selection::has_counts)
+    }
+
     pub(super) fn complete(self, description: &QueueDescription) -> Output {
         Output {
             attributes: self

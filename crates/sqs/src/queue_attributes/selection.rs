@@ -29,6 +29,15 @@ impl Selection {
         Ok(Selection(selected))
     }
 
+    pub(crate) fn has_counts(&self) -> bool {
+        let counts = [
+            QueueAttribute::ApproximateNumberOfMessages,
+            QueueAttribute::ApproximateNumberOfMessagesDelayed,
+            QueueAttribute::ApproximateNumberOfMessagesNotVisible,
+        ];
+        counts.iter().any(|count| self.0.contains(count))
+    }
+
     /// The values of the requested attributes that this queue has.
     pub(crate) fn describe(
         &self,

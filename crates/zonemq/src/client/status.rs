@@ -3,13 +3,14 @@
 mod disks;
 pub(crate) mod queue_groups;
 pub(crate) mod queue_names;
+pub(crate) mod scale;
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 use tokio::task::JoinSet;
 use zonemq_node::diagnosis::{Diagnosis, GroupState, diagnose};
-use zonemq_node::responses::{DiskSpace, QueueGroup, Status, StatusMember};
+use zonemq_node::responses::{DiskSpace, QueueGroup, SpreadQueues, Status, StatusMember};
 
 use crate::client::view::{Process, View, ViewedNode};
 use crate::failure::Failure;
@@ -23,6 +24,9 @@ pub(crate) struct ClusterStatus {
     pub(crate) nodes: Vec<NodeStatus>,
     /// Empty unless the cluster has queue groups. The nodes then show its own group.
     pub(crate) queue_groups: Vec<QueueGroup>,
+    /// Absent unless the cluster has queue groups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) spread: Option<SpreadQueues>,
     pub(crate) diagnosis: Diagnosis,
 }
 
@@ -98,6 +102,8 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
             group.leader = found.leader;
         }
     }
+    let most_applied = statuses.iter().max_by_key(|status| status.applied_index);
+    let spread = most_applied.and_then(|status| status.spread.clone());
     // The node in the latest term has the latest member list.
     let latest = statuses.into_iter().max_by_key(|status| status.term);
     set_standings(
@@ -108,6 +114,7 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
         cluster: view.cluster.clone(),
         nodes,
         queue_groups,
+        spread,
         diagnosis,
     })
 }

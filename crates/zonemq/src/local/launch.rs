@@ -82,6 +82,9 @@ pub(crate) fn start(
     if let Some(groups) = cluster.service.queue_groups {
         command.args(["--queue-groups", &groups.to_string()]);
     }
+    if let Some(spreading) = cluster.service.spread_queues {
+        command.args(["--spread-queues", spreading.as_str()]);
+    }
     if let Some(auth) = cluster.service.auth {
         command.args(["--auth", auth.as_str()]);
     }

@@ -1,5 +1,6 @@
 //! `zonemq check-store`: reads all data that a stopped node has stored, and reports damage. It changes nothing.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -150,9 +151,12 @@ fn print_contents(stored: &Stored) {
         };
         print_line!("  groups    of {} queue groups, {held}", group.queue_groups);
     }
-    let mut queues: Vec<_> = stored.groups().flat_map(|it| &it.queues).collect();
-    queues.sort();
-    let messages = queues.iter().map(|(_, messages)| messages).sum();
+    // A node can hold several partitions of a queue.
+    let mut queues = BTreeMap::new();
+    for (queue, messages) in stored.groups().flat_map(|it| &it.queues) {
+        *queues.entry(queue).or_insert(0) += messages;
+    }
+    let messages = queues.values().sum();
     let bytes = stored.groups().map(|it| it.content_bytes).sum();
     print_line!(
         "  messages  {}, {}",
@@ -168,7 +172,7 @@ fn print_contents(stored: &Stored) {
             queue.name.clone(),
             queue.region.clone(),
             queue.account.clone(),
-            HumanCount(*messages).to_string(),
+            HumanCount(messages).to_string(),
         ]);
     }
     print_line!("{table}");

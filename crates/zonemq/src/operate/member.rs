@@ -14,6 +14,7 @@ use zonemq_world::{Random, World};
 
 use crate::client::operator_request::ask_at;
 use crate::client::status::ask_all;
+use crate::client::status::scale::unused_nodes;
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::local::cluster::{DataFolder, LocalNode, free_port};
@@ -276,6 +277,9 @@ async fn add(zone: String, data: DataArgs) -> Result<(), Failure> {
         },
         data.as_option()
     );
+    if let Some(advice) = unused_nodes(listed.len()).filter(|_| !has_groups) {
+        print_line!("{advice}");
+    }
     Ok(())
 }
 

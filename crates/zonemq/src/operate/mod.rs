@@ -16,6 +16,7 @@ pub(crate) mod peek;
 pub(crate) mod policy;
 pub(crate) mod queue_file;
 pub(crate) mod recover;
+pub(crate) mod scale;
 pub(crate) mod send;
 mod setup;
 pub(crate) mod status;

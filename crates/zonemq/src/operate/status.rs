@@ -31,6 +31,7 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster.into()).await?;
     let mut status = ask_all(&view).await?;
     add_queue_names(&view, &mut status.diagnosis).await;
+    status.add_spread_names(&view).await;
     if args.json {
         let text = serde_json::to_string_pretty(&status).map_err(anyhow::Error::from)?;
         print_line!("{text}");
@@ -58,6 +59,7 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
         remarks.extend(node.missing_data());
     }
     remarks.extend(status.disk_advice());
+    remarks.extend(status.scale_advice());
     if !status.queue_groups.is_empty() && status.diagnosis.outages().next().is_none() {
         let none =
             || "A backup would now stop a group: no node with its data can be spared.".to_owned();

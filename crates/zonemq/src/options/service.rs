@@ -3,7 +3,7 @@
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use serde::{Deserialize, Serialize};
-use zonemq_node::NodeConfig;
+use zonemq_node::{NodeConfig, Spreading};
 
 use crate::options::heading::{CLUSTER, NETWORK, SECURITY, SQS};
 use crate::options::topics::TopicArgs;
@@ -30,7 +30,7 @@ pub(crate) struct ServiceArgs {
     )]
     #[serde(default = "ServiceArgs::default_scrub_pause")]
     pub(crate) scrub_pause: DurationArg,
-    /// Spread queues and topics over this many Raft groups, so that more nodes hold more messages: one for each node
+    /// Divide queues and topics among this many Raft groups, so that more nodes hold more messages: one for each node
     /// that you expect, for example 6. This cannot be changed or undone. Existing queues stay where they are
     #[arg(
         help_heading = CLUSTER,
@@ -41,6 +41,11 @@ pub(crate) struct ServiceArgs {
     )]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) queue_groups: Option<u32>,
+    /// Give queues a partition in every queue group by themselves: `busy` ones once there are six nodes, or `all`, to
+    /// test clients. Only the first start counts; `zonemq scale` changes it [default: on-request]
+    #[arg(help_heading = CLUSTER, long, value_name = "BUSY|ALL|ON-REQUEST", requires = "queue_groups", env = "ZONEMQ_SPREAD_QUEUES")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) spread_queues: Option<Spreading>,
     /// Enforce the 60 seconds that AWS requires after DeleteQueue and between two PurgeQueue requests [default: on
     /// for `node`, off for `up`]
     #[arg(help_heading = SQS, long, value_name = "ON|OFF", env = "ZONEMQ_AWS_COOLDOWNS")]

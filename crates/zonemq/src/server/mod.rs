@@ -254,6 +254,7 @@ fn config(
             .collect(),
         bootstrap: args.is_bootstrap_node(),
         queue_groups: args.service.queue_groups.unwrap_or(0),
+        spreading: args.service.spread_queues,
         request_timeout: args.service.request_timeout.0,
         account: args.service.account.clone(),
         region: args.service.region.clone(),

@@ -1,5 +1,6 @@
 //! Output of commands, and signals that stop them.
 
+pub(crate) mod confirmation;
 pub(crate) mod diagnosis;
 pub(crate) mod output;
 pub(crate) mod paragraph;

@@ -5,12 +5,15 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::IndexedRandom;
-use serde_json::json;
+use serde_json::{Value, json};
+use zonemq_queue::ids::MessageId;
 use zonemq_raft::GroupId;
 
 use crate::groups::operator::{Operator, Pending, Request, sqs};
 use crate::script::Scripted;
 use crate::world::SimRandom;
+
+const SPREAD_QUEUE: &str = "spread";
 
 /// The term and index of an entry.
 type Position = (u64, u64);
@@ -18,14 +21,17 @@ type Position = (u64, u64);
 /// A message that was sent, or published to the topic.
 struct Message {
     body: String,
-    /// The group that acknowledges it.
+    /// The group that acknowledges it. For the spread queue, that is known only afterwards.
     group: GroupId,
+    is_spread: bool,
     is_published: bool,
 }
 
 pub(super) struct Ledger {
     /// One in each group.
     queues: BTreeMap<GroupId, String>,
+    /// Whether there is also a spread queue, which gets every third message.
+    has_spread_queue: bool,
     /// The first group has a topic, to which the queue of the last one is subscribed.
     publish: String,
     /// Whether that queue was abandoned with its group.
@@ -48,8 +54,17 @@ pub(super) fn longest_log(operator: &Operator, group: GroupId) -> Position {
         .unwrap_or_default()
 }
 
+/// The group in which a running node has the message of this response.
+fn partition_of(operator: &Operator, sent: &Value) -> Option<GroupId> {
+    let id = u128::from_str_radix(&sent["MessageId"].as_str()?.replace('-', ""), 16).ok()?;
+    let mut replicas = operator.cluster.replicas().into_iter();
+    let (_, holder) =
+        replicas.find(|(_, it)| it.read(|state| state.find_message(MessageId(id)).is_some()))?;
+    Some(holder.id())
+}
+
 impl Ledger {
-    pub(super) fn begin(operator: &mut Operator) -> anyhow::Result<Ledger> {
+    pub(super) fn begin(operator: &mut Operator, has_spread_queue: bool) -> anyhow::Result<Ledger> {
         let mut queues = BTreeMap::new();
         for group in operator.groups() {
             let queue = operator.name_in(group)?;
@@ -58,8 +73,13 @@ impl Ledger {
         }
         let names: Vec<&String> = queues.values().collect();
         let publish = operator.subscribe(names[0], names[names.len() - 1])?;
+        if has_spread_queue {
+            operator.sqs("CreateQueue", SPREAD_QUEUE, json!({}))?;
+            operator.spread(SPREAD_QUEUE)?;
+        }
         Ok(Ledger {
             queues,
+            has_spread_queue,
             publish,
             is_subscriber_gone: false,
             sent: 0,
@@ -89,7 +109,9 @@ impl Ledger {
                     rng.random_range(1..100),
                 )
             });
-            let message = self.next_message(groups[at % groups.len()], at == groups.len());
+            let mut message = self.next_message(groups[at % groups.len()], at == groups.len());
+            message.is_spread =
+                self.has_spread_queue && !message.is_published && self.sent.is_multiple_of(3);
             let pending = operator.begin(host.unwrap_or(operator.contact), self.request(&message));
             self.pending.push((message, pending));
             for _ in 0..pause {
@@ -121,6 +143,7 @@ impl Ledger {
             body: format!("m{}", self.sent),
             group,
             is_published,
+            is_spread: false,
         }
     }
 
@@ -128,16 +151,22 @@ impl Ledger {
         if message.is_published {
             return Request::Sns(format!("{}&Message={}", self.publish, message.body));
         }
-        sqs(
-            "SendMessage",
-            &self.queues[&message.group],
-            json!({"MessageBody": message.body}),
-        )
+        let queue = if message.is_spread {
+            SPREAD_QUEUE
+        } else {
+            &self.queues[&message.group]
+        };
+        sqs("SendMessage", queue, json!({"MessageBody": message.body}))
     }
 
     fn collect(&mut self, operator: &Operator) {
         for (message, mut pending) in std::mem::take(&mut self.pending) {
             match pending.try_recv() {
+                Ok(Ok(sent)) if message.is_spread => {
+                    if let Some(group) = partition_of(operator, &sent) {
+                        self.acknowledge(operator, Message { group, ..message });
+                    }
+                }
                 Ok(Ok(_)) => self.acknowledge(operator, message),
                 Ok(Err(_)) => {}
                 Err(_) => self.pending.push((message, pending)),
@@ -177,7 +206,16 @@ impl Ledger {
         }
         self.send_to_each_group(operator)?;
         let (mut received, mut violations) = (BTreeSet::new(), Vec::new());
-        for queue in self.queues.values() {
+        if self.has_spread_queue {
+            // If its home has forgotten it, this may come before the repair. Its other partitions must be kept either way.
+            operator.sqs("CreateQueue", SPREAD_QUEUE, json!({}))?;
+            operator.wait_for("all groups agree on the spread queue", |it| {
+                let views = it.views_of(SPREAD_QUEUE);
+                views.iter().all(|view| *view == views[0])
+            })?;
+        }
+        let all = self.queues.values().map(String::as_str);
+        for queue in all.chain(self.has_spread_queue.then_some(SPREAD_QUEUE)) {
             let bodies = operator.receive_all(queue)?.into_iter();
             let twice = bodies.filter(|body| !received.insert(body.clone()));
             violations.extend(twice.map(|body| format!("integrity: {body} was received twice")));

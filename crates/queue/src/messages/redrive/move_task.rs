@@ -4,11 +4,21 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{MoveTaskId, QueueKey};
+use crate::ids::{GroupId, MoveTaskId, QueueKey};
 use crate::time::Millis;
 
 /// Tasks that are kept for each queue: as many as ListMessageMoveTasks can return.
 const TASKS_PER_QUEUE: usize = 10;
+
+/// The id of a spread queue's task begins with the number after that of its home, so that no partition has another task
+/// with this id.
+const COUNTER_BITS: u32 = 48;
+
+impl MoveTaskId {
+    pub(super) fn is_of_spread_queue(self) -> bool {
+        self.0 >> COUNTER_BITS > 0
+    }
+}
 
 /// A task that moves the messages of a dead-letter queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -67,32 +77,45 @@ impl MoveTasks {
         self.by_source.get(source).into_iter().flatten()
     }
 
+    pub(crate) fn latest(&self, source: &QueueKey) -> Option<&MoveTask> {
+        self.of(source).next()
+    }
+
+    /// The id of the next task. `home` is this group, if the source is spread.
+    pub(super) fn next_id(&self, home: Option<GroupId>) -> MoveTaskId {
+        let prefix = home.map_or(0, |home| u64::from(home.0) + 1);
+        MoveTaskId((prefix << COUNTER_BITS) + self.started + 1)
+    }
+
     /// Starts a task. `None` if one is running for the queue.
-    pub(super) fn start(
-        &mut self,
-        source: &QueueKey,
-        destination: Option<&QueueKey>,
-        max_per_second: Option<u16>,
-        to_move: u64,
-        now: Millis,
-    ) -> Option<MoveTaskId> {
+    pub(super) fn start(&mut self, source: &QueueKey, task: MoveTask) -> Option<MoveTaskId> {
         if !self.running.insert(source.clone()) {
             return None;
         }
         self.started += 1;
-        let id = MoveTaskId(self.started);
-        let tasks = self.by_source.entry(source.clone()).or_default();
-        tasks.push_front(MoveTask {
-            id,
-            destination: destination.cloned(),
-            max_per_second,
-            status: MoveTaskStatus::Running,
-            moved: 0,
-            to_move,
-            started_at: now,
-        });
+        let (id, tasks) = (task.id, self.by_source.entry(source.clone()).or_default());
+        tasks.push_front(task);
         tasks.truncate(TASKS_PER_QUEUE);
         Some(id)
+    }
+
+    /// Starts this partition's part of a task that the home has started. It replaces the part of an earlier task.
+    pub(crate) fn start_part(
+        &mut self,
+        source: &QueueKey,
+        task: &MoveTask,
+        to_move: u64,
+        now: Millis,
+    ) {
+        if let Some(earlier) = self.latest(source).map(|it| it.id) {
+            self.end(source, earlier, MoveTaskStatus::Cancelled);
+        }
+        let part = MoveTask {
+            to_move,
+            started_at: now,
+            ..task.clone()
+        };
+        self.start(source, part);
     }
 
     /// Drops the tasks of a deleted queue.

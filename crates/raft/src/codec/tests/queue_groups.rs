@@ -5,9 +5,10 @@ use zonemq_queue::cluster::members::{MemberCommand, MemberError, NodeAddresses};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, CommandError, Outcome};
 use zonemq_queue::directory::Directory;
-use zonemq_queue::ids::{GroupId, QueueKey};
+use zonemq_queue::ids::{GroupId, QueueId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
+use zonemq_queue::spread::Spreading;
 use zonemq_queue::state::State;
 use zonemq_queue::testing;
 use zonemq_queue::time::{Millis, Seconds};
@@ -31,7 +32,7 @@ fn place(revision: u64) -> Command {
 #[test]
 fn encoding_of_commands_for_queue_groups_is_stable() {
     let (group, directory) = (GroupId(2), Directory::new(6));
-    let commands: [(Command, &[u8]); 6] = [
+    let commands: [(Command, &[u8]); 11] = [
         (place(5), &[27, 4, 5, 1, 1, 1]),
         (
             of_group(GroupCommand::SetDirectory { group, directory }),
@@ -46,6 +47,26 @@ fn encoding_of_commands_for_queue_groups_is_stable() {
         (
             of_group(GroupCommand::RequireKeys { from: 1, to: 2 }),
             &[29, 5, 1, 2],
+        ),
+        (
+            of_group(GroupCommand::SetSpreading(Spreading::Busy)),
+            &[29, 6, 1],
+        ),
+        (
+            of_group(GroupCommand::InitSpreading(Spreading::All)),
+            &[29, 7, 2],
+        ),
+        (
+            of_group(GroupCommand::Spread(queue())),
+            b"\x1d\x08\x010\x01r\x01q",
+        ),
+        (
+            of_group(GroupCommand::EndHandOver(queue(), QueueId(3))),
+            b"\x1d\x09\x010\x01r\x01q\x03",
+        ),
+        (
+            of_group(GroupCommand::RestoreSpread(queue(), None)),
+            b"\x1d\x0a\x010\x01r\x01q\x00",
         ),
     ];
     for (command, bytes) in commands {
@@ -163,4 +184,27 @@ fn snapshots_and_deliveries_of_queue_groups_are_stable() {
         sums,
         [2_253_140_269, 3_260_901_194, 2_948_455_401, 344_996_297]
     );
+}
+
+#[test]
+fn snapshots_and_deliveries_of_spread_queues_are_stable() {
+    let (mut home, mut partition) = (dead_letter_on_its_way().0, State::default());
+    let raise = |to| Command::RaiseRules {
+        to: RulesVersion(to),
+    };
+    let mut commands: Vec<Command> = (10..=12).map(raise).collect();
+    commands.extend([
+        of_group(GroupCommand::SetSpreading(Spreading::Busy)),
+        of_group(GroupCommand::Spread(queue())),
+    ]);
+    apply(&mut home, 3_000, commands);
+    let (group, directory) = (GroupId(1), home.directory().clone());
+    let delivery = home.next_delivery(group, 0).unwrap().map_contents(|_| None);
+    let delivery = Command::Deliver(Box::new(delivery));
+    let mut sums = vec![checksum(&home), crc32c::crc32c(&encode(&delivery))];
+    let begin = of_group(GroupCommand::SetDirectory { group, directory });
+    apply(&mut partition, 4_000, vec![begin, delivery]);
+    assert!(partition.spread_of(&queue()).is_some());
+    sums.push(checksum(&partition));
+    assert_eq!(sums, [3_702_345_644, 2_819_669_680, 2_357_696_568]);
 }

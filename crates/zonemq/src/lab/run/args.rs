@@ -45,7 +45,7 @@ pub(crate) struct RunArgs {
     /// temporary cluster]
     #[arg(long, value_name = "FOLDER")]
     pub(crate) data: Option<PathBuf>,
-    /// Spread the queues over this many Raft groups. Targets such as `leader`, and the report, then refer to the
+    /// Divide the queues among this many Raft groups. Targets such as `leader`, and the report, then refer to the
     /// cluster's own group
     #[arg(long, value_name = "COUNT", value_parser = queue_groups(), conflicts_with = "data")]
     pub(crate) queue_groups: Option<u32>,

@@ -29,8 +29,10 @@ impl TestCluster {
         stop: &mut StopSignal,
     ) -> Result<TestCluster, Failure> {
         let groups = queue_groups.map(|count| format!("--queue-groups={count}"));
-        let (own, cluster) =
-            TemporaryCluster::start(arguments(size).into_iter().chain(groups), stop).await?;
+        let spreading = (groups.is_some() && size.spreads_busy_queues)
+            .then(|| "--spread-queues=busy".to_owned());
+        let arguments = arguments(size).into_iter().chain(groups).chain(spreading);
+        let (own, cluster) = TemporaryCluster::start(arguments, stop).await?;
         let data = own.data().to_owned();
         Ok(TestCluster {
             folder: DataFolder::at(&data)?,

@@ -1,10 +1,9 @@
 //! Recovers the whole cluster through one of its nodes: shows the plan, asks, and repeats its steps until all groups serve.
 
-use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use ::http::{Method, StatusCode};
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use tokio::time::{Instant, sleep};
 use zonemq_node::diagnosis::{
     Continued, Diagnosis, GroupState, RecoveryPlan, RecoveryRequest, capitalized, group_name,
@@ -17,8 +16,9 @@ use crate::failure::Failure;
 use crate::http::no_response;
 use crate::operate::member::delete_node;
 use crate::options::ClusterArgs;
+use crate::terminal::confirmation::confirm;
 use crate::terminal::diagnosis::print;
-use crate::terminal::output::{print_line, prompt};
+use crate::terminal::output::print_line;
 
 /// The node asks all others, and may wait for a leader.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -192,26 +192,6 @@ fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
         count => format!(" At least {count} committed entries of its log are missing there."),
     };
     format!("{name} continues with the data of n{node}{kept}.{missing}")
-}
-
-fn confirm() -> Result<bool, Failure> {
-    prompt("Type yes to continue: ").context("the terminal was closed")?;
-    let mut answer = String::new();
-    let read = io::stdin()
-        .read_line(&mut answer)
-        .context("the answer cannot be read")?;
-    if !io::stdin().is_terminal() {
-        print_line!("{}", answer.trim());
-    }
-    if read == 0 {
-        return Err(Failure::Usage(
-            "there was no answer, so nothing was changed: add --yes".to_owned(),
-        ));
-    }
-    Ok(matches!(
-        answer.trim().to_ascii_lowercase().as_str(),
-        "yes" | "y"
-    ))
 }
 
 fn outcome(diagnosis: &Diagnosis) -> Result<(), Failure> {

@@ -1,0 +1,106 @@
+//! Requests about [spread queues](zonemq_queue::spread) at the leader of a partition.
+
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::channels::GroupCommand;
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply, Request};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::spread::Spread;
+use zonemq_raft::ProposeError;
+
+use super::service::LeaderService;
+
+impl LeaderService {
+    pub(crate) fn spread_of(&self, queue: &QueueKey) -> Option<Spread> {
+        self.group.read(|state| state.spread_of(queue))
+    }
+
+    /// Whether [`reply_of_partition`](Self::reply_of_partition) must see a command whose router knows nothing of
+    /// partitions. A standard queue takes sends at home, whether or not it is spread.
+    pub(super) fn may_need_partitions(&self, command: &Command) -> bool {
+        match command {
+            Command::SendMessages { queue, .. } => {
+                self.spreads_before_send(queue)
+                    || (queue.is_fifo() && self.spread_of(queue).is_some())
+            }
+            Command::ReceiveMessages { queue, .. } => self.spread_of(queue).is_some(),
+            Command::GetQueueAttributes { .. }
+            | Command::PurgeQueue { .. }
+            | Command::ListMessageMoveTasks { .. }
+            | Command::CancelMessageMoveTask { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// The reply to a request that this partition does not execute. `known` is what its router knows of the queue.
+    pub(super) async fn reply_of_partition(
+        &self,
+        known: Option<Spread>,
+        request: &Request,
+    ) -> Result<Option<Reply>, ProposeError> {
+        let Some(queue) = request.command.queue() else {
+            return Ok(None);
+        };
+        self.ensure_current().await?;
+        let messages = match &request.command {
+            Command::SendMessages { messages, .. } => Some(messages),
+            _ => None,
+        };
+        if known.is_none() && messages.is_some() && self.spreads_before_send(queue) {
+            self.spread(queue.clone()).await?;
+        }
+        // One reading, since a stored reply goes before all that has happened to the queue since.
+        let refusal = self
+            .group
+            .read(|state| match (known, state.spread_of(queue)) {
+                _ if state.has_reply(request.id) => None,
+                (None, None) => None,
+                (None, Some(spread)) => Some(Err(CommandError::IsSpread(Box::new(spread)))),
+                (Some(known), Some(spread))
+                    if known.id == spread.id || is_injected(Bug::QueueIdIgnored) =>
+                {
+                    let messages = messages?;
+                    if spread.deduplicates_across_partitions
+                        && !known.deduplicates_across_partitions
+                    {
+                        return Some(Err(CommandError::IsSpread(Box::new(spread))));
+                    }
+                    state.reply_without_entry(queue, messages)
+                }
+                (Some(_), _) => Some(Err(CommandError::QueueDoesNotExist)),
+            });
+        if matches!(refusal, Some(Err(CommandError::IsSpread(_))))
+            && request.command.changes_state()
+        {
+            // An earlier attempt may have passed this check, and be on its way into the log. This entry follows it.
+            let queue = queue.clone();
+            self.propose_own(Command::GetQueueUrl { queue }).await?;
+            return Ok(refusal.filter(|_| !self.has_reply(request.id)));
+        }
+        Ok(refusal)
+    }
+
+    /// Spreads a queue of this group, and waits a moment for its partitions.
+    pub(super) async fn spread(&self, queue: QueueKey) -> Result<(), ProposeError> {
+        let (ticket, name) = (self.session.begin(), queue.name.clone());
+        let command = Command::Group(Box::new(GroupCommand::Spread(queue)));
+        let reply = self.group.propose(ticket.request(command)).await?;
+        if matches!(reply, Ok(Outcome::Sending(_))) {
+            tracing::info!(queue = name, "a queue is spread over the queue groups");
+        }
+        // If it was refused, the queue stays as it is.
+        let _ = self.after_arrival(reply).await;
+        Ok(())
+    }
+
+    /// The reply to a change of a spread queue, once all its partitions go by it.
+    pub(super) async fn after_copies(&self, reply: Reply) -> Reply {
+        let Ok(Outcome::Sending(sending)) = reply else {
+            return reply;
+        };
+        if Box::pin(self.arrivals.wait_for_copies(&sending.ends)).await {
+            Ok(sending.outcome)
+        } else {
+            Err(CommandError::CopiesPending)
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Which standard queues are busy: those whose sends keep waiting for their commits.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use zonemq_queue::command::Command;
+use zonemq_queue::ids::QueueKey;
+
+/// The load of queues is judged this often.
+pub(super) const PERIOD: Duration = Duration::from_secs(1);
+/// A queue is busy in a period if so many of its sends were waiting for their commit, on average.
+const BUSY_SENDS: u32 = 64;
+/// So much content counts as one more send.
+const BYTES_PER_SEND: usize = 8 << 10;
+/// It is spread after so many busy periods in a row.
+const BUSY_PERIODS: u32 = 10;
+/// The most queues that are spread in one period.
+const MAX_SPREADS: usize = 256;
+
+/// How long the sends to each standard queue of a group have waited in this period.
+#[derive(Debug, Default)]
+pub(crate) struct SendLoad {
+    /// Whether busy queues are spread now.
+    pub(super) is_watched: AtomicBool,
+    waited: Mutex<BTreeMap<QueueKey, Duration>>,
+}
+
+/// A send that waits for its commit.
+pub(super) struct WatchedSend {
+    queue: QueueKey,
+    weight: u32,
+    since: Instant,
+}
+
+impl SendLoad {
+    pub(super) fn begin(&self, command: &Command) -> Option<Box<WatchedSend>> {
+        match command {
+            Command::SendMessages { queue, messages }
+                if self.is_watched.load(Relaxed) && !queue.is_fifo() =>
+            {
+                let bytes: usize = messages.iter().map(|it| it.content.size_bytes()).sum();
+                Some(Box::new(WatchedSend {
+                    queue: queue.clone(),
+                    weight: u32::try_from(1 + bytes / BYTES_PER_SEND).ok()?,
+                    since: Instant::now(),
+                }))
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn end(&self, send: WatchedSend) {
+        *self.locked().entry(send.queue).or_default() += send.since.elapsed() * send.weight;
+    }
+
+    /// Ends the period.
+    pub(super) fn take(&self) -> BTreeMap<QueueKey, Duration> {
+        std::mem::take(&mut *self.locked())
+    }
+
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<QueueKey, Duration>> {
+        self.waited.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// For how many periods in a row queues have been busy.
+#[derive(Debug, Default)]
+pub(super) struct Streaks {
+    by_queue: BTreeMap<QueueKey, u32>,
+    together: u32,
+}
+
+impl Streaks {
+    /// Returns the queues to spread after a period. Those of the cluster's own group are also judged `together`, since
+    /// every node stores them. A period without commits, as during an election, does not count.
+    pub(super) fn judge(
+        &mut self,
+        waited: BTreeMap<QueueKey, Duration>,
+        together: bool,
+    ) -> Vec<QueueKey> {
+        if waited.is_empty() {
+            return Vec::new();
+        }
+        let is_busy = |waited: Duration| waited >= PERIOD * BUSY_SENDS;
+        let (busy, others): (Vec<_>, Vec<_>) = waited.into_iter().partition(|it| is_busy(it.1));
+        let are_busy = together && is_busy(others.iter().map(|it| it.1).sum());
+        self.together = if are_busy { self.together + 1 } else { 0 };
+        let before = std::mem::take(&mut self.by_queue);
+        for (queue, _) in busy {
+            let streak = before.get(&queue).map_or(1, |streak| streak + 1);
+            self.by_queue.insert(queue, streak);
+        }
+        let alone = self.by_queue.iter().filter(|it| *it.1 >= BUSY_PERIODS);
+        let others = others.into_iter().filter(|_| self.together >= BUSY_PERIODS);
+        let all = alone.map(|it| it.0.clone()).chain(others.map(|it| it.0));
+        all.take(MAX_SPREADS).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use zonemq_queue::testing::queue_key;
+
+    use super::*;
+
+    /// The names of the queues to spread after a period in which so many sends have waited for each.
+    fn judge(streaks: &mut Streaks, waiting: &[(&str, u32)], together: bool) -> Vec<String> {
+        let waited = waiting
+            .iter()
+            .map(|(name, sends)| (queue_key(name), PERIOD * *sends));
+        let spread = streaks.judge(waited.collect(), together).into_iter();
+        spread.map(|queue| queue.name).collect()
+    }
+
+    #[test]
+    fn a_queue_is_spread_after_ten_busy_periods_in_a_row() {
+        let (mut streaks, load) = (Streaks::default(), [("busy", 64), ("calm", 63)]);
+        for _ in 0..9 {
+            assert!(judge(&mut streaks, &load, false).is_empty());
+        }
+        assert!(judge(&mut streaks, &[("busy", 1)], false).is_empty());
+        for _ in 0..9 {
+            assert!(judge(&mut streaks, &load, false).is_empty());
+        }
+        assert!(judge(&mut streaks, &[], false).is_empty());
+        assert_eq!(judge(&mut streaks, &load, false), ["busy"]);
+    }
+
+    #[test]
+    fn only_the_queues_that_every_node_stores_are_judged_together() {
+        for (together, expected) in [(true, &["a", "b"][..]), (false, &[])] {
+            let mut streaks = Streaks::default();
+            let periods = (0..10).map(|_| judge(&mut streaks, &[("a", 32), ("b", 32)], together));
+            assert_eq!(periods.flatten().collect::<Vec<_>>(), expected);
+        }
+    }
+}

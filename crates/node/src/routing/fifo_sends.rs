@@ -1,0 +1,106 @@
+//! Sends to a spread FIFO queue: each message goes to the owner of its message group, during the hand-over by way of the
+//! home (`queue/src/spread/hand_over.rs`).
+
+use futures_util::future::{join_all, try_join_all};
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
+use zonemq_queue::message::{NewMessage, SentMessage};
+
+use super::partitions::{Partitions, pick, split};
+use super::route::Route;
+use super::router::Unavailable;
+
+/// The result for one message. `IsSpread` means that it has not found its partition yet.
+type Sent = Result<SentMessage, CommandError>;
+
+impl Partitions<'_> {
+    /// A batch fails as a whole if a partition is unavailable: clients repeat it, and what was accepted is deduplicated.
+    pub(super) async fn send_to_owners(
+        self,
+        command: &Command,
+        messages: &[NewMessage],
+    ) -> Result<Reply, Unavailable> {
+        let groups = &self.router.groups;
+        let owner_of = |at: usize| {
+            let group = messages[at].message_group.as_deref();
+            groups.directory().owner_of(group.unwrap_or_default())
+        };
+        let mut each = vec![Err(CommandError::IsSpread(Box::new(self.spread))); messages.len()];
+        let without_id = messages
+            .iter()
+            .filter(|it| it.content.deduplication_id.is_none());
+        let asked: Vec<&Route> = if self.spread.deduplicates_across_partitions {
+            self.all().collect()
+        } else if (1..messages.len()).contains(&without_id.count()) {
+            // If the queue needs these ids, no part of the batch may be accepted.
+            vec![groups.route(owner_of(0))]
+        } else {
+            Vec::new()
+        };
+        let checks = asked
+            .into_iter()
+            .map(|it| self.router.check(it, command, self.by));
+        let all: Vec<usize> = (0..messages.len()).collect();
+        for known in try_join_all(checks).await? {
+            if let Err(error) = fill(&mut each, &all, known) {
+                return Ok(Err(error));
+            }
+        }
+        let parts = split(open(&each).into_iter(), owner_of);
+        let sends = parts.iter().map(|(owner, positions)| {
+            self.send_to_owner(groups.route(*owner), pick(messages, positions))
+        });
+        for (reply, positions) in join_all(sends).await.into_iter().zip(parts.values()) {
+            if let Err(error) = fill(&mut each, positions, reply?) {
+                return Ok(Err(error));
+            }
+        }
+        Ok(Ok(Outcome::Sent(each)))
+    }
+
+    async fn send_to_owner(
+        self,
+        owner: &Route,
+        messages: Vec<NewMessage>,
+    ) -> Result<Reply, Unavailable> {
+        let send = |messages| Command::SendMessages {
+            queue: self.queue.clone(),
+            messages,
+        };
+        if !self.spread.is_handing_over || owner.id == self.home().id {
+            return self.execute(owner, &send(messages)).await;
+        }
+        let mut each = match self.execute(self.home(), &send(messages.clone())).await? {
+            Ok(Outcome::Sent(each)) => each,
+            other => return Ok(other),
+        };
+        let passed_on = open(&each);
+        if passed_on.is_empty() {
+            return Ok(Ok(Outcome::Sent(each)));
+        }
+        let reply = self
+            .execute(owner, &send(pick(&messages, &passed_on)))
+            .await?;
+        Ok(fill(&mut each, &passed_on, reply).map(|()| Outcome::Sent(each)))
+    }
+}
+
+fn is_open(sent: &Sent) -> bool {
+    matches!(sent, Err(CommandError::IsSpread(_)))
+}
+
+/// The positions of the messages without a result.
+fn open(each: &[Sent]) -> Vec<usize> {
+    (0..each.len()).filter(|at| is_open(&each[*at])).collect()
+}
+
+/// Takes the results of the messages at these positions from a reply, unless they have one.
+fn fill(each: &mut [Sent], positions: &[usize], reply: Reply) -> Result<(), CommandError> {
+    if let Outcome::Sent(results) = reply? {
+        for (at, result) in positions.iter().zip(results) {
+            if is_open(&each[*at]) {
+                each[*at] = result;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,140 @@
+//! The receivers of spread queues that wait on this node. While a queue has some, each of its partitions either may have
+//! a message, or is being waited for.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::ids::{GroupId, QueueKey};
+
+/// The lines by queue. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lines(Arc<Mutex<BTreeMap<QueueKey, Weak<Line>>>>);
+
+/// The receivers of one queue. Each holds a reference, so the waits end when the last one leaves.
+#[derive(Debug)]
+struct Line {
+    queue: QueueKey,
+    lines: Lines,
+    signals: Arc<Signals>,
+    _waits: JoinSet<()>,
+}
+
+#[derive(Debug)]
+struct Signals {
+    /// The partitions that may have a message, in the order of their turns.
+    ready: Mutex<VecDeque<GroupId>>,
+    /// Wakes the receiver that has waited longest.
+    receivers: Notify,
+    /// For each partition: it has left `ready`.
+    found_empty: BTreeMap<GroupId, Notify>,
+}
+
+/// A receiver in a line. If it leaves while a partition is ready, the next one takes over.
+pub(super) struct Place(Arc<Line>);
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Lines {
+    /// Adds a receiver. `until_ready` resolves when a partition may have a message.
+    pub(super) fn join<F: Future<Output = ()> + Send>(
+        &self,
+        queue: &QueueKey,
+        partitions: impl Iterator<Item = GroupId>,
+        until_ready: impl Fn(GroupId) -> F + Clone + Send + 'static,
+    ) -> Place {
+        let mut lines = locked(&self.0);
+        if let Some(line) = lines.get(queue).and_then(Weak::upgrade) {
+            return Place(line);
+        }
+        let signals = Arc::new(Signals {
+            ready: Mutex::default(),
+            receivers: Notify::new(),
+            found_empty: partitions.map(|group| (group, Notify::new())).collect(),
+        });
+        let mut waits = JoinSet::new();
+        for &group in signals.found_empty.keys() {
+            let (signals, until_ready) = (signals.clone(), until_ready.clone());
+            waits.spawn(async move {
+                loop {
+                    until_ready(group).await;
+                    locked(&signals.ready).push_back(group);
+                    signals.receivers.notify_one();
+                    signals.found_empty[&group].notified().await;
+                }
+            });
+        }
+        let line = Arc::new(Line {
+            queue: queue.clone(),
+            lines: self.clone(),
+            signals,
+            _waits: waits,
+        });
+        lines.insert(queue.clone(), Arc::downgrade(&line));
+        Place(line)
+    }
+
+    /// The number of receivers.
+    pub(super) fn count(&self) -> usize {
+        locked(&self.0).values().map(Weak::strong_count).sum()
+    }
+}
+
+impl Drop for Line {
+    fn drop(&mut self) {
+        let mut lines = locked(&self.lines.0);
+        // A new line may have taken its place.
+        if lines
+            .get(&self.queue)
+            .is_some_and(|it| it.strong_count() == 0)
+        {
+            lines.remove(&self.queue);
+        }
+    }
+}
+
+impl Place {
+    /// Waits for a partition that may have a message. Ready partitions take turns.
+    pub(super) async fn next_ready(&self) -> GroupId {
+        let signals = &self.0.signals;
+        loop {
+            {
+                let mut ready = locked(&signals.ready);
+                if let Some(next) = ready.pop_front() {
+                    ready.push_back(next);
+                    return next;
+                }
+            }
+            signals.receivers.notified().await;
+        }
+    }
+
+    /// The partition is waited for again.
+    pub(super) fn note_empty(&self, group: GroupId) {
+        let signals = &self.0.signals;
+        let mut ready = locked(&signals.ready);
+        if let Some(at) = ready.iter().position(|it| *it == group) {
+            ready.remove(at);
+            if !is_injected(Bug::WaitNotRenewed) {
+                signals.found_empty[&group].notify_one();
+            }
+        }
+    }
+
+    /// Wakes another receiver if a partition is ready.
+    pub(super) fn wake_another(&self) {
+        if !locked(&self.0.signals.ready).is_empty() {
+            self.0.signals.receivers.notify_one();
+        }
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        self.wake_another();
+    }
+}

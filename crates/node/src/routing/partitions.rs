@@ -1,0 +1,170 @@
+//! The way to the partitions of a [spread queue](zonemq_queue::spread).
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::time::{Instant, sleep};
+use zonemq_queue::cluster::requester::Requester;
+use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::ids::{GroupId, QueueKey};
+use zonemq_queue::spread::Spread;
+
+use super::route::{REPORT_TTL, Route};
+use super::routed_request::RoutedRequest;
+use super::router::{RETRY_PAUSE, Router, Unavailable};
+use crate::leader::protocol::LeaderReply;
+
+/// The golden ratio of 2^32. Every nth choice then visits all partitions as well, as a consumer of n queues needs it.
+const TURN_STEP: u32 = 0x9e37_79b9;
+/// How often a request that another partition could serve checks whether its group still has a leader.
+const LEADER_CHECK_PAUSE: Duration = Duration::from_millis(250);
+
+/// A spread queue as this node knows it, and the caller of a request to it.
+#[derive(Clone, Copy)]
+pub(super) struct Partitions<'r> {
+    pub(super) router: &'r Router,
+    pub(super) queue: &'r QueueKey,
+    pub(super) spread: Spread,
+    pub(super) by: Option<&'r Requester>,
+}
+
+impl<'r> Partitions<'r> {
+    pub(super) fn home(self) -> &'r Route {
+        self.router.groups.route_to_queue(self.queue)
+    }
+
+    /// All partitions, the home first.
+    pub(super) fn all(self) -> impl Iterator<Item = &'r Route> {
+        let groups = &self.router.groups;
+        let all = groups.directory().partitions_of(self.queue);
+        all.map(|group| groups.route(group))
+    }
+
+    /// The partitions that have a leader, or all if none has. They take turns at being the first.
+    pub(super) fn in_turn(self) -> Vec<&'r Route> {
+        let serving = self.all().filter(|it| self.router.groups.serves(it));
+        let mut routes: Vec<&Route> = serving.collect();
+        if routes.is_empty() {
+            routes.extend(self.all());
+        }
+        let fraction = self.router.turn.fetch_add(TURN_STEP, Relaxed) >> 16;
+        let first = (fraction as usize * routes.len()) >> 16;
+        routes.rotate_left(first);
+        routes
+    }
+
+    /// Executes a command in one partition. The reply is `QueueDoesNotExist` only if the queue is gone. Until then the
+    /// request keeps its partition and its id, since an earlier attempt may still take effect.
+    pub(super) async fn attempt(
+        self,
+        route: &Route,
+        command: &Command,
+    ) -> Result<LeaderReply, Unavailable> {
+        let (router, since) = (self.router, Instant::now());
+        let request =
+            RoutedRequest::ToPartition(self.spread, command, self.by, route.session.begin());
+        loop {
+            match router.retry_until_reply(route, &request).await? {
+                LeaderReply::Done(Err(
+                    CommandError::QueueDoesNotExist | CommandError::NeedsDirectory,
+                )) => {}
+                reply => return Ok(reply),
+            }
+            let queue = self.queue.clone();
+            let question = Command::GetQueueUrl { queue };
+            let at_home = router.check(self.home(), &question, None).await?;
+            if !matches!(at_home, Err(CommandError::IsSpread(it)) if it.id == self.spread.id) {
+                return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
+            } else if since.elapsed() >= router.request_timeout {
+                return Err(Unavailable::because(&format!(
+                    "Queue group {} has not got its partition of the queue yet. The request may be sent again.",
+                    route.id.0
+                )));
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// The same for a request that another partition could serve. It fails as soon as the group is known to have lost
+    /// its majority, so that the client's next attempt goes elsewhere.
+    pub(super) async fn attempt_while_served(
+        self,
+        route: &Route,
+        command: &Command,
+    ) -> Result<LeaderReply, Unavailable> {
+        let groups = &self.router.groups;
+        let is_avoidable = || !groups.serves(route) && self.all().any(|it| groups.serves(it));
+        let lost = async {
+            // An election takes a moment, and has failed when the last report has expired. The cluster's own group does
+            // not report.
+            sleep(if route.id.0 == 0 {
+                REPORT_TTL
+            } else {
+                LEADER_CHECK_PAUSE
+            })
+            .await;
+            while !is_avoidable() || route.current_report().is_some() {
+                sleep(LEADER_CHECK_PAUSE).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            reply = self.attempt(route, command) => reply,
+            () = lost => Err(Unavailable::because(&format!(
+                "The partition of the queue in group {} has lost its leader. The request was not acknowledged, but may \
+                 still take effect. If it is sent again, it goes to another partition.",
+                route.id.0
+            ))),
+        }
+    }
+
+    /// Executes a command that is not a receive in one partition.
+    pub(super) async fn execute(
+        self,
+        route: &Route,
+        command: &Command,
+    ) -> Result<Reply, Unavailable> {
+        done(self.attempt(route, command).await?)
+    }
+
+    /// Executes a command in each of these partitions, and merges the outcomes into the first. The first error counts.
+    pub(super) async fn execute_in(
+        self,
+        routes: impl Iterator<Item = &'r Route>,
+        command: &Command,
+    ) -> Result<Option<Reply>, Unavailable> {
+        let replies = try_join_all(routes.map(|route| self.execute(route, command))).await?;
+        Ok(replies.into_iter().reduce(|all, part| {
+            let mut all = all?;
+            all.merge_partition(part?);
+            Ok(all)
+        }))
+    }
+}
+
+/// The reply to a command that does not wait for messages.
+pub(super) fn done(reply: LeaderReply) -> Result<Reply, Unavailable> {
+    match reply {
+        LeaderReply::Done(reply) => Ok(reply),
+        other => Err(Unavailable::unexpected(&other)),
+    }
+}
+
+/// These positions in a batch, by the group to which each belongs.
+pub(super) fn split(
+    positions: impl Iterator<Item = usize>,
+    group_of: impl Fn(usize) -> GroupId,
+) -> BTreeMap<GroupId, Vec<usize>> {
+    let mut parts: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
+    for position in positions {
+        parts.entry(group_of(position)).or_default().push(position);
+    }
+    parts
+}
+
+/// The elements at these positions.
+pub(super) fn pick<T: Clone>(all: &[T], positions: &[usize]) -> Vec<T> {
+    positions.iter().map(|at| all[*at].clone()).collect()
+}

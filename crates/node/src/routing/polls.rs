@@ -1,0 +1,160 @@
+//! Receives from a spread queue. A receiver first tries one partition, which checks its permission. A short poll then
+//! asks all others. A long poll waits on this node, which keeps one `Wait` request per partition for all its receivers
+//! (`lines.rs`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use zonemq_queue::command::{Command, Outcome, Reply};
+use zonemq_queue::ids::{GroupId, QueueKey};
+use zonemq_queue::time::Seconds;
+
+use super::partitions::{Partitions, done};
+use super::route::Route;
+use super::routed_request::RoutedRequest;
+use super::router::{Router, Unavailable};
+use crate::leader::protocol::LeaderReply;
+
+/// A `Wait` is renewed after this time.
+const WAIT_TIME: Seconds = Seconds(20);
+/// A `Wait` that fails is repeated this long after it began, at the earliest.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// A short poll does without the partitions that take longer to answer.
+const SLOWEST_PARTITION: Duration = Duration::from_secs(2);
+
+/// Resolves when a partition may have a message.
+async fn until_ready(router: Router, queue: QueueKey, group: GroupId) {
+    let route = router.groups.route(group);
+    loop {
+        let began = Instant::now();
+        if router.may_have_message(route, &queue, WAIT_TIME).await {
+            return;
+        }
+        sleep_until(began + RETRY_INTERVAL).await;
+    }
+}
+
+impl Router {
+    /// Waits at most this long until a partition may have a message. It writes no log entry.
+    async fn may_have_message(&self, route: &Route, queue: &QueueKey, wait_time: Seconds) -> bool {
+        let routed = RoutedRequest::Wait {
+            queue,
+            wait_time: Some(wait_time),
+            since: Instant::now(),
+        };
+        self.retry_until_reply(route, &routed).await == Ok(LeaderReply::Ready)
+    }
+}
+
+impl Partitions<'_> {
+    /// The request has arrived at `since`.
+    pub(super) async fn receive(
+        self,
+        command: &Command,
+        since: Instant,
+    ) -> Result<Reply, Unavailable> {
+        let mut routes = self.in_turn();
+        if matches!(
+            command,
+            Command::ReceiveMessages {
+                attempt_id: Some(_),
+                ..
+            }
+        ) {
+            self.put_earlier_attempt_first(command, &mut routes).await;
+        }
+        match self.attempt_while_served(routes[0], command).await? {
+            LeaderReply::NothingWithin(wait_time) => {
+                self.long_poll(command, since + Duration::from_secs(wait_time.0.into()))
+                    .await
+            }
+            reply if reply == LeaderReply::nothing() => {
+                self.short_poll(command, &routes[1..]).await
+            }
+            reply => done(reply),
+        }
+    }
+
+    /// A receive with an attempt id must go to the partition that has answered it before, if any has.
+    async fn put_earlier_attempt_first(self, command: &Command, routes: &mut [&Route]) {
+        let (all, deadline) = (routes.to_vec(), Instant::now() + SLOWEST_PARTITION);
+        let checks = all.iter().enumerate().map(|(at, route)| async move {
+            let known = self.router.check(route, command, None).await;
+            matches!(known, Ok(Ok(Outcome::Exists))).then_some(at)
+        });
+        let mut checks: FuturesUnordered<_> = checks.collect();
+        while let Ok(Some(known)) = timeout_at(deadline, checks.next()).await {
+            if let Some(at) = known {
+                return routes.swap(0, at);
+            }
+        }
+    }
+
+    async fn short_poll(self, command: &Command, others: &[&Route]) -> Result<Reply, Unavailable> {
+        let deadline = Instant::now() + SLOWEST_PARTITION;
+        let probes = others.iter().map(|route| async move {
+            let probe = self.router.may_have_message(route, self.queue, Seconds(0));
+            probe.await.then_some(*route)
+        });
+        let mut probes: FuturesUnordered<_> = probes.collect();
+        while let Ok(Some(probed)) = timeout_at(deadline, probes.next()).await {
+            if let Some(route) = probed
+                && let Some(reply) = self.try_partition(route, command).await?
+            {
+                return Ok(reply);
+            }
+        }
+        done(LeaderReply::nothing())
+    }
+
+    async fn long_poll(self, command: &Command, deadline: Instant) -> Result<Reply, Unavailable> {
+        let (router, mut stopping) = (self.router, self.router.stopping.clone());
+        let shared = Arc::new((router.clone(), self.queue.clone()));
+        let place = router.groups.polls.join(
+            self.queue,
+            router.groups.directory().partitions_of(self.queue),
+            move |group| until_ready(shared.0.clone(), shared.1.clone(), group),
+        );
+        loop {
+            let group = tokio::select! {
+                biased;
+                () = sleep_until(deadline) => break,
+                _ = stopping.wait_for(|is_so| *is_so) => break,
+                group = place.next_ready() => group,
+            };
+            // Boxed, since most of the time is spent waiting.
+            let tried = Box::pin(self.try_partition(router.groups.route(group), command)).await;
+            if let Ok(Some(reply)) = tried {
+                // With the receiver that takes its place, two wake up. So a backlog soon keeps all of them busy.
+                place.wake_another();
+                return Ok(reply);
+            }
+            place.note_empty(group);
+            tried?;
+        }
+        if !self.all().any(|it| router.groups.serves(it)) {
+            return Err(Unavailable::because(
+                "This node hears no leader of any partition of the queue. Try again.",
+            ));
+        }
+        done(LeaderReply::nothing())
+    }
+
+    /// `None` if the partition has no message.
+    async fn try_partition(
+        self,
+        route: &Route,
+        command: &Command,
+    ) -> Result<Option<Reply>, Unavailable> {
+        match self.attempt_while_served(route, command).await? {
+            LeaderReply::NothingWithin(_) => Ok(None),
+            reply if reply == LeaderReply::nothing() => Ok(None),
+            reply => done(reply).map(Some),
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! What each request means for a spread queue, except for receives (`polls.rs`) and FIFO sends (`fifo_sends.rs`).
+
+use futures_util::future::{join_all, try_join_all};
+use tokio::time::{Instant, timeout};
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::cluster::requester::Requester;
+use zonemq_queue::command::{Command, CommandError, Cooldown, Outcome, Reply};
+use zonemq_queue::ids::{GroupId, MessageKey};
+use zonemq_queue::messages::redrive::move_task::MoveTask;
+use zonemq_queue::spread::Spread;
+
+use super::partitions::{Partitions, done, pick, split};
+use super::route::Route;
+use super::router::{Router, Unavailable};
+use crate::leader::arrivals::LONGEST_WAIT;
+
+/// The keys of the messages that a command names.
+fn keys_of(command: &Command) -> impl Iterator<Item = MessageKey> {
+    let key_at = move |at: usize| match command {
+        Command::DeleteMessages { handles, .. } => Some(handles.get(at)?.message),
+        Command::ChangeMessageVisibilities { changes, .. } => Some(changes.get(at)?.0.message),
+        Command::DeleteMessagesById { messages, .. }
+        | Command::ReturnDeadLetters { messages, .. } => Some(messages.get(at)?.0),
+        _ => None,
+    };
+    (0..).map_while(key_at)
+}
+
+/// The same command for the messages at these positions.
+fn part_of(command: &Command, positions: &[usize]) -> Command {
+    let mut part = command.clone();
+    match &mut part {
+        Command::DeleteMessages { handles, .. } => *handles = pick(handles, positions),
+        Command::ChangeMessageVisibilities { changes, .. } => *changes = pick(changes, positions),
+        Command::DeleteMessagesById { messages, .. }
+        | Command::ReturnDeadLetters { messages, .. } => *messages = pick(messages, positions),
+        _ => {}
+    }
+    part
+}
+
+impl Router {
+    /// What the cluster's own group knows of the queue of a command that partitions take part in. That may be out of
+    /// date, which the leaders then tell.
+    pub(super) fn known_spread(&self, command: &Command) -> Option<Spread> {
+        match command {
+            Command::SendMessages { queue, .. }
+            | Command::ReceiveMessages { queue, .. }
+            | Command::GetQueueAttributes { queue }
+            | Command::PurgeQueue { queue, .. }
+            | Command::DeleteQueue { queue }
+            | Command::ListMessageMoveTasks { source: queue, .. }
+            | Command::CancelMessageMoveTask { source: queue, .. } => {
+                self.groups.of_cluster().spread_of(queue)
+            }
+            _ => None,
+        }
+    }
+
+    /// Executes a command for a queue that is spread, or was so a moment ago. The request has arrived at `since`.
+    pub(super) async fn execute_spread(
+        &self,
+        command: &Command,
+        by: Option<&Requester>,
+        mut spread: Spread,
+        since: Instant,
+    ) -> Result<Reply, Unavailable> {
+        let Some(queue) = command.queue() else {
+            return Ok(Err(CommandError::QueueDoesNotExist));
+        };
+        loop {
+            let partitions = Partitions {
+                router: self,
+                queue,
+                spread,
+                by,
+            };
+            let mut reply = partitions.serve(command, since).await?;
+            if reply == Err(CommandError::QueueDoesNotExist) {
+                // There may be another queue of this name by now.
+                reply = self
+                    .execute_single_group(partitions.home(), command, by)
+                    .await?;
+            }
+            // Only FIFO sends are refused in part, and their accepted messages are duplicates the next time.
+            match Spread::told_by(&reply) {
+                Some(newer) => spread = newer,
+                None => return Ok(reply),
+            }
+        }
+    }
+
+    /// `GetQueueAttributes` for a caller that needs no counts, and so no other partition than the home.
+    pub(crate) async fn describe_settings(
+        &self,
+        command: &Command,
+        by: Option<&Requester>,
+    ) -> Result<Reply, Unavailable> {
+        if let Some((queue, spread)) = command.queue().zip(self.known_spread(command))
+            && self.groups.is_sharded()
+        {
+            let partitions = Partitions {
+                router: self,
+                queue,
+                spread,
+                by,
+            };
+            let reply = partitions.execute(partitions.home(), command).await?;
+            if reply != Err(CommandError::QueueDoesNotExist) {
+                return Ok(reply);
+            }
+        }
+        self.execute_borrowed(command, by).await
+    }
+
+    /// Whether this command starts a move task while a partition still runs its part of the previous one.
+    pub(super) async fn has_running_part(&self, command: &Command) -> Result<bool, Unavailable> {
+        let Command::StartMessageMoveTask { source, .. } = command else {
+            return Ok(false);
+        };
+        let (source, limit) = (source.clone(), 1);
+        let list = Command::ListMessageMoveTasks { source, limit };
+        let Some(spread) = self.known_spread(&list) else {
+            return Ok(false);
+        };
+        let listed = self
+            .execute_spread(&list, None, spread, Instant::now())
+            .await?;
+        Ok(
+            matches!(listed, Ok(Outcome::MoveTasks(tasks)) if tasks.iter().any(MoveTask::is_running)),
+        )
+    }
+
+    /// Whether a command names a message of another partition than the home.
+    pub(super) fn names_partitions(&self, command: &Command) -> bool {
+        keys_of(command).any(|key| self.partition_of(key).is_some())
+    }
+
+    /// A forged receipt handle can name any group.
+    fn partition_of(&self, key: MessageKey) -> Option<GroupId> {
+        let mut groups = self.groups.directory().all_groups();
+        key.partition()
+            .filter(|group| groups.any(|it| it == *group))
+    }
+
+    /// Executes a command in the partitions that its messages name. Each of these commands can be repeated, so it fails
+    /// as a whole if a partition is unavailable.
+    pub(super) async fn execute_by_keys(
+        &self,
+        home: &Route,
+        command: &Command,
+        by: Option<&Requester>,
+    ) -> Result<Reply, Unavailable> {
+        let keys: Vec<MessageKey> = keys_of(command).collect();
+        let parts = split(0..keys.len(), |at| {
+            self.partition_of(keys[at]).unwrap_or(GroupId(home.id.0))
+        });
+        let replies = parts.iter().map(|(group, positions)| async move {
+            let part = part_of(command, positions);
+            match self
+                .execute_single_group(self.groups.route(*group), &part, by)
+                .await?
+            {
+                // That group has no partition, and the home has the right error.
+                Err(CommandError::NeedsDirectory) => {
+                    self.execute_single_group(home, &part, by).await
+                }
+                reply => Ok(reply),
+            }
+        });
+        // The available partitions finish their parts.
+        let replies: Vec<Reply> = join_all(replies)
+            .await
+            .into_iter()
+            .collect::<Result<_, _>>()?;
+        let (mut each, mut merged) = (vec![Ok(()); keys.len()], None::<Outcome>);
+        for (reply, positions) in replies.into_iter().zip(parts.values()) {
+            match (reply, &mut merged) {
+                (Err(error), _) => return Ok(Err(error)),
+                (Ok(Outcome::Each(results)), _) => {
+                    for (at, result) in positions.iter().zip(results) {
+                        each[*at] = result;
+                    }
+                }
+                (Ok(outcome), Some(merged)) => merged.merge_partition(outcome),
+                (Ok(outcome), None) => merged = Some(outcome),
+            }
+        }
+        Ok(Ok(merged.unwrap_or(Outcome::Each(each))))
+    }
+}
+
+impl Partitions<'_> {
+    async fn serve(self, command: &Command, since: Instant) -> Result<Reply, Unavailable> {
+        match command {
+            Command::SendMessages { messages, .. } if self.queue.is_fifo() => {
+                self.send_to_owners(command, messages).await
+            }
+            Command::SendMessages { .. } => self.send(command).await,
+            Command::ReceiveMessages { .. } => self.receive(command, since).await,
+            Command::PurgeQueue { .. } => self.purge(command).await,
+            Command::DeleteQueue { .. } => self.delete(command).await,
+            Command::CancelMessageMoveTask { .. } => self.cancel_move_task(command).await,
+            // Counts and move tasks are added up. If a partition is missing, there is no answer rather than a wrong one.
+            _ => {
+                let merged = self.execute_in(self.all(), command).await?;
+                Ok(merged.unwrap_or(Err(CommandError::QueueDoesNotExist)))
+            }
+        }
+    }
+
+    /// A slow partition has more open requests, and so gets fewer new ones. Every node stores the cluster's own group, so
+    /// that is the last resort.
+    async fn send(self, command: &Command) -> Result<Reply, Unavailable> {
+        let cost = |route: &&Route| {
+            let is_full = route.last_report().is_some_and(|it| it.refuses_sends);
+            (is_full, route.id.0 == 0, route.session.open_requests())
+        };
+        let choose = || {
+            self.in_turn()
+                .into_iter()
+                .min_by_key(cost)
+                .unwrap_or(self.home())
+        };
+        if is_injected(Bug::RetryInAnotherPartition)
+            && let Ok(reply) = timeout(LONGEST_WAIT / 4, self.execute(choose(), command)).await
+        {
+            return reply;
+        }
+        done(self.attempt_while_served(choose(), command).await?)
+    }
+
+    /// The home checks the cooldown. A purge that fails is not resumed, which would remove newer messages.
+    async fn purge(self, command: &Command) -> Result<Reply, Unavailable> {
+        let at_home = self.execute(self.home(), command).await?;
+        if at_home.is_err() {
+            return Ok(at_home);
+        }
+        let others = self
+            .all()
+            .skip(1 + usize::from(is_injected(Bug::PurgeSkipsAPartition)));
+        let purged = self.execute_in(others, &self.purge_of_part()).await?;
+        Ok(purged.unwrap_or(at_home))
+    }
+
+    fn purge_of_part(self) -> Command {
+        Command::PurgeQueue {
+            queue: self.queue.clone(),
+            cooldown: Cooldown::Off,
+        }
+    }
+
+    /// The deletion may wait behind messages for a group whose disks are full. A purge frees that space.
+    async fn delete(self, command: &Command) -> Result<Reply, Unavailable> {
+        let reply = self
+            .router
+            .execute_single_group(self.home(), command, self.by)
+            .await?;
+        if reply == Err(CommandError::CopiesPending) {
+            let (allowed, purge) = (Partitions { by: None, ..self }, self.purge_of_part());
+            let purges = self.all().skip(1).map(|it| allowed.execute(it, &purge));
+            // The reply already says that the deletion is not complete.
+            let _ = timeout(LONGEST_WAIT, join_all(purges)).await;
+        }
+        Ok(reply)
+    }
+
+    /// Succeeds if any part was still running.
+    async fn cancel_move_task(self, command: &Command) -> Result<Reply, Unavailable> {
+        let mut replies = try_join_all(self.all().map(|it| self.execute(it, command))).await?;
+        let Command::CancelMessageMoveTask { source, task } = command else {
+            return Ok(replies.swap_remove(0));
+        };
+        if replies.iter().all(Result::is_err) {
+            return Ok(replies.swap_remove(0));
+        }
+        // Parts that had ended have moved messages as well.
+        let (source, limit) = (source.clone(), 1);
+        let list = Command::ListMessageMoveTasks { source, limit };
+        let allowed = Partitions { by: None, ..self };
+        let mut moved = 0;
+        for (route, reply) in self.all().zip(replies) {
+            moved += match reply {
+                Ok(Outcome::MoveTaskCancelled { moved }) => moved,
+                _ => match allowed.execute(route, &list).await? {
+                    Ok(Outcome::MoveTasks(parts)) => parts
+                        .iter()
+                        .filter(|it| it.id == *task)
+                        .map(|it| it.moved)
+                        .sum(),
+                    _ => 0,
+                },
+            };
+        }
+        Ok(Ok(Outcome::MoveTaskCancelled { moved }))
+    }
+}

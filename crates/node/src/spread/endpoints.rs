@@ -1,0 +1,157 @@
+//! `/admin/scale` turns queue groups on, and `/admin/queues/{name}/spread` spreads one queue. Neither can be undone, so
+//! both need the operator's signature.
+
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::routing::post;
+use axum::{Json, Router};
+use serde::Deserialize;
+use tokio::time::timeout;
+use zonemq_queue::channels::GroupCommand;
+use zonemq_queue::cluster::members::MemberError;
+use zonemq_queue::cluster::rules::RulesVersion;
+use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::directory::MAX_QUEUE_GROUPS;
+use zonemq_queue::spread::Spreading;
+use zonemq_world::World;
+
+use crate::access::operator_request::OperatorRequest;
+use crate::admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
+use crate::cluster_query::queue_key::queue_named;
+use crate::node_state::NodeState;
+use crate::placement::planner;
+use crate::routing::router::Unavailable;
+
+type Refusal = (StatusCode, String);
+
+/// The request to `/admin/scale`. Field names are part of the API.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ScaleRequest {
+    /// Default: those that the cluster has, or else twelve.
+    queue_groups: Option<u32>,
+    /// Default: busy queues.
+    spread_queues: Option<Spreading>,
+}
+
+pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+    Router::new()
+        .route("/admin/scale", post(scale::<W>))
+        .route("/admin/queues/{name}/spread", post(spread::<W>))
+        .with_state(node.clone())
+}
+
+fn refusal(status: StatusCode, why: impl std::fmt::Display) -> Refusal {
+    (status, format!("{why}\n"))
+}
+
+fn accepted(result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
+    match result.map_err(|why| refusal(StatusCode::SERVICE_UNAVAILABLE, why))? {
+        Ok(_) => Ok(()),
+        Err(why @ (CommandError::CopiesPending | CommandError::ChannelFull)) => Err(refusal(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("{why}: see `zonemq status`"),
+        )),
+        Err(why) => Err(refusal(StatusCode::CONFLICT, why)),
+    }
+}
+
+/// Brings this node up to date, and checks that all nodes know spread queues.
+async fn prepare<W: World>(node: &NodeState<W>) -> Result<(), Refusal> {
+    // In a new cluster, this waits until the rules are settled.
+    node.router
+        .rules_support(RulesVersion::supports_spread_queues)
+        .await;
+    let current = node.router.until_current(node.groups.of_cluster()).await;
+    current.map_err(|why| refusal(StatusCode::SERVICE_UNAVAILABLE, why))?;
+    if node
+        .cluster()
+        .read(|state| state.cluster().rules.supports_spread_queues())
+    {
+        return Ok(());
+    }
+    let why = "this is possible ten minutes after all nodes run a release that supports it: see `zonemq status`";
+    Err(refusal(StatusCode::CONFLICT, why))
+}
+
+/// `POST /admin/scale`. It can be repeated.
+async fn scale<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+    OperatorRequest(request): OperatorRequest,
+) -> Result<Json<Scale>, Refusal> {
+    let asked: ScaleRequest = serde_json::from_slice(request.body())
+        .map_err(|error| refusal(StatusCode::BAD_REQUEST, error))?;
+    if asked
+        .queue_groups
+        .is_some_and(|count| !(1..=MAX_QUEUE_GROUPS).contains(&count))
+    {
+        let why = format!("a cluster can have 1 to {MAX_QUEUE_GROUPS} queue groups");
+        return Err(refusal(StatusCode::BAD_REQUEST, why));
+    }
+    prepare(&node).await?;
+    let members = node.cluster().read(|state| state.members().clone());
+    match (members.placement().len(), asked.queue_groups) {
+        _ if !members.are_known() => {
+            return Err(refusal(
+                StatusCode::SERVICE_UNAVAILABLE,
+                MemberError::NotBootstrapped,
+            ));
+        }
+        (0, count) => {
+            let command =
+                planner::founding(&node, &members, count.unwrap_or(DEFAULT_QUEUE_GROUPS)).await;
+            let command = command.map_err(|why| refusal(StatusCode::CONFLICT, why))?;
+            accepted(node.router.execute(command, None).await)?;
+        }
+        (has, Some(count)) if has != count as usize => {
+            let why = format!("the cluster has {has} queue groups, and their number cannot change");
+            return Err(refusal(StatusCode::CONFLICT, why));
+        }
+        _ => {}
+    }
+    let spread_queues = asked.spread_queues.unwrap_or(Spreading::Busy);
+    let command = Command::Group(Box::new(GroupCommand::SetSpreading(spread_queues)));
+    accepted(node.router.execute(command, None).await)?;
+    if timeout(node.config.request_timeout, node.groups.until_directory())
+        .await
+        .is_err()
+    {
+        let why = "the queue groups are still being created, which needs all nodes, and continues by itself: see `zonemq status`";
+        return Err(refusal(StatusCode::SERVICE_UNAVAILABLE, why));
+    }
+    Ok(Json(Scale {
+        queue_groups: node.groups.queue_groups().len(),
+        spread_queues,
+        is_large: node.groups.is_large(),
+    }))
+}
+
+/// `POST /admin/queues/{name}/spread`, with `?region=REGION&account=ACCOUNT` if there are several queues of this name.
+async fn spread<W: World>(
+    State(node): State<Arc<NodeState<W>>>,
+    Path(name): Path<String>,
+    OperatorRequest(request): OperatorRequest,
+) -> Result<Json<SpreadQueue>, Refusal> {
+    if !node.groups.is_sharded()
+        || !node
+            .cluster()
+            .read(|it| it.cluster().rules.supports_spread_queues())
+    {
+        prepare(&node).await?;
+    }
+    if !node.groups.is_sharded() {
+        let why = "the cluster has no queue groups: `zonemq scale` turns them on";
+        return Err(refusal(StatusCode::CONFLICT, why));
+    }
+    let queue = queue_named(&node, &name, request.uri()).await?;
+    let command = Command::Group(Box::new(GroupCommand::Spread(queue.clone())));
+    let home = node.groups.route_to_queue(&queue);
+    accepted(node.router.execute_single_group(home, &command, None).await)?;
+    let groups = node.groups.directory().partitions_of(&queue);
+    Ok(Json(SpreadQueue {
+        queue: name,
+        groups: groups.map(|group| group.0).collect(),
+    }))
+}

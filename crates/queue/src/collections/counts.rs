@@ -1,0 +1,45 @@
+//! How often each key occurs.
+
+use std::borrow::Borrow;
+use std::hash::Hash;
+use std::ops::Bound;
+
+use super::paged_map::PagedMap;
+
+/// Keys that do not occur take no memory.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Counts<K: Ord + Clone + Hash>(PagedMap<K, u64>);
+
+impl<K: Ord + Clone + Hash> Default for Counts<K> {
+    fn default() -> Self {
+        Counts(PagedMap::default())
+    }
+}
+
+impl<K: Ord + Clone + Hash> Counts<K> {
+    /// Adds to the count of a key, if there is one.
+    pub(crate) fn change(&mut self, key: Option<K>, change: i64) {
+        let Some(key) = key else { return };
+        let count = self.0.get_or_default(&key);
+        *count = count.saturating_add_signed(change);
+        if *count == 0 {
+            self.0.remove(&key);
+        }
+    }
+
+    pub(crate) fn of<Q: Ord + ?Sized>(&self, key: &Q) -> u64
+    where
+        K: Borrow<Q>,
+    {
+        self.0.get(key).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The keys that occur, in order.
+    pub(crate) fn from(&self, first: Bound<K>) -> impl Iterator<Item = &K> {
+        self.0.range_from(first).map(|(key, _)| key)
+    }
+}

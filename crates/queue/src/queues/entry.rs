@@ -1,0 +1,39 @@
+//! A queue in the catalog.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::QueueId;
+use crate::queues::attributes::{QueueAttributes, Tags};
+use crate::time::Millis;
+
+/// A queue without its messages.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct CatalogEntry {
+    pub(crate) id: QueueId,
+    /// Shared with the [partition](crate::messages::partition) of the queue.
+    pub(crate) attributes: Arc<QueueAttributes>,
+    pub(crate) tags: Tags,
+    pub(crate) created_at: Millis,
+    pub(crate) last_modified_at: Millis,
+    pub(super) purged_at: Option<Millis>,
+}
+
+impl CatalogEntry {
+    /// An upper estimate of the encoded size.
+    pub(crate) fn size_bytes(&self) -> usize {
+        let tags = self.tags.iter();
+        let tags = tags.map(|(key, value)| 8 + key.len() + value.len());
+        let policy = self.attributes.policy.as_ref().map_or(0, String::len);
+        2048 + policy + tags.sum::<usize>()
+    }
+
+    /// The entry without the time of its last purge, which each partition has for itself.
+    pub(crate) fn without_purge(&self) -> CatalogEntry {
+        CatalogEntry {
+            purged_at: None,
+            ..self.clone()
+        }
+    }
+}

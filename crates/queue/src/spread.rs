@@ -1,0 +1,139 @@
+//! Spread queues: a queue that needs more than one Raft group has a partition in every queue group.
+//!
+//! The group that its name selects is its *home*. The home keeps the settings, copies them to the other groups
+//! (`copies.rs`), and stays a partition itself. The cluster's own group gets a [`Spread`] for each such queue, so every
+//! node knows where to send requests. Message groups of a FIFO queue leave the home one by one (`hand_over.rs`).
+
+mod copies;
+mod hand_over;
+mod queries;
+mod replies;
+pub(crate) mod settings;
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::collections::paged_map::PagedMap;
+use crate::ids::{GroupId, MessageKey, QueueId, QueueKey};
+
+pub use settings::Settings;
+
+/// The keys of a partition outside the home begin with the number of its group. So receipt handles name their partition,
+/// and sequence numbers rise when a message group leaves the home. All keys stay below 2^53, which JSON can express.
+const KEY_BITS: u32 = 46;
+
+/// What all groups know of a spread queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Spread {
+    /// The same in all partitions. A later queue of this name has another one.
+    pub id: QueueId,
+    /// Counts the copies of its settings.
+    pub revision: u64,
+    /// Whether the home of this FIFO queue may know messages of message groups that other partitions own.
+    pub is_handing_over: bool,
+    /// Whether this FIFO queue has been changed to deduplicate across message groups, and so across partitions.
+    pub deduplicates_across_partitions: bool,
+}
+
+/// Which queues are spread without an operator's request. New variants go at the end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Spreading {
+    /// None.
+    #[default]
+    OnRequest,
+    /// Busy standard queues and high-throughput FIFO queues, once the cluster has enough nodes to gain from it.
+    Busy,
+    /// Every queue that can be spread, before its first message. For tests of clients.
+    All,
+}
+
+impl Spreading {
+    /// The name on the command line and in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Spreading::OnRequest => "on-request",
+            Spreading::Busy => "busy",
+            Spreading::All => "all",
+        }
+    }
+}
+
+impl fmt::Display for Spreading {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// The text names no [`Spreading`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected busy, all or on-request")]
+pub struct UnknownSpreading;
+
+impl FromStr for Spreading {
+    type Err = UnknownSpreading;
+
+    fn from_str(text: &str) -> Result<Spreading, UnknownSpreading> {
+        let mut all = [Spreading::OnRequest, Spreading::Busy, Spreading::All].into_iter();
+        all.find(|it| it.as_str() == text).ok_or(UnknownSpreading)
+    }
+}
+
+impl MessageKey {
+    /// The first key of the partition in this group, unless that is the home.
+    pub fn first_in(group: GroupId) -> MessageKey {
+        MessageKey(u64::from(group.0) << KEY_BITS)
+    }
+
+    /// The group whose partition has issued this key. `None` for the home, and for queues that are not spread.
+    pub fn partition(self) -> Option<GroupId> {
+        // 18 bits are left.
+        let group = (self.0 >> KEY_BITS) as u32;
+        (group > 0).then_some(GroupId(group))
+    }
+}
+
+/// The spread queues of the cluster, as far as this group knows them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct SpreadQueues {
+    by_queue: PagedMap<QueueKey, Spread>,
+    /// In the cluster's own group, once it has been chosen.
+    pub(crate) spreading: Option<Spreading>,
+}
+
+/// A part of a snapshot. New variants go at the end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum SpreadPart {
+    Spreading(Spreading),
+    Queue(QueueKey, Spread),
+}
+
+impl SpreadPart {
+    /// An upper estimate of the encoded size.
+    pub(crate) fn size_bytes(&self) -> usize {
+        match self {
+            SpreadPart::Spreading(_) => 8,
+            SpreadPart::Queue(queue, _) => 32 + queue.encoded_bytes(),
+        }
+    }
+}
+
+impl SpreadQueues {
+    pub(crate) fn into_parts(self) -> impl Iterator<Item = SpreadPart> + Send {
+        let queues = self.by_queue.into_iter();
+        let queues = queues.map(|(queue, spread)| SpreadPart::Queue(queue, spread));
+        let spreading = self.spreading.map(SpreadPart::Spreading);
+        spreading.into_iter().chain(queues)
+    }
+
+    /// Restores a part. `None` if it exists already.
+    pub(crate) fn restore(&mut self, part: SpreadPart) -> Option<()> {
+        let is_new = match part {
+            SpreadPart::Spreading(spreading) => self.spreading.replace(spreading).is_none(),
+            SpreadPart::Queue(queue, spread) => self.by_queue.insert(queue, spread).is_none(),
+        };
+        is_new.then_some(())
+    }
+}

@@ -1,0 +1,240 @@
+//! The home of a spread queue copies its settings to all other groups. Channels keep the order and survive changes of
+//! leader, so each copy replaces the one before.
+
+use std::sync::Arc;
+
+use zonemq_bug_injection::{Bug, is_injected};
+
+use super::Spread;
+use crate::channels::item::Kind;
+use crate::cluster::legacy_policies::PolicyOf;
+use crate::command::{Command, CommandError, Event};
+use crate::ids::{GroupId, MessageKey, QueueId, QueueKey};
+use crate::messages::partition::Partition;
+
+use super::settings::{QueueCopy, Settings};
+use crate::queues::attributes::DeduplicationScope;
+use crate::state::{Context, State};
+
+impl Command {
+    fn changes_settings(&self) -> bool {
+        matches!(
+            self,
+            Command::SetQueueAttributes { .. }
+                | Command::TagQueue { .. }
+                | Command::UntagQueue { .. }
+                | Command::AddPermission { .. }
+                | Command::RemovePermission { .. }
+        )
+    }
+
+    /// Whether the home of a spread queue copies the effect of this command to the partitions.
+    pub fn is_copied(&self) -> bool {
+        self.changes_settings()
+            || matches!(
+                self,
+                Command::DeleteQueue { .. } | Command::StartMessageMoveTask { .. }
+            )
+    }
+}
+
+impl State {
+    /// The settings of a spread queue, if this group has a partition of it.
+    pub fn settings_of(&self, queue: &QueueKey) -> Option<Settings> {
+        let policies = [&self.legacy_policies, &self.policies_without_partitions];
+        Some(Settings {
+            spread: self.spread_of(queue)?,
+            entry: self.catalog.find(queue).ok()?.without_purge(),
+            legacy_policy: policies.map(|it| it.has(PolicyOf::Queue(queue))),
+        })
+    }
+
+    /// Whether a queue group has not acknowledged the latest copy of this queue.
+    pub fn has_pending_copies(&self, queue: &QueueKey) -> bool {
+        self.channels.has_copies_of(queue)
+    }
+
+    /// Spreads a queue of this group, unless it is spread already.
+    pub(crate) fn spread_queue(
+        &mut self,
+        queue: &QueueKey,
+        context: &mut Context<'_>,
+    ) -> Result<(), CommandError> {
+        if !self.channels.are_used() || !self.is_home_of(queue) {
+            return Err(CommandError::NeedsDirectory);
+        }
+        let id = self.touch(queue, context)?.queue;
+        if self.spread_of(queue).is_some() {
+            return Ok(());
+        } else if !self.can_be_spread(queue) {
+            return Err(CommandError::CannotBeSpread);
+        } else if self.channels.is_any_full() {
+            return Err(CommandError::ChannelFull);
+        }
+        self.begin_spread(queue, id, self.needs_hand_over(queue), context);
+        Ok(())
+    }
+
+    fn begin_spread(
+        &mut self,
+        queue: &QueueKey,
+        id: QueueId,
+        is_handing_over: bool,
+        context: &mut Context<'_>,
+    ) {
+        let spread = Spread {
+            id,
+            revision: 0,
+            is_handing_over,
+            deduplicates_across_partitions: false,
+        };
+        self.spread.by_queue.insert(queue.clone(), spread);
+        self.copy_settings(queue, context);
+        let queue = queue.clone();
+        context.events.push(Event::QueueSpread { queue });
+    }
+
+    /// Whether a command must be refused, because its copies would grow a full channel. A deletion frees space.
+    pub(crate) fn lacks_room_for_copies(&self, command: &Command) -> bool {
+        let is_spread = |queue| self.spread_of(queue).is_some();
+        self.channels.are_used()
+            && command.is_copied()
+            && !matches!(command, Command::DeleteQueue { .. })
+            && command.queue().is_some_and(is_spread)
+            && self.channels.is_any_full()
+    }
+
+    /// Tells the other groups what a successful command has changed, if its queue is spread.
+    pub(crate) fn copy_changes(&mut self, command: &Command, context: &mut Context<'_>) {
+        let queue = command.queue().filter(|_| command.is_copied());
+        let Some(queue) = queue.filter(|queue| self.spread_of(queue).is_some()) else {
+            return;
+        };
+        if command.changes_settings() {
+            self.copy_settings(queue, context);
+        } else if matches!(command, Command::DeleteQueue { .. }) {
+            self.spread.by_queue.remove(queue);
+            self.send_copy(queue, QueueCopy::Deleted, context);
+        } else if let Some(task) = self.move_tasks.latest(queue).cloned() {
+            self.send_copy(queue, QueueCopy::MoveTask(task), context);
+        }
+    }
+
+    pub(super) fn copy_settings(&mut self, queue: &QueueKey, context: &mut Context<'_>) {
+        let entry = self.catalog.find(queue).ok();
+        let scope = entry.and_then(|it| Some(it.attributes.fifo?.deduplication_scope));
+        if let Some(spread) = self.spread.by_queue.get_mut(queue) {
+            spread.revision += 1;
+            spread.deduplicates_across_partitions = scope == Some(DeduplicationScope::Queue);
+        }
+        if let Some(settings) = self.settings_of(queue) {
+            self.send_copy(queue, QueueCopy::Settings(settings), context);
+        }
+    }
+
+    fn send_copy(&mut self, queue: &QueueKey, copy: QueueCopy, context: &mut Context<'_>) {
+        let is_change = matches!(&copy, QueueCopy::Settings(it) if it.spread.revision > 1);
+        let skipped = usize::from(is_change && is_injected(Bug::CopySkipped));
+        let copy = Arc::new((queue.clone(), copy));
+        let groups = self.directory().all_groups().rev().skip(skipped);
+        for to in groups {
+            if to != self.channels.group() {
+                self.send_item(to, Kind::Copy(Arc::clone(&copy)), context);
+            }
+        }
+    }
+
+    /// Creates, updates or removes the partition in this group. The cluster's own group has none.
+    pub(crate) fn take_copy(
+        &mut self,
+        queue: &QueueKey,
+        copy: &QueueCopy,
+        context: &mut Context<'_>,
+    ) {
+        match copy {
+            QueueCopy::Settings(settings) => {
+                self.spread.by_queue.insert(queue.clone(), settings.spread);
+                let group = self.channels.group();
+                if group == GroupId::CLUSTER {
+                    return;
+                }
+                let first = if is_injected(Bug::PartitionStartsAtZero) {
+                    MessageKey(0)
+                } else {
+                    MessageKey::first_in(group)
+                };
+                self.take_settings(queue, settings, first, context);
+            }
+            QueueCopy::Deleted => {
+                self.spread.by_queue.remove(queue);
+                self.mark_legacy_policy(queue, [false; 2]);
+                // The only error is that there is no partition.
+                let _ = self.delete_queue(queue, context);
+            }
+            QueueCopy::MoveTask(task) => {
+                let now = self.clock.now();
+                if let Ok(partition) = self.touch(queue, context) {
+                    let to_move = partition.messages.counts().visible;
+                    self.move_tasks.start_part(queue, task, to_move, now);
+                }
+            }
+        }
+    }
+
+    /// After a recovery, the messages of a partition stay even if the queue has another id now.
+    fn take_settings(
+        &mut self,
+        queue: &QueueKey,
+        settings: &Settings,
+        first: MessageKey,
+        context: &mut Context<'_>,
+    ) {
+        let (id, attributes) = (settings.entry.id, &settings.entry.attributes);
+        if let Ok(partition) = self.touch(queue, context) {
+            (partition.queue, partition.attributes) = (id, Arc::clone(attributes));
+        } else {
+            let mut partition = Partition::new(queue, id, Arc::clone(attributes));
+            partition.messages.begin_at(first);
+            self.partitions.insert(queue.clone(), partition);
+        }
+        if let Some(policy) = &attributes.redrive_policy {
+            self.channels.note_found(&policy.dead_letter_queue);
+        }
+        self.catalog.put(queue, settings.entry.clone());
+        self.mark_legacy_policy(queue, settings.legacy_policy);
+        self.report_end_of_delay(queue, context);
+    }
+
+    fn mark_legacy_policy(&mut self, queue: &QueueKey, marks: [bool; 2]) {
+        self.legacy_policies.mark_queue(queue, marks[0]);
+        self.policies_without_partitions.mark_queue(queue, marks[1]);
+    }
+
+    /// Makes all groups agree on a queue again, after a recovery has set back one of them. `known` is what a partition
+    /// has, if any exists: it restores a queue that the home has forgotten.
+    pub(crate) fn restore_spread(
+        &mut self,
+        queue: &QueueKey,
+        known: Option<&Settings>,
+        context: &mut Context<'_>,
+    ) {
+        if !self.is_home_of(queue) || self.has_pending_copies(queue) || self.channels.is_any_full()
+        {
+            return;
+        } else if self.spread_of(queue).is_some() {
+            return self.copy_settings(queue, context);
+        }
+        // The partition may have been read just before the deletion reached it.
+        let is_deleted = self.catalog.was_just_deleted(self.clock.now(), queue);
+        let Some(known) = known.filter(|_| !is_deleted) else {
+            return self.send_copy(queue, QueueCopy::Deleted, context);
+        };
+        if self.catalog.find(queue).is_err() {
+            self.catalog.reserve(known.entry.id, &self.channels);
+            self.take_settings(queue, known, MessageKey(0), context);
+        }
+        if let Ok(id) = self.catalog.find(queue).map(|entry| entry.id) {
+            self.begin_spread(queue, id, self.needs_hand_over(queue), context);
+        }
+    }
+}

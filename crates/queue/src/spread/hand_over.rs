@@ -1,0 +1,119 @@
+//! Each message group of a spread FIFO queue has an *owner* among the queue groups. Messages that are at home when the
+//! queue is spread stay there, and so does their message group until it is empty. For a new message, the home decides:
+//!
+//! 1. If it knows the deduplication id, this is a duplicate.
+//! 2. If it is the owner, or still has a message of that message group, it accepts the message.
+//! 3. Otherwise it *passes it on*: the router sends it to the owner, or a channel carries it there.
+//!
+//! A message group that is empty at home therefore stays empty. So it has messages in one partition at a time, and the
+//! third case needs no log entry.
+
+use zonemq_bug_injection::{Bug, is_injected};
+
+use crate::command::{CommandError, Outcome, Reply};
+use crate::ids::{GroupId, QueueId, QueueKey};
+use crate::message::{NewMessage, SentMessage};
+use crate::messages::deduplication::{self, DeduplicationKey};
+use crate::messages::partition::Partition;
+use crate::state::{Context, State};
+
+impl State {
+    /// Whether the home of a FIFO queue has messages, or remembers some.
+    pub(super) fn needs_hand_over(&self, queue: &QueueKey) -> bool {
+        let is_used = |it: &Partition| {
+            it.messages.len() > 0
+                || !it.deduplication.is_empty()
+                || self.channels.leaving_groups(it.queue).next().is_some()
+        };
+        queue.is_fifo() && self.partitions.find(queue).is_ok_and(is_used)
+    }
+
+    /// The owner of a message group, if this is the home of a spread FIFO queue that takes no more messages of it.
+    pub(crate) fn passes_on(&self, queue: &QueueKey, group: Option<&str>) -> Option<GroupId> {
+        self.spread_of(queue)
+            .filter(|_| queue.is_fifo() && self.is_home_of(queue))?;
+        let (group, partition) = (group.unwrap_or_default(), self.partitions.find(queue).ok()?);
+        let owner = self.directory().owner_of(group);
+        let stays = owner == self.channels.group()
+            || partition.messages.has_group(group)
+            || self.channels.is_leaving(partition.queue, group);
+        (!stays).then_some(owner)
+    }
+
+    /// The group to which a message for this queue goes next, unless it stays in this one.
+    pub(crate) fn next_group_of(&self, queue: &QueueKey, group: Option<&str>) -> Option<GroupId> {
+        let home = self.channels.other_group_of(queue);
+        home.or_else(|| self.passes_on(queue, group))
+    }
+
+    /// For each message of a send, the error with which the home passes it on. Empty if the queue is not spread.
+    pub(crate) fn passed_on(
+        &self,
+        queue: &QueueKey,
+        messages: &[NewMessage],
+    ) -> Vec<Option<CommandError>> {
+        let Some(spread) = self.spread_of(queue).filter(|_| queue.is_fifo()) else {
+            return Vec::new();
+        };
+        let passed_on = |message: &NewMessage| {
+            self.passes_on(queue, message.message_group.as_deref())?;
+            let is_new = self.original_of(queue, message).is_none()
+                || is_injected(Bug::HandOverForgetsDuplicates);
+            is_new.then(|| CommandError::IsSpread(Box::new(spread)))
+        };
+        messages.iter().map(passed_on).collect()
+    }
+
+    /// The reply to a send that needs no log entry, because all its messages are passed on.
+    pub fn reply_without_entry(&self, queue: &QueueKey, messages: &[NewMessage]) -> Option<Reply> {
+        let each = self.passed_on(queue, messages).into_iter();
+        let each: Vec<_> = each.map(|it| it.map(Err)).collect::<Option<_>>()?;
+        (!each.is_empty()).then_some(Ok(Outcome::Sent(each)))
+    }
+
+    /// What this partition knows of the messages of a send: the replies to their originals, or else `IsSpread`.
+    pub(crate) fn find_duplicates(&self, queue: &QueueKey, messages: &[NewMessage]) -> Reply {
+        let spread = self.spread_of(queue);
+        let spread = spread.ok_or(CommandError::QueueDoesNotExist)?;
+        if !self.partitions.find(queue)?.can_name(messages) {
+            return Err(CommandError::DeduplicationIdMissing);
+        }
+        let each = messages.iter().map(|message| {
+            let original = self.original_of(queue, message).cloned();
+            original.ok_or_else(|| CommandError::IsSpread(Box::new(spread)))
+        });
+        Ok(Outcome::Sent(each.collect()))
+    }
+
+    fn original_of(&self, queue: &QueueKey, message: &NewMessage) -> Option<&SentMessage> {
+        let partition = self.partitions.find(queue).ok()?;
+        let fifo = partition.attributes.fifo?;
+        let id = deduplication::id_of(fifo, &message.content)?;
+        let key = DeduplicationKey::new(fifo, message, id);
+        partition.deduplication.find(self.clock.now(), &key)
+    }
+
+    /// Whether the home of a queue still has messages that other partitions own. Scans its message groups.
+    pub fn holds_groups_of_others(&self, queue: &QueueKey) -> bool {
+        let is_of_other = |group: &str| self.directory().owner_of(group) != self.channels.group();
+        self.partitions.find(queue).is_ok_and(|partition| {
+            let leaving = self.channels.leaving_groups(partition.queue);
+            partition.messages.groups().chain(leaving).any(is_of_other)
+        }) && !is_injected(Bug::HandOverEndsWithMessages)
+    }
+
+    /// Lets routers send to the owners directly.
+    pub(crate) fn end_hand_over(
+        &mut self,
+        queue: &QueueKey,
+        id: QueueId,
+        context: &mut Context<'_>,
+    ) {
+        if let Some(spread) = self.spread.by_queue.get_mut(queue)
+            && spread.id == id
+            && std::mem::take(&mut spread.is_handing_over)
+        {
+            self.copy_settings(queue, context);
+        }
+    }
+}

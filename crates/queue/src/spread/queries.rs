@@ -1,0 +1,47 @@
+//! What a group knows of spread queues.
+
+use super::{Spread, Spreading};
+use crate::ids::QueueKey;
+use crate::queues::attributes::FifoThroughputLimit;
+use crate::state::State;
+
+impl State {
+    /// `None` unless this group knows that the queue is spread.
+    pub fn spread_of(&self, queue: &QueueKey) -> Option<Spread> {
+        self.spread.by_queue.get(queue).copied()
+    }
+
+    /// All spread queues that this group knows, in the order of their keys.
+    pub fn spread_queues(&self) -> impl Iterator<Item = (&QueueKey, Spread)> {
+        let all = self.spread.by_queue.iter();
+        all.map(|(queue, spread)| (queue, *spread))
+    }
+
+    /// The number of these.
+    pub fn spread_count(&self) -> usize {
+        self.spread.by_queue.len()
+    }
+
+    /// In the cluster's own group: which queues are spread by themselves. `None` if nobody has chosen.
+    pub fn spreading(&self) -> Option<Spreading> {
+        self.spread.spreading
+    }
+
+    /// Whether this group holds a partition of a queue whose home is another group.
+    pub fn is_guest(&self, queue: &QueueKey) -> bool {
+        self.spread_of(queue).is_some()
+            && !self.is_home_of(queue)
+            && self.partitions.find(queue).is_ok()
+    }
+
+    /// Whether this is a standard queue or a high-throughput FIFO queue of clients. Other FIFO queues deduplicate across
+    /// all their messages.
+    pub fn can_be_spread(&self, queue: &QueueKey) -> bool {
+        let partition = self.partitions.find(queue);
+        !queue.is_outbox()
+            && partition.is_ok_and(|it| {
+                let limit = it.attributes.fifo.map(|fifo| fifo.throughput_limit);
+                limit != Some(FifoThroughputLimit::PerQueue)
+            })
+    }
+}

@@ -1,0 +1,67 @@
+//! Reads and merges the replies of the partitions of a queue.
+
+use super::Spread;
+use crate::command::{CommandError, Outcome, Reply};
+use crate::messages::redrive::move_task::{MoveTask, MoveTaskStatus};
+
+impl Spread {
+    /// What a reply tells of a queue that was not known to be spread, or to be spread in this way.
+    pub fn told_by(reply: &Reply) -> Option<Spread> {
+        let of_error = |error: &CommandError| match error {
+            CommandError::IsSpread(spread) => Some(**spread),
+            _ => None,
+        };
+        match reply {
+            Ok(Outcome::Sent(each)) => each.iter().find_map(|it| of_error(it.as_ref().err()?)),
+            Ok(_) => None,
+            Err(error) => of_error(error),
+        }
+    }
+}
+
+impl Outcome {
+    /// Adds the outcome of another partition to that of the home.
+    pub fn merge_partition(&mut self, other: Outcome) {
+        match (self, other) {
+            (Outcome::Described(all), Outcome::Described(part)) => {
+                all.visible += part.visible;
+                all.in_flight += part.in_flight;
+                all.delayed += part.delayed;
+                // A message group can be noisy in several partitions.
+                all.noisy_groups = all.noisy_groups.max(part.noisy_groups);
+            }
+            (Outcome::MoveTasks(tasks), Outcome::MoveTasks(parts)) => {
+                for part in parts {
+                    if let Some(task) = tasks.iter_mut().find(|task| task.id == part.id) {
+                        task.add_part(&part);
+                    }
+                }
+            }
+            (Outcome::MessagesMoved { count }, Outcome::MessagesMoved { count: more }) => {
+                *count += more;
+            }
+            (Outcome::DeletedById(all), Outcome::DeletedById(more)) => all.extend(more),
+            _ => {}
+        }
+    }
+}
+
+impl MoveTask {
+    /// Whether it has not ended.
+    pub fn is_running(&self) -> bool {
+        self.status == MoveTaskStatus::Running
+    }
+
+    /// A task runs as long as any part does, and is completed only if all are.
+    fn add_part(&mut self, part: &MoveTask) {
+        self.moved += part.moved;
+        self.to_move += part.to_move;
+        let weight = |status: &MoveTaskStatus| match status {
+            MoveTaskStatus::Completed => 0,
+            MoveTaskStatus::Cancelled => 1,
+            MoveTaskStatus::Failed(_) => 2,
+            MoveTaskStatus::Running => 3,
+        };
+        self.status = std::cmp::max_by_key(part.status, self.status, weight);
+    }
+}

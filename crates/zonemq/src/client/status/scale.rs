@@ -1,0 +1,80 @@
+//! What `status` says about spread queues, and about nodes that add no capacity.
+
+use zonemq_node::Spreading;
+use zonemq_node::responses::{SpreadQueues, Status};
+
+use super::{ClusterStatus, best_node};
+use crate::client::view::View;
+
+/// Twice the usual number of voters.
+const LARGE_NODES: usize = 6;
+
+/// Which queues are spread by themselves, in a sentence.
+pub(crate) fn spreading_rule(spreading: Spreading, is_large: bool) -> &'static str {
+    match spreading {
+        Spreading::OnRequest => {
+            "Queues are spread only by `zonemq spread`; `zonemq scale` lets busy ones spread by themselves."
+        }
+        Spreading::Busy if is_large => "Busy queues are spread by themselves.",
+        Spreading::Busy => {
+            "Busy queues are spread by themselves once there are two nodes in each zone."
+        }
+        Spreading::All => "All queues that can be spread are spread by themselves.",
+    }
+}
+
+/// The advice for a cluster with so many nodes and no queue groups, if it needs any.
+pub(crate) fn unused_nodes(nodes: usize) -> Option<&'static str> {
+    (nodes >= LARGE_NODES).then_some(
+        "Every node stores every message, so more nodes add no capacity. `zonemq scale` changes that.",
+    )
+}
+
+impl ClusterStatus {
+    /// Sentences about how the cluster uses its nodes.
+    pub(crate) fn scale_advice(&self) -> Vec<String> {
+        let Some(spread) = &self.spread else {
+            let advice = unused_nodes(self.nodes.len()).filter(|_| self.queue_groups.is_empty());
+            return advice.map(str::to_owned).into_iter().collect();
+        };
+        let rule = spreading_rule(spread.spread_queues, spread.is_large);
+        let is_news = spread.is_large || spread.spread_queues != Spreading::OnRequest;
+        let queues = (spread.queues > 0).then(|| {
+            format!(
+                "Spread queues, with a partition in each queue group: {}.",
+                listed(spread)
+            )
+        });
+        queues
+            .into_iter()
+            .chain(is_news.then(|| rule.to_owned()))
+            .collect()
+    }
+
+    /// Only the operator's paths name queues. If this command may not read them, it shows their number.
+    pub(crate) async fn add_spread_names(&mut self, view: &View) {
+        let Some(spread) = self.spread.as_mut().filter(|it| it.queues > 0) else {
+            return;
+        };
+        let asked = async {
+            let node = best_node(view).await.ok()?;
+            let overview = view
+                .get_text(node, "/admin/overview?queues=none")
+                .await
+                .ok()?;
+            serde_json::from_str::<Status>(&overview).ok()?.spread
+        };
+        if let Some(named) = asked.await {
+            *spread = named;
+        }
+    }
+}
+
+fn listed(spread: &SpreadQueues) -> String {
+    let names = spread.queue_names.join(", ");
+    match spread.queues.saturating_sub(spread.queue_names.len()) {
+        0 => names,
+        all if names.is_empty() => all.to_string(),
+        more => format!("{names} and {more} more"),
+    }
+}

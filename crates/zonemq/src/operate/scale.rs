@@ -1,0 +1,103 @@
+//! `zonemq scale` turns queue groups on in a running cluster, and `zonemq spread` spreads one queue over them.
+
+use anyhow::{Context, anyhow};
+use clap::Args;
+use serde_json::json;
+use zonemq_node::Spreading;
+use zonemq_node::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
+
+use crate::client::operator_request::ask_at;
+use crate::client::status::ask_all;
+use crate::client::status::scale::spreading_rule;
+use crate::client::view::View;
+use crate::failure::Failure;
+use crate::options::{ClusterArgs, account, queue_groups, queue_name};
+use crate::terminal::confirmation::confirm;
+use crate::terminal::output::print_line;
+use crate::terminal::paragraph::for_terminal;
+
+#[derive(Args, Debug)]
+pub(crate) struct ScaleArgs {
+    /// Number of queue groups, which cannot be changed later [default: 12, which is enough for 18 nodes]
+    #[arg(long, value_name = "COUNT", value_parser = queue_groups())]
+    queue_groups: Option<u32>,
+    /// Which queues get a partition in every queue group by themselves: `busy` ones once there are six nodes, `all`, or
+    /// none
+    #[arg(long, value_name = "BUSY|ALL|ON-REQUEST", default_value_t = Spreading::Busy)]
+    spread_queues: Spreading,
+    /// Do not ask before the groups are created
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Args, Debug)]
+#[command(
+    after_help = "The queue stays spread until it is deleted. Its counts and settings then need all queue groups."
+)]
+pub(crate) struct SpreadArgs {
+    /// Name of a standard queue, or of a high-throughput FIFO queue
+    #[arg(value_parser = queue_name)]
+    queue: String,
+    /// Region of the queue, if there are several with this name
+    #[arg(long, value_parser = queue_name)]
+    region: Option<String>,
+    /// Account of the queue, if there are several with this name
+    #[arg(long, value_parser = account)]
+    account: Option<String>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
+    if !args.yes
+        && ask_all(&View::of(&args.cluster).await?)
+            .await?
+            .queue_groups
+            .is_empty()
+    {
+        let count = args.queue_groups.unwrap_or(DEFAULT_QUEUE_GROUPS);
+        print_line!(
+            "{}",
+            for_terminal(&format!(
+                "The cluster gets {count} queue groups. This cannot be undone, and their number cannot be changed. With more \
+             than three nodes, a backup then needs several of them. Clients continue meanwhile."
+            ))
+        );
+        if !confirm()? {
+            return Err(anyhow!("nothing was changed").into());
+        }
+    }
+    let asked = json!({ "queue_groups": args.queue_groups, "spread_queues": args.spread_queues });
+    let answer = ask_at("/admin/scale", &args.cluster, Some(asked)).await?;
+    let scale: Scale =
+        serde_json::from_str(&answer).context("a node sent an unexpected response")?;
+    let rule = spreading_rule(scale.spread_queues, scale.is_large);
+    print_line!(
+        "{}",
+        for_terminal(&format!(
+            "The cluster has {} queue groups. {rule}",
+            scale.queue_groups
+        ))
+    );
+    Ok(())
+}
+
+pub(crate) async fn spread(args: SpreadArgs) -> Result<(), Failure> {
+    let filters = [("region", &args.region), ("account", &args.account)].into_iter();
+    let filters = filters.filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?)));
+    let path = format!(
+        "/admin/queues/{}/spread?{}",
+        args.queue,
+        filters.collect::<Vec<_>>().join("&")
+    );
+    let answer = ask_at(path.trim_end_matches('?'), &args.cluster, Some(json!({}))).await?;
+    let SpreadQueue { queue, groups } =
+        serde_json::from_str(&answer).context("a node sent an unexpected response")?;
+    print_line!(
+        "{queue} has a partition in each of {} groups. `zonemq status` shows their nodes.",
+        groups.len()
+    );
+    Ok(())
+}

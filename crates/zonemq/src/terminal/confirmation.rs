@@ -1,0 +1,29 @@
+//! Asks before a step that cannot be undone.
+
+use std::io::{self, IsTerminal};
+
+use anyhow::Context;
+
+use super::output::{print_line, prompt};
+use crate::failure::Failure;
+
+/// Whether the user types yes. Without any input, the error names `--yes`.
+pub(crate) fn confirm() -> Result<bool, Failure> {
+    prompt("Type yes to continue: ").context("the terminal was closed")?;
+    let mut answer = String::new();
+    let read = io::stdin()
+        .read_line(&mut answer)
+        .context("the answer cannot be read")?;
+    if !io::stdin().is_terminal() {
+        print_line!("{}", answer.trim());
+    }
+    if read == 0 {
+        return Err(Failure::Usage(
+            "there was no answer, so nothing was changed: add --yes".to_owned(),
+        ));
+    }
+    Ok(matches!(
+        answer.trim().to_ascii_lowercase().as_str(),
+        "yes" | "y"
+    ))
+}

@@ -1,0 +1,266 @@
+//! The moments in the life of a spread queue that random runs hardly reach: receivers that wait while it is spread, a
+//! hand-over that takes minutes, a node that remembers a deleted queue, and the loss of a group.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+use zonemq_raft::GroupId;
+use zonemq_world::faulty::{LinkRule, Passage};
+
+use super::operator::{Operator, Pending, sqs};
+use crate::cluster::{Crash, HostIndex};
+use crate::script::Scripted;
+
+/// With six nodes, these two groups have none in common, and the first has the voters of the cluster's own group.
+const HOME: GroupId = GroupId(1);
+const OTHER: GroupId = GroupId(2);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 2, 2)?;
+    operator.contact = operator.hosts_of(HOME)[0];
+    let standard = operator.name_in(HOME)?;
+    let fifo = Fifo {
+        queue: format!("{standard}.fifo"),
+        group: operator.message_group_of(OTHER)?,
+    };
+    let result = waiting_receivers(&mut operator, &standard)
+        .context("long poll")
+        .and_then(|()| fifo.hand_over(&mut operator).context("hand-over"))
+        .and_then(|()| {
+            fifo.name_used_again(&mut operator)
+                .context("name used again")
+        })
+        .and_then(|()| group_lost(&mut operator, &standard).context("group lost"));
+    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    violations.extend(result.err().map(|error| format!("{error:#}")));
+    Ok(violations)
+}
+
+/// Each message reaches a receiver within a second, whichever partition takes it.
+fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
+    operator.sqs("CreateQueue", queue, json!({}))?;
+    let input = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 43_200});
+    let receive = |at: usize| {
+        operator.begin(
+            HostIndex(4 + at % 2),
+            sqs("ReceiveMessage", queue, input.clone()),
+        )
+    };
+    let mut receivers: Vec<Pending> = (0..12).map(receive).collect();
+    operator.pass(SECOND)?;
+    operator.spread(queue)?;
+    while !receivers.is_empty() {
+        operator.sqs("SendMessage", queue, json!({"MessageBody": "wanted"}))?;
+        let mut response = None;
+        operator.until(SECOND, |_| {
+            let mut all = receivers.iter_mut().enumerate();
+            response = all.find_map(|(at, it)| Some((at, it.try_recv().ok()?)));
+            response.is_some()
+        })?;
+        let (at, response) =
+            response.context("a message was available for a second, and no receiver got it")?;
+        ensure!(
+            response?["Messages"][0]["Body"] == "wanted",
+            "a receiver got nothing"
+        );
+        receivers.remove(at);
+        operator.pass(SECOND / 4)?;
+    }
+    Ok(())
+}
+
+/// While one group has no majority, the other partition takes sends within five seconds, and serves them.
+fn group_lost(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
+    let down = &operator.hosts_of(OTHER)[..2];
+    for host in down {
+        operator.cluster.crash(*host, Crash::Process);
+    }
+    let end = operator.now() + 5 * SECOND;
+    let send = |operator: &mut Operator, body| {
+        operator.sqs("SendMessage", queue, json!({"MessageBody": body}))
+    };
+    for _ in 0..4 {
+        // Some of these are for the group that is down, until that is known.
+        send(operator, "early").or_else(|_| send(operator, "early"))?;
+    }
+    ensure!(
+        operator.now() < end,
+        "sends have failed for more than five seconds"
+    );
+    for _ in 0..4 {
+        send(operator, "later")?;
+    }
+    let received = operator.receive_all(queue)?;
+    ensure!(
+        received.len() == 8,
+        "of eight messages, {received:?} were received"
+    );
+    let describe = |operator: &mut Operator, name| {
+        operator.sqs(
+            "GetQueueAttributes",
+            queue,
+            json!({"AttributeNames": [name]}),
+        )
+    };
+    describe(operator, "QueueArn")?;
+    ensure!(
+        describe(operator, "All").is_err(),
+        "the counts lack a partition"
+    );
+
+    ensure!(
+        operator.sqs("DeleteQueue", queue, json!({})).is_err(),
+        "a deletion that a partition does not know has succeeded"
+    );
+    let early = operator.sqs("CreateQueue", queue, json!({}));
+    ensure!(
+        early.is_err_and(|error| format!("{error:#}").contains("QueueDeletedRecently")),
+        "the name can be used again while a partition of the deleted queue exists"
+    );
+    operator.restart(down, Duration::ZERO)?;
+    operator.settle()?;
+    operator.wait_for("the deletion arrives", |it| {
+        it.views_of(queue).iter().all(Option::is_none)
+    })?;
+    operator.pass(SECOND)?;
+    operator.sqs("CreateQueue", queue, json!({})).map(drop)
+}
+
+/// A high-throughput FIFO queue, and a message group that its home does not own.
+struct Fifo {
+    queue: String,
+    group: String,
+}
+
+impl Fifo {
+    /// The message group stays at home while it has messages there, and its deduplication ids for five minutes more.
+    fn hand_over(&self, operator: &mut Operator) -> anyhow::Result<()> {
+        self.create(operator, 30)?;
+        self.send(operator, "first")?;
+        operator.spread(&self.queue)?;
+        self.send(operator, "second")?;
+        operator.invariants.check_states(&operator.cluster);
+        advance_clock(operator, 301)?;
+        let third = self.send(operator, "third")?;
+        operator.invariants.check_states(&operator.cluster);
+        advance_clock(operator, 31)?;
+        self.expect(operator, &["first", "second", "third"])?;
+
+        ensure!(
+            self.send(operator, "third")? == third,
+            "deduplication: a duplicate was accepted"
+        );
+        let number = |sent: &Value| sent["SequenceNumber"].as_str().map(str::to_owned);
+        let fourth = self.send(operator, "fourth")?;
+        let (earlier, later) = (number(&third), number(&fourth));
+        ensure!(
+            later > earlier,
+            "sequence numbers: {later:?} follows {earlier:?}"
+        );
+        advance_clock(operator, 301)?;
+        let has_ended = |it: &Operator| {
+            it.views_of(&self.queue)
+                .iter()
+                .all(|it| it.is_some_and(|it| !it.is_handing_over))
+        };
+        operator.wait_for("the hand-over ends", has_ended)?;
+        self.send(operator, "fifth")?;
+        advance_clock(operator, 31)?;
+        self.expect(operator, &["fourth", "fifth"])
+    }
+
+    /// A node that knows only the deleted queue, whose hand-over has ended, must not bypass that of the new one.
+    fn name_used_again(&self, operator: &mut Operator) -> anyhow::Result<()> {
+        let leader =
+            |it: &Operator, group| it.cluster.leader_of(group).context("a group has no leader");
+        while leader(operator, GroupId::CLUSTER)? == leader(operator, HOME)? {
+            operator.restart(&[leader(operator, HOME)?], 2 * SECOND)?;
+            operator.pass(10 * SECOND)?;
+            operator.settle()?;
+        }
+        let (mut others, of_other) = (
+            operator.hosts_of(OTHER).into_iter(),
+            leader(operator, OTHER)?,
+        );
+        let stale = others
+            .find(|it| *it != of_other)
+            .context("the group has no follower")?;
+        let [one, other] =
+            [stale, leader(operator, GroupId::CLUSTER)?].map(|it| operator.cluster.host(it).ip);
+        let set_link = |operator: &Operator, rule| {
+            operator.cluster.fabric.set(one, other, rule);
+            operator.cluster.fabric.set(other, one, rule);
+        };
+        set_link(operator, LinkRule::passing(Passage::Held));
+        operator.sqs("DeleteQueue", &self.queue, json!({}))?;
+        self.create(operator, 0)?;
+        self.send(operator, "first")?;
+        operator.spread(&self.queue)?;
+        let contact = std::mem::replace(&mut operator.contact, stale);
+        self.send(operator, "second")?;
+        operator.contact = contact;
+        set_link(operator, LinkRule::default());
+        operator.invariants.check_states(&operator.cluster);
+        self.expect(operator, &["first", "second"])?;
+        operator.settle()
+    }
+
+    fn create(&self, operator: &mut Operator, delay_seconds: u32) -> anyhow::Result<()> {
+        let attributes = json!({
+            "FifoQueue": "true",
+            "ContentBasedDeduplication": "true",
+            "DeduplicationScope": "messageGroup",
+            "FifoThroughputLimit": "perMessageGroupId",
+            "DelaySeconds": delay_seconds.to_string(),
+        });
+        operator
+            .sqs(
+                "CreateQueue",
+                &self.queue,
+                json!({"Attributes": attributes}),
+            )
+            .map(drop)
+    }
+
+    fn send(&self, operator: &mut Operator, body: &str) -> anyhow::Result<Value> {
+        operator.sqs(
+            "SendMessage",
+            &self.queue,
+            json!({"MessageBody": body, "MessageGroupId": self.group}),
+        )
+    }
+
+    /// Receives and deletes all messages, which must be these.
+    fn expect(&self, operator: &mut Operator, bodies: &[&str]) -> anyhow::Result<()> {
+        let mut received = Vec::new();
+        while let Some(message) =
+            operator.sqs("ReceiveMessage", &self.queue, json!({}))?["Messages"].get(0)
+        {
+            received.push(message["Body"].clone());
+            operator.sqs(
+                "DeleteMessage",
+                &self.queue,
+                json!({"ReceiptHandle": message["ReceiptHandle"]}),
+            )?;
+        }
+        ensure!(
+            received == bodies,
+            "group order: {received:?} were received instead of {bodies:?}"
+        );
+        Ok(())
+    }
+}
+
+/// Leaders look at their hand-overs once a second, before and after.
+fn advance_clock(operator: &mut Operator, seconds: u64) -> anyhow::Result<()> {
+    operator.pass(2 * SECOND)?;
+    operator.retry_until_ok(
+        operator.contact,
+        "/admin/clock/advance",
+        &json!({"millis": seconds * 1000}),
+    )?;
+    operator.pass(2 * SECOND)
+}

@@ -1,0 +1,111 @@
+//! Spread queues in a run: an operator who spreads them at random moments, and their invariants.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use serde_json::json;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::State;
+use zonemq_scenario::Load;
+use zonemq_workload::{Client, Names};
+
+use crate::cluster::Cluster;
+use crate::joining::post_as_operator;
+use crate::workload::Operator;
+use crate::world::{SimNetwork, SimRandom};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_millis(300);
+
+/// Spreads each queue of the load at some moment in the first half of the time for which clients are `busy`, and changes
+/// its tags from then on.
+pub(crate) fn at_random_moments(
+    cluster: &Cluster,
+    load: &Load,
+    seed: u64,
+    busy: Duration,
+) -> Operator {
+    let network = SimNetwork::new(&cluster.fabric, cluster.clients()[0].ip);
+    let nodes: Vec<_> = cluster.hosts.iter().map(|host| host.api).collect();
+    let queues = load.workloads.iter().flat_map(|workload| workload.queues());
+    let queues: BTreeSet<&str> = queues.map(|(name, _)| name).collect();
+    let operators = queues.into_iter().map(|queue| {
+        let (network, nodes, coverage) = (network.clone(), nodes.clone(), cluster.coverage.clone());
+        let mut client = Client::new(network.clone(), nodes.clone(), 0, cluster.credentials.clone());
+        let random = SimRandom::new(seed, &format!("spread {queue}"));
+        async move {
+            let pause = || random.draw(|rng| rng.random_range(Duration::ZERO..=busy / 2));
+            sleep(pause()).await;
+            let (path, input) = (format!("/admin/queues/{queue}/spread"), json!({}));
+            while let Some(node) = random.draw(|rng| nodes.choose(rng).copied()) {
+                let asked = timeout(REQUEST_TIMEOUT, post_as_operator(&network, node, &path, &input));
+                if matches!(asked.await, Ok(Ok(_))) {
+                    break;
+                }
+                sleep(RETRY_PAUSE).await;
+            }
+            coverage.add("cluster: queues spread", 1);
+            for number in 0_u64.. {
+                sleep(pause()).await;
+                let input = json!({"QueueUrl": Names::default().url(queue), "Tags": {"change": number.to_string()}});
+                // The invariants must hold whether or not it succeeds.
+                let _ = client.call("TagQueue", &input, REQUEST_TIMEOUT).await;
+            }
+        }
+    });
+    let operators: Vec<_> = operators.collect();
+    Box::pin(async move {
+        let all: JoinSet<()> = operators.into_iter().collect();
+        let _ = timeout(busy, all.join_all()).await;
+    })
+}
+
+/// The broken invariants, given the state of each group at one moment.
+pub(crate) fn violations(states: &[State]) -> Vec<String> {
+    let queues = states.iter().flat_map(State::spread_queues);
+    let queues: BTreeSet<&QueueKey> = queues.map(|(queue, _)| queue).collect();
+    let of_queue = |queue| {
+        // A group that has served no request does not know the directory yet.
+        let home = states
+            .iter()
+            .find(|it| it.directory().is_in_force() && it.is_home_of(queue))?;
+        different_settings(states, home, queue).or_else(|| divided_message_group(states, queue))
+    };
+    queues.into_iter().filter_map(of_queue).collect()
+}
+
+/// Once the copies of a home have arrived, each queue group has its settings, or no partition if the queue is not spread.
+fn different_settings(states: &[State], home: &State, queue: &QueueKey) -> Option<String> {
+    let (wanted, name) = (home.settings_of(queue), &queue.name);
+    let mut others = states
+        .iter()
+        .enumerate()
+        .skip(1)
+        .filter(|_| !home.has_pending_copies(queue));
+    let (group, _) = others.find(|(_, it)| it.settings_of(queue) != wanted)?;
+    Some(format!(
+        "partitions: group {group} differs from the home of {name}, and no copy is on its way"
+    ))
+}
+
+/// A message group of a FIFO queue has messages in at most one partition.
+fn divided_message_group(states: &[State], queue: &QueueKey) -> Option<String> {
+    let mut partitions = BTreeMap::new();
+    for (partition, state) in states.iter().enumerate().filter(|_| queue.is_fifo()) {
+        let messages = state.peek(queue, None, usize::MAX).into_iter().flatten();
+        for group in messages.filter_map(|message| message.message_group) {
+            let first = *partitions.entry(group.clone()).or_insert(partition);
+            if first != partition {
+                return Some(format!(
+                    "group order: message group {group} of {} is in groups {first} and {partition}",
+                    queue.name
+                ));
+            }
+        }
+    }
+    None
+}
