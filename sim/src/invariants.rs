@@ -320,20 +320,20 @@ impl Invariants {
     }
 
     /// The state of each group after the last entry that any node has applied, so that they fit together. `None` while
-    /// no running node has one of them, or if no queue is spread.
+    /// a group has no leader, or if no queue is spread.
     fn latest_states(&self, replicas: &[(HostIndex, Arc<Group>)]) -> Option<Vec<State>> {
         let has_spread = |(_, it): &(HostIndex, Arc<Group>)| it.read(State::spread_count) > 0;
         replicas.iter().any(has_spread).then_some(())?;
         let of_group = |(group, seen): (&GroupId, &Seen)| {
             let (last, _) = seen.applied.last_key_value()?;
-            let mut all = replicas
-                .iter()
-                .map(|(_, it)| it)
-                .filter(|it| it.id() == *group);
-            Some(
-                all.find(|it| it.applied_index() >= *last)?
-                    .read(State::clone),
-            )
+            // What a leader applied in the step of its crash was not seen. Its successor has it after an entry of its own.
+            let is_latest = |it: &Group| {
+                let status = it.status();
+                let leads = status.role == Role::Leader && status.applied_term == status.term;
+                it.id() == *group && leads && it.applied_index() >= *last
+            };
+            let (_, latest) = replicas.iter().find(|(_, it)| is_latest(it))?;
+            Some(latest.read(State::clone))
         };
         self.groups.iter().map(of_group).collect()
     }
