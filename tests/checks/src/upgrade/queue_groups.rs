@@ -1,14 +1,18 @@
 //! Queue groups can be added to a cluster after its upgrade.
 
+use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::drain::{assert_exactly_as_sent, drain};
 use zonemq_tests::queue_groups::BusyQueues;
+use zonemq_tests::senders::Senders;
 
 use crate::report::Report;
 
-/// Gives an upgraded cluster queue groups, and checks that new queues use them.
+/// Gives an upgraded cluster queue groups, and checks that new queues use them, and that an older one can be spread.
 pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
-    cluster.enable_queue_groups(6).await;
     let clients = cluster.clients_except(0);
+    let older = create_queue(&clients[0], "older-than-the-groups").await;
+    cluster.enable_queue_groups(6).await;
     let mut queues = BusyQueues::start(&clients).await;
     queues.acknowledge(20).await;
     let queues = queues.finish().await;
@@ -33,4 +37,18 @@ pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
         found == sent,
     );
     queues.drain(&clients).await;
+
+    let mut senders = Senders::start(&clients, &older, 3);
+    senders.acknowledge(100).await;
+    cluster.stdout(&["spread", "older-than-the-groups"]);
+    senders.acknowledge(100).await;
+    let sent = senders.finish().await;
+    let errors = sent.errors.len();
+    report.figure(
+        "failed sends while an older queue is spread",
+        0,
+        errors,
+        errors == 0,
+    );
+    assert_exactly_as_sent(&sent.acknowledged, &drain(&clients, &older).await);
 }
