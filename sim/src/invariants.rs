@@ -326,7 +326,8 @@ impl Invariants {
         replicas.iter().any(has_spread).then_some(())?;
         let of_group = |(group, seen): (&GroupId, &Seen)| {
             let (last, _) = seen.applied.last_key_value()?;
-            // What a leader applied in the step of its crash was not seen. Its successor has it after an entry of its own.
+            // `last` misses what a leader applied in the step in which it crashed. The next leader has those entries
+            // once it has applied one of its own term.
             let is_latest = |it: &Group| {
                 let status = it.status();
                 let leads = status.role == Role::Leader && status.applied_term == status.term;
