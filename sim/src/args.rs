@@ -235,6 +235,8 @@ pub(crate) enum GroupCheck {
     DeposedLeader,
     /// Each waiting receiver gets one message, although others leave and leaders fail
     WaitingReceivers,
+    /// A long poll that moves a dead letter to another group gets the next message, and ends in time
+    DeadLetterPoll,
     /// Spread queues keep their order, wake their receivers, and outlast the loss of a group
     SpreadQueues,
 }

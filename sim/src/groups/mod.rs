@@ -1,6 +1,7 @@
 //! `cargo sim groups`: checks that follow a script, because no scenario can make them. The judge accepts no loss, so it
 //! cannot follow a recovery, and it does not see the size of a log.
 
+mod dead_letter_poll;
 mod deleted_key;
 mod deposed_leader;
 mod interrupted_copy;
@@ -67,6 +68,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::StalledPublish => stalled_publish::check(args.seed)?,
         GroupCheck::DeposedLeader => deposed_leader::check(args.seed)?,
         GroupCheck::WaitingReceivers => waiting_receivers::check(args.seed)?,
+        GroupCheck::DeadLetterPoll => dead_letter_poll::check(args.seed)?,
         GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,
     };
     trace.as_ref().map(Trace::finish).transpose()?;

@@ -9,6 +9,7 @@ pub(crate) mod long_polling;
 pub(crate) mod message_counts;
 pub(crate) mod message_events;
 pub(crate) mod message_moves;
+pub(crate) mod pace;
 pub(crate) mod partition_readings;
 mod partitions;
 pub(crate) mod protocol;

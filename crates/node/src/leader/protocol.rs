@@ -31,7 +31,7 @@ pub(crate) enum LeaderRequest {
 }
 
 /// A receive that the leader proposes whenever there may be a message, until it finds one. It takes effect once: the
-/// state machine keeps its reply unless that is empty.
+/// state machine keeps its reply if it has messages, or has sent dead letters to another group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LongPoll {
     pub(crate) by: Option<Box<Requester>>,
@@ -57,7 +57,7 @@ pub(crate) struct WaitingReceiver {
 pub(crate) enum LeaderReply {
     /// The command was executed, or a receiver's wait time has passed without a message.
     Done(Reply),
-    /// There is no message yet, and the receiver waits.
+    /// There is no message yet, and the receiver waits, under a new request id.
     NothingYet,
     /// There may be a message for a receiver that waited, which must ask again.
     Ready,

@@ -13,6 +13,7 @@ use zonemq_queue::time::{Millis, Seconds};
 use zonemq_raft::{Attached, ProposeError};
 
 use super::long_polling::{Offer, Waiter, Wakeup};
+use super::pace::Pace;
 use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
 
@@ -116,6 +117,7 @@ impl LeaderService {
             ..
         } = &offer.poll;
         let mut waiter = self.waiters.join(&queue, Some(offer.clone()));
+        let mut pace = Pace::since(Instant::now());
         loop {
             let end = if *is_last || self.has_reply(request.id) {
                 End::Message(waiter.leave())
@@ -134,8 +136,15 @@ impl LeaderService {
                 return Ok(LeaderReply::Done(reply));
             }
             if Instant::now() >= deadline {
-                break;
+                self.message_counters
+                    .note_receiver(&queue, self.group.time().now());
+                return Ok(LeaderReply::Done(reply));
             }
+            // The state machine has kept the empty reply, and would repeat it whatever arrives.
+            if self.has_reply(request.id) && !is_injected(Bug::EmptyReplyRepeated) {
+                return Ok(LeaderReply::NothingYet);
+            }
+            pace.after_empty_attempt().await;
             waiter.rejoin();
         }
         let reply = self.after_deadline(&queue).await?;

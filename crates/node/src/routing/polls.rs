@@ -18,6 +18,7 @@ use super::partitions::{Partitions, done};
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{Router, Unavailable};
+use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
 
 /// A `Wait` is renewed after this time.
@@ -120,6 +121,7 @@ impl Partitions<'_> {
             router.groups.directory().partitions_of(self.queue),
             move |group| until_ready(shared.0.clone(), shared.1.clone(), group),
         );
+        let mut pace = Pace::since(Instant::now());
         loop {
             let group = tokio::select! {
                 biased;
@@ -136,6 +138,7 @@ impl Partitions<'_> {
             }
             place.note_empty(group);
             tried?;
+            pace.after_empty_attempt().await;
         }
         if !self.all().any(|it| router.groups.serves(it)) {
             return Err(Unavailable::because(

@@ -113,9 +113,13 @@ impl RoutedRequest<'_> {
         else {
             return Duration::ZERO;
         };
-        let wait = wait_time.map_or(MAX_WAIT, |wait| Duration::from_secs(wait.0.into()));
-        wait.saturating_sub(since.elapsed())
+        longest_wait(*wait_time).saturating_sub(since.elapsed())
     }
+}
+
+/// How long a receive may wait. Only the leader knows the queue's default.
+pub(super) fn longest_wait(requested: Option<Seconds>) -> Duration {
+    requested.map_or(MAX_WAIT, |wait| Duration::from_secs(wait.0.into()))
 }
 
 fn millis_since(since: Instant) -> u64 {

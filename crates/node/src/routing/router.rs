@@ -20,10 +20,11 @@ use zonemq_raft::{Continuation, LogThrottle, Peers};
 use super::groups::Groups;
 
 use super::route::Route;
-use super::routed_request::RoutedRequest;
+use super::routed_request::{RoutedRequest, longest_wait};
 
 use super::{forwarding, recovery_orders};
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
+use crate::leader::pace::Pace;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
 
 /// How long a node that shuts down asks for the messages that its waiting receivers may have been given.
@@ -32,6 +33,8 @@ const LAST_ATTEMPT: Duration = Duration::from_millis(500);
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long the first queues of a new cluster wait for its queue groups. Then they are created in its own group.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(5);
+/// The deadline of a whole receive is this much later than that of a single attempt, whose error says more.
+const ATTEMPT_FAILS_FIRST: Duration = Duration::from_millis(20);
 
 /// There was no reply before the deadline. The request may still take effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -85,6 +88,26 @@ impl Router {
 
     /// The same for a caller that needs the command afterwards.
     pub(crate) async fn execute_borrowed(
+        &self,
+        command: &Command,
+        requester: Option<&Requester>,
+    ) -> Result<Reply, Unavailable> {
+        let Command::ReceiveMessages { wait_time, .. } = command else {
+            return self.dispatch(command, requester).await;
+        };
+        // A receive can take any number of attempts, each with a request timeout of its own.
+        let limit = longest_wait(*wait_time) + self.request_timeout + ATTEMPT_FAILS_FIRST;
+        let reply = timeout(limit, self.dispatch(command, requester)).await;
+        reply.unwrap_or_else(|_| {
+            Err(Unavailable::because(
+                "The receive did not finish within its wait time and the request timeout. Messages that it may have \
+                 received become visible again after their visibility timeout. Try again.",
+            ))
+        })
+    }
+
+    /// Executes a command in the groups that it concerns.
+    async fn dispatch(
         &self,
         command: &Command,
         requester: Option<&Requester>,
@@ -179,6 +202,7 @@ impl Router {
         if waits {
             self.groups.of_cluster().admission.admitted().await;
         }
+        let mut pace = Pace::since(since);
         loop {
             if waits && self.rules().supports_whole_long_polls() {
                 return Box::pin(self.long_poll(route, command, requester, since)).await;
@@ -195,7 +219,10 @@ impl Router {
             };
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
-                LeaderReply::NothingYet => waits = true,
+                LeaderReply::NothingYet => {
+                    pace.after_empty_attempt().await;
+                    waits = true;
+                }
                 LeaderReply::Ready => waits = false,
                 other => return Err(Unavailable::unexpected(&other)),
             }
@@ -210,7 +237,8 @@ impl Router {
         requester: Option<&Requester>,
         since: Instant,
     ) -> Result<Reply, Unavailable> {
-        let ticket = route.session.begin_alone();
+        let mut ticket = route.session.begin_alone();
+        let mut pace = Pace::since(since);
         loop {
             let routed = RoutedRequest::LongPoll {
                 command,
@@ -225,9 +253,11 @@ impl Router {
             };
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
+                LeaderReply::NothingYet => ticket = route.session.begin_alone(),
                 LeaderReply::Ready => {}
                 other => return Err(Unavailable::unexpected(&other)),
             }
+            pace.after_empty_attempt().await;
         }
     }
 
