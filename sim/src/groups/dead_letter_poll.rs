@@ -49,7 +49,9 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let hosts: Vec<HostIndex> = operator.cluster.indexes().collect();
     // Through the leader and its followers, with the wait time of the request and that of the queue.
     let inputs = [json!({"WaitTimeSeconds": WAIT_SECONDS}), json!({})];
-    let rounds = hosts.iter().flat_map(|host| [(*host, true), (*host, false)]);
+    let rounds = hosts
+        .iter()
+        .flat_map(|host| [(*host, true), (*host, false)]);
     for (round, (host, is_fed)) in rounds.enumerate() {
         let input = inputs[(round + round / 2) % 2].clone();
         let Poll {
@@ -109,7 +111,10 @@ fn poll(
     }
     let mut response = operator.finish(pending)?.unwrap_or_default();
     Ok(Poll {
-        message: response.pointer_mut("/Messages/0").map(Value::take).unwrap_or_default(),
+        message: response
+            .pointer_mut("/Messages/0")
+            .map(Value::take)
+            .unwrap_or_default(),
         took: operator.now().saturating_sub(began),
         entries: last_index(operator)? - before,
     })

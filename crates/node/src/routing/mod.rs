@@ -12,4 +12,5 @@ mod references;
 pub(crate) mod route;
 mod routed_request;
 pub(crate) mod router;
+mod rules;
 mod spread_requests;

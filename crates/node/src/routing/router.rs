@@ -9,7 +9,6 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
-use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::GroupId;
 use zonemq_queue::spread::Spread;
@@ -304,36 +303,6 @@ impl Router {
     ) -> Result<(), String> {
         let peers = (node != self.me).then_some(&self.peers);
         recovery_orders::give(&self.groups, peers, node, (group, how)).await
-    }
-
-    /// Whether the current rules support topics. In a new cluster, waits until the rules are settled.
-    pub(crate) async fn supports_topics(&self) -> bool {
-        self.rules_support(RulesVersion::supports_topics).await
-    }
-
-    /// Whether the current rules support access keys. In a new cluster, waits as well.
-    pub(crate) async fn supports_access_keys(&self) -> bool {
-        self.rules_support(RulesVersion::supports_access_keys).await
-    }
-
-    /// Whether the current rules support encryption and shared secrets.
-    pub(crate) async fn supports_encryption(&self) -> bool {
-        self.rules_support(RulesVersion::supports_encryption).await
-    }
-
-    /// Whether the current rules pass this test. In a new cluster, waits until they are settled.
-    pub(crate) async fn rules_support(&self, enough: fn(RulesVersion) -> bool) -> bool {
-        let group = self.groups.cluster();
-        let is_supported = || group.read(|state| enough(state.cluster().rules));
-        if !is_supported() {
-            self.bootstrap_barrier.wait(group).await;
-        }
-        is_supported()
-    }
-
-    /// Every node supports the rules that are in force here.
-    fn rules(&self) -> RulesVersion {
-        self.groups.cluster().read(|state| state.cluster().rules)
     }
 
     /// Retries until there is a reply.

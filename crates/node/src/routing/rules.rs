@@ -1,0 +1,37 @@
+//! Which features the rules version of the cluster allows.
+
+use zonemq_queue::cluster::rules::RulesVersion;
+
+use super::router::Router;
+
+impl Router {
+    /// Whether the current rules support topics. In a new cluster, waits until the rules are settled.
+    pub(crate) async fn supports_topics(&self) -> bool {
+        self.rules_support(RulesVersion::supports_topics).await
+    }
+
+    /// Whether the current rules support access keys. In a new cluster, waits as well.
+    pub(crate) async fn supports_access_keys(&self) -> bool {
+        self.rules_support(RulesVersion::supports_access_keys).await
+    }
+
+    /// Whether the current rules support encryption and shared secrets.
+    pub(crate) async fn supports_encryption(&self) -> bool {
+        self.rules_support(RulesVersion::supports_encryption).await
+    }
+
+    /// Whether the current rules pass this test. In a new cluster, waits until they are settled.
+    pub(crate) async fn rules_support(&self, enough: fn(RulesVersion) -> bool) -> bool {
+        let group = self.groups.cluster();
+        let is_supported = || group.read(|state| enough(state.cluster().rules));
+        if !is_supported() {
+            self.bootstrap_barrier.wait(group).await;
+        }
+        is_supported()
+    }
+
+    /// Every node supports the rules that are in force here.
+    pub(super) fn rules(&self) -> RulesVersion {
+        self.groups.cluster().read(|state| state.cluster().rules)
+    }
+}
