@@ -408,5 +408,6 @@ fn defaults(config: &NodeConfig) -> Defaults {
         address: Some(config.api),
         cooldown: config.cooldown,
         reads_emulator_urls: config.setup.is_for_tests,
+        found_by_name: config.setup.found_by_name(),
     }
 }

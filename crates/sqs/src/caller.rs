@@ -110,6 +110,16 @@ impl<'r> Caller<'r> {
         })
     }
 
+    /// Whether the region and the account of this queue do not matter. The server then finds out which one is meant.
+    pub(crate) fn finds_by_name(&self, queue: &QueueKey) -> bool {
+        !self.policies_apply && self.defaults.found_by_name.contains(&queue.name)
+    }
+
+    /// Whether the caller may name this queue by its ARN.
+    pub(crate) fn reaches(&self, queue: &QueueKey) -> bool {
+        queue.region == self.region || self.finds_by_name(queue)
+    }
+
     /// Where the caller reaches the service. Queue URLs in responses start with it.
     pub(crate) fn endpoint(&self) -> Endpoint {
         Endpoint::of(self.request, self.defaults)

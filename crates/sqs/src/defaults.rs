@@ -1,6 +1,8 @@
 //! Settings of the node that affect how requests are decoded.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use zonemq_queue::command::Cooldown;
 
@@ -22,6 +24,31 @@ pub struct Defaults {
     pub cooldown: Cooldown,
     /// Whether a queue URL may have a form that only emulators accept, such as `/queue/orders`.
     pub reads_emulator_urls: bool,
+    /// The queues whose ARN may have any region and account, as in ElasticMQ, unless signatures are required.
+    pub found_by_name: QueueNames,
+}
+
+/// A set of queue names.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum QueueNames {
+    /// No name.
+    #[default]
+    None,
+    /// These names.
+    Only(Arc<BTreeSet<String>>),
+    /// Every name.
+    All,
+}
+
+impl QueueNames {
+    /// Whether the set has this name.
+    pub fn contains(&self, name: &str) -> bool {
+        match self {
+            QueueNames::None => false,
+            QueueNames::Only(names) => names.contains(name),
+            QueueNames::All => true,
+        }
+    }
 }
 
 impl Default for Defaults {
@@ -34,6 +61,7 @@ impl Default for Defaults {
             address: None,
             cooldown: Cooldown::Off,
             reads_emulator_urls: false,
+            found_by_name: QueueNames::None,
         }
     }
 }

@@ -37,7 +37,7 @@ pub use crate::md5::shared::SharedMd5;
 pub use call::{Call, Denial, Failure, Unreadable, decode, decode_for, leaves_region_open};
 pub use caller::Identity;
 pub use caller_identity::CallerIdentity;
-pub use defaults::Defaults;
+pub use defaults::{Defaults, QueueNames};
 pub use endpoint::transport;
 pub use operation_name::OperationName;
 pub use other_service::OtherService;

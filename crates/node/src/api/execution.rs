@@ -9,8 +9,10 @@ use bytes::Bytes;
 use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::QueueKey;
+use zonemq_sqs::QueueNames;
 use zonemq_world::World;
 
+use super::arn_lookup;
 use super::service_call::{self, Call};
 use crate::node_state::NodeState;
 
@@ -52,6 +54,11 @@ pub(crate) async fn answer<W: World>(
         && let Err(why) = node.authenticator.record_requirement(router).await
     {
         return Ok(call.unavailable(&why, request_id));
+    }
+    if node.defaults.found_by_name != QueueNames::None
+        && let Err(why) = Box::pin(arn_lookup::resolve(node, &mut command)).await
+    {
+        return Ok(call.unavailable(&why.to_string(), request_id));
     }
     let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
     if let Err(why) = service_call::adapt_to_rules(&mut command, router, policies_apply).await {

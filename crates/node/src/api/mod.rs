@@ -1,5 +1,6 @@
 //! Endpoints of the API port, and the handler of SQS and SNS requests.
 
+mod arn_lookup;
 pub(crate) mod endpoints;
 pub(crate) mod execution;
 pub(crate) mod handler;

@@ -22,6 +22,7 @@ use zonemq_queue::state::State;
 use zonemq_sqs::Identity;
 use zonemq_world::World;
 
+use super::arn_lookup;
 use super::execution::{self, Missed};
 use super::service_call::Call;
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete};
@@ -82,21 +83,22 @@ pub(super) async fn answer<W: World>(
     let defaults = &node.defaults;
     match (elasticmq_file(node), call.command()) {
         // Another account gets a queue of its own: parallel tests rely on that.
-        (Some(file), Some(Command::CreateQueue { queue, .. }))
-            if queue.account == defaults.account && file.defines(&queue.name) =>
+        (Some(_), Some(Command::CreateQueue { queue, .. }))
+            if queue.account == defaults.account
+                && defaults.found_by_name.contains(&queue.name) =>
         {
             let of_file = kept.decode_for(node, &node.default_queue(&queue.name));
             call = of_file.unwrap_or(call);
         }
         (
-            Some(file),
+            Some(_),
             Some(
                 list @ Command::ListQueues {
                     account, region, ..
                 },
             ),
         ) if *account == defaults.account && *region != defaults.region => {
-            return match list_with_file(node, file, list).await {
+            return match list_with_file(node, list).await {
                 Ok(reply) => call.answer(Some(reply), request_id),
                 Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
             };
@@ -136,7 +138,7 @@ pub(crate) async fn meant<W: World>(
     named: &QueueKey,
     is_region_open: bool,
 ) -> Result<Option<QueueKey>, String> {
-    if elasticmq_file(node).is_some_and(|file| file.defines(&named.name)) {
+    if arn_lookup::is_found_by_name(node, named) {
         return Ok(Some(node.default_queue(&named.name)));
     }
     if !is_region_open {
@@ -190,7 +192,6 @@ async fn queues_named<W: World>(
 /// A page of the caller's own queues and those of the file, which are in another region.
 async fn list_with_file<W: World>(
     node: &NodeState<W>,
-    file: &Definitions,
     list: &Command,
 ) -> Result<Reply, Unavailable> {
     let (mut of_file, mut page_size) = (list.clone(), 0);
@@ -205,7 +206,9 @@ async fn list_with_file<W: World>(
     else {
         return Ok(own);
     };
-    let others = others.iter().filter(|name| file.defines(name));
+    let others = others
+        .iter()
+        .filter(|name| node.defaults.found_by_name.contains(name));
     let all: BTreeSet<&String> = names.iter().chain(others).collect();
     Ok(Ok(Outcome::Queues {
         more: *more || all.len() > page_size,

@@ -1,8 +1,10 @@
 //! The queues, topics and init scripts that a server must have processed before it is ready.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use zonemq_sqs::QueueNames;
 
 /// Attributes or tags, with the names and the values of SQS and SNS.
 pub type Attributes = BTreeMap<String, String>;
@@ -86,12 +88,18 @@ pub enum ScriptState {
     Error,
 }
 
-impl Definitions {
-    /// Whether the file stands for the queue of this name.
-    pub(crate) fn defines(&self, name: &str) -> bool {
-        self.templates.is_some() || self.queues.contains_key(name)
+impl Setup {
+    /// The queues that a file of ElasticMQ stands for.
+    pub(crate) fn found_by_name(&self) -> QueueNames {
+        match self.file.as_ref().filter(|file| file.is_of_elasticmq) {
+            None => QueueNames::None,
+            Some(file) if file.templates.is_some() => QueueNames::All,
+            Some(file) => QueueNames::Only(Arc::new(file.queues.keys().cloned().collect())),
+        }
     }
+}
 
+impl Definitions {
     /// The settings of a queue that is created on demand.
     pub(crate) fn template(&self, name: &str) -> Option<&QueueDefinition> {
         let (standard, fifo) = self.templates.as_ref()?;

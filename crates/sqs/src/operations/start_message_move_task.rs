@@ -76,7 +76,7 @@ pub(super) fn queue_of_arn(
              arn:<partition>:<service>:<region>:<account-id>:<resource-id>"
         ))
     })?;
-    if queue.region != caller.region {
+    if !caller.reaches(&queue) {
         return Err(Error::resource_not_found(parameter));
     }
     Ok(queue)
@@ -110,7 +110,7 @@ pub(super) fn task_of(
     let parts = parts
         .ok_or_else(|| Error::invalid_parameter("Value for parameter TaskHandle is invalid."))?;
     let source = crate::arn::queue_of_arn(&parts.source_arn)
-        .filter(|source| source.region == caller.region)
+        .filter(|source| caller.reaches(source))
         .ok_or_else(|| Error::resource_not_found("SourceArn"))?;
     Ok((source, number_of(&parts.task_id).map(MoveTaskId)))
 }

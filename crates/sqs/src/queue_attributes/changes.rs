@@ -49,7 +49,7 @@ pub(crate) fn changes(
             QueueType::Standard => setting.check_is_no_fifo_attribute()?,
             QueueType::Fifo => {}
         }
-        setting.put_into(&mut changes, queue)?;
+        setting.put_into(&mut changes, queue, caller)?;
     }
     if changes.sqs_managed_sse_enabled == Some(true)
         && matches!(changes.kms_master_key_id, Some(Change::Set(_)))
@@ -111,7 +111,12 @@ impl Setting<'_> {
         }
     }
 
-    fn put_into(&self, changes: &mut AttributeChanges, queue: &QueueKey) -> Result<(), Error> {
+    fn put_into(
+        &self,
+        changes: &mut AttributeChanges,
+        queue: &QueueKey,
+        caller: &Caller<'_>,
+    ) -> Result<(), Error> {
         match self.attribute {
             QueueAttribute::DelaySeconds => {
                 changes.delay = Some(self.seconds(0, limits::DELAY_SECONDS)?);
@@ -169,7 +174,7 @@ impl Setting<'_> {
             }
             QueueAttribute::RedrivePolicy => {
                 changes.redrive_policy =
-                    Some(self.or_nothing(|text| redrive::read_policy(text, queue))?);
+                    Some(self.or_nothing(|text| redrive::read_policy(text, queue, caller))?);
             }
             QueueAttribute::RedriveAllowPolicy => {
                 changes.redrive_allow_policy = Some(self.or_nothing(redrive::read_allow_policy)?);

@@ -6,6 +6,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::queues::attributes::{RedriveAllowPolicy, RedrivePolicy};
 
 use crate::arn::{arn_of, queue_of_arn};
+use crate::caller::Caller;
 use crate::error::Error;
 use crate::limits;
 
@@ -40,7 +41,11 @@ enum Permission {
     ByQueue,
 }
 
-pub(super) fn read_policy(text: &str, source: &QueueKey) -> Result<RedrivePolicy, Error> {
+pub(super) fn read_policy(
+    text: &str,
+    source: &QueueKey,
+    caller: &Caller<'_>,
+) -> Result<RedrivePolicy, Error> {
     let invalid = |reason: &str| Error::invalid_value(text, "RedrivePolicy", reason);
     let missing = |name: &str| {
         invalid(&format!(
@@ -57,6 +62,8 @@ pub(super) fn read_policy(text: &str, source: &QueueKey) -> Result<RedrivePolicy
         .and_then(queue_of_arn)
         .ok_or_else(|| invalid("Invalid value for deadLetterTargetArn."))?;
     if (&dead_letter_queue.account, &dead_letter_queue.region) != (&source.account, &source.region)
+        && !caller.finds_by_name(&dead_letter_queue)
+        && !caller.finds_by_name(source)
     {
         return Err(invalid(
             "Dead letter target owner should be same as the source.",
