@@ -9,7 +9,7 @@ use axum::{Json, Router};
 use zonemq_world::World;
 
 use super::definitions::{SetupProgress, SetupStage};
-use super::{apply, readiness};
+use super::{apply, leftovers, readiness};
 use crate::node_state::NodeState;
 
 /// The path.
@@ -24,13 +24,17 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
         .with_state(node.clone())
 }
 
-/// `POST`. A refusal is one sentence.
-async fn apply_file<W: World>(State(node): State<Arc<NodeState<W>>>) -> Result<(), Refusal> {
-    if !readiness::is_file_pending(&node) {
+/// `POST`. The response has a line for each thing that is stored, but not in the file. A refusal is one sentence.
+async fn apply_file<W: World>(State(node): State<Arc<NodeState<W>>>) -> Result<String, Refusal> {
+    let file = node.config.setup.file.as_ref();
+    let Some(file) = file.filter(|_| readiness::is_file_pending(&node)) else {
         return Err(nothing_pending());
-    }
+    };
     let applied = apply::file(&node).await;
-    applied.map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, format!("{why}\n")))
+    applied.map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, format!("{why}\n")))?;
+    let lines = leftovers::of(&node, file).await;
+    let lines = lines.map_err(|why| (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")))?;
+    Ok(lines.join("\n"))
 }
 
 /// `PUT`.

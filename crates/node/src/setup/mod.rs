@@ -3,5 +3,6 @@
 pub(crate) mod apply;
 pub(crate) mod definitions;
 pub(crate) mod endpoints;
+mod leftovers;
 pub(crate) mod localstack;
 pub(crate) mod readiness;

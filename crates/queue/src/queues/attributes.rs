@@ -238,7 +238,14 @@ impl AttributeChanges {
     pub fn first_difference(&self, attributes: &QueueAttributes) -> Option<&'static str> {
         let mut changed = attributes.clone();
         self.apply_to(&mut changed);
-        let (old, new) = (attributes, &changed);
+        attributes.differences(&changed).next()
+    }
+}
+
+impl QueueAttributes {
+    /// The SQS names of the attributes that have other values in `new`.
+    pub fn differences(&self, new: &QueueAttributes) -> impl Iterator<Item = &'static str> + use<> {
+        let old = self;
         let differences = [
             ("DelaySeconds", old.delay != new.delay),
             (
@@ -294,7 +301,7 @@ impl AttributeChanges {
         ];
         differences
             .into_iter()
-            .find_map(|(name, differs)| differs.then_some(name))
+            .filter_map(|(name, differs)| differs.then_some(name))
     }
 }
 

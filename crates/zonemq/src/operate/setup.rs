@@ -128,7 +128,15 @@ impl SetupPlan {
             return Ok(());
         };
         let applied = nodes.call(nodes.addresses[0], Method::POST, None).await;
-        applied.with_context(|| file.path().display().to_string())?;
+        let shown = file.path().display();
+        let leftovers = applied.with_context(|| shown.to_string())?;
+        if !leftovers.is_empty() {
+            print_error!(
+                "{shown} does not have the following, which is stored and stays in force. Set its value in the file, \
+                 change it with an SDK, or start without the existing data:\n  {}",
+                leftovers.replace('\n', "\n  ")
+            );
+        }
         nodes.report(&self.progress_after_file()).await
     }
 
@@ -174,7 +182,7 @@ impl WaitingNodes {
         node: SocketAddr,
         method: Method,
         progress: Option<&SetupProgress>,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<String> {
         let json = progress
             .map(serde_json::to_string)
             .transpose()?
@@ -184,7 +192,7 @@ impl WaitingNodes {
             .send(method, &http::url(node, SETUP_PATH), json)
             .await?;
         ensure!(response.status.is_success(), response.message());
-        Ok(())
+        Ok(response.text)
     }
 }
 

@@ -1,0 +1,161 @@
+//! Finds what is stored although the node's file does not have it. It stays, because a client may have set it. But it
+//! may as well have left the file, so the start names it.
+
+use zonemq_queue::command::{Command, Outcome};
+use zonemq_queue::ids::{QueueKey, TopicKey};
+use zonemq_queue::queues::attributes::QueueAttributes;
+use zonemq_queue::topics::command::{Subscriber, SubscriptionsOf, TopicCommand, TopicOutcome};
+use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
+use zonemq_world::World;
+
+use super::definitions::{Attributes, Definitions, QueueDefinition, TopicDefinition};
+use crate::node_state::NodeState;
+use crate::routing::router::Unavailable;
+
+/// Further names in a list are only counted.
+const NAMES_SHOWN: usize = 20;
+
+/// One line for each queue, topic and subscription with such settings, and for the queues and topics themselves.
+pub(super) async fn of<W: World>(
+    node: &NodeState<W>,
+    file: &Definitions,
+) -> Result<Vec<String>, Unavailable> {
+    let mut lines = Vec::new();
+    for (name, queue) in &file.queues {
+        let left = of_queue(node, node.default_queue(name), queue).await?;
+        lines.extend(line(&format!("queue {name}"), &left));
+    }
+    for (name, topic) in &file.topics {
+        lines.extend(of_topic(node, name, topic).await?);
+    }
+    let (account, region) = (&node.defaults.account, &node.defaults.region);
+    let queues = Command::ListQueues {
+        account: account.clone(),
+        region: region.clone(),
+        prefix: String::new(),
+        after: None,
+        limit: u16::MAX,
+    };
+    if let Ok(Outcome::Queues { mut names, .. }) = node.router.execute(queues, None).await? {
+        names.retain(|name| !file.queues.contains_key(name) && file.templates.is_none());
+        lines.extend(line("queues", &names));
+    }
+    let topics = TopicCommand::List {
+        account: account.clone(),
+        region: region.clone(),
+        after: None,
+        limit: u16::MAX,
+    };
+    // A file of ElasticMQ cannot have had topics.
+    if !file.is_of_elasticmq
+        && node.router.supports_topics().await
+        && let Some(TopicOutcome::Topics { mut names, .. }) = ask_topics(node, topics).await?
+    {
+        names.retain(|name| !file.topics.contains_key(name));
+        lines.extend(line("topics", &names));
+    }
+    Ok(lines)
+}
+
+fn line(owner: &str, names: &[String]) -> Option<String> {
+    let shown = names[..names.len().min(NAMES_SHOWN)].join(", ");
+    match names.len() {
+        0 => None,
+        1..=NAMES_SHOWN => Some(format!("{owner}: {shown}")),
+        all => Some(format!("{owner}: {shown} and {} more", all - NAMES_SHOWN)),
+    }
+}
+
+async fn of_queue<W: World>(
+    node: &NodeState<W>,
+    queue: QueueKey,
+    wanted: &QueueDefinition,
+) -> Result<Vec<String>, Unavailable> {
+    let mut left = Vec::new();
+    let describe = Command::GetQueueAttributes {
+        queue: queue.clone(),
+    };
+    if let Ok(Outcome::Described(stored)) = node.router.describe_settings(&describe, None).await? {
+        let has = |name: &str| wanted.attributes.contains_key(name);
+        let is_wanted = |name: &&str| match *name {
+            "RedrivePolicy" if wanted.dead_letters.is_some() => true,
+            // A key of KMS turns it off.
+            "SqsManagedSseEnabled" if has("KmsMasterKeyId") => true,
+            name => has(name),
+        };
+        let set = QueueAttributes::defaults_for(&queue).differences(&stored.attributes);
+        left.extend(set.filter(|name| !is_wanted(name)).map(str::to_owned));
+    }
+    let tags = node.router.execute(Command::ListQueueTags { queue }, None);
+    if let Ok(Outcome::Tags(tags)) = tags.await? {
+        let keys = tags.keys().filter(|key| !wanted.tags.contains_key(*key));
+        left.extend(keys.map(|key| format!("tag {key:?}")));
+    }
+    Ok(left)
+}
+
+async fn of_topic<W: World>(
+    node: &NodeState<W>,
+    name: &str,
+    wanted: &TopicDefinition,
+) -> Result<Vec<String>, Unavailable> {
+    let topic = TopicKey {
+        account: node.defaults.account.clone(),
+        region: node.defaults.region.clone(),
+        name: name.to_owned(),
+    };
+    let (mut left, mut lines) = (Vec::new(), Vec::new());
+    let describe = TopicCommand::Describe {
+        topic: topic.clone(),
+    };
+    if let Some(TopicOutcome::Described { attributes, .. }) = ask_topics(node, describe).await? {
+        let names = attributes.into_keys();
+        left.extend(names.filter(|name| !wanted.attributes.contains_key(name)));
+    }
+    let list = TopicCommand::ListSubscriptions {
+        of: SubscriptionsOf::Topic(topic),
+        after: None,
+        limit: u16::MAX,
+    };
+    if let Some(TopicOutcome::Subscriptions { found, .. }) = ask_topics(node, list).await? {
+        // A file cannot have had HTTP endpoints.
+        for stored in found.iter().filter(|it| it.http_endpoint.is_none()) {
+            let queue = &stored.subscription.queue;
+            let in_file = wanted.subscribers.get(&queue.name);
+            match in_file.filter(|_| **queue == node.default_queue(&queue.name)) {
+                Some(wanted) => lines.extend(line(
+                    &format!("subscription of {} to {name}", queue.name),
+                    &of_subscription(stored, wanted),
+                )),
+                None => left.push(format!("subscription of {}", queue.name)),
+            }
+        }
+    }
+    lines.splice(..0, line(&format!("topic {name}"), &left));
+    Ok(lines)
+}
+
+fn of_subscription(stored: &Subscriber, wanted: &Attributes) -> Vec<String> {
+    let options = &stored.subscription;
+    let settings = [
+        ("RawMessageDelivery", options.form == DeliveryFormat::Raw),
+        ("FilterPolicy", options.filter.is_some()),
+        ("FilterPolicyScope", options.scope != FilterScope::default()),
+        ("RedrivePolicy", stored.dead_letter_queue.is_some()),
+    ];
+    let left = settings.into_iter();
+    left.filter(|(name, is_set)| *is_set && !wanted.contains_key(*name))
+        .map(|(name, _)| name.to_owned())
+        .collect()
+}
+
+async fn ask_topics<W: World>(
+    node: &NodeState<W>,
+    command: TopicCommand,
+) -> Result<Option<TopicOutcome>, Unavailable> {
+    let command = Command::Topic(Box::new(command));
+    Ok(match node.router.execute(command, None).await? {
+        Ok(Outcome::Topic(outcome)) => Some(*outcome),
+        _ => None,
+    })
+}
