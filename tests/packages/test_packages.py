@@ -223,6 +223,24 @@ def test_the_image_uses_a_file_of_elasticmq_unless_a_setting_asks_for_a_node(con
 
 
 @needs_root
+def test_the_image_obeys_faults_that_are_turned_off_and_still_uses_its_file(container):
+    files = {"opt/elasticmq.conf": "queues { orders {} }"}
+    from_here = "curl -s -w ' status: %{http_code}\\n' -X POST http://127.0.0.1:9324/admin/reset\n"
+    closed = RESET + from_here + "ask /admin/faults -X POST\nask /admin/queues\n"
+    told = container(SEND_ONE + closed + RECEIVE, files=files, ZONEMQ_ENABLE_FAULTS="false")
+    assert told.count("status: 403") == 4 and "<Body>shoes" in told, told
+    told = container(RESET, ZONEMQ_PUBLIC_URL="http://queues.example")
+    assert "status: 200" in told, told
+
+
+@needs_root
+def test_the_image_names_stored_settings_that_have_left_its_file(container):
+    container(SEND_ONE, files={"opt/elasticmq.conf": "queues { orders { delay = 10 seconds } }"})
+    told = container(SEND_ONE, files={"opt/elasticmq.conf": "queues { orders {} }"})
+    assert "queue orders: DelaySeconds" in told, told
+
+
+@needs_root
 @pytest.mark.parametrize("command", ["container", "test"])
 def test_the_image_refuses_init_scripts_and_names_the_remedy(container, command):
     told = container(CREATE, [command], {"etc/localstack/init/ready.d/init.sh": "true"})

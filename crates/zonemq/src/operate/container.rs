@@ -1,7 +1,7 @@
 //! The default command of the container image: a server for tests, unless settings or data require a node.
 //!
 //! The server for tests is the image's single node with some doors open. So it stores in the volume, and `zonemq node`
-//! can open its data.
+//! can open its data. `ZONEMQ_ENABLE_FAULTS=false` keeps these doors closed.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -28,13 +28,15 @@ use crate::options::{Switch, environment};
 use crate::server::{self, args::NodeArgs};
 use crate::terminal::output::{print_error, print_line};
 
+const ENABLE_FAULTS: &str = "ZONEMQ_ENABLE_FAULTS";
+
 /// The settings of a node that say nothing about data, keys, authentication, TLS or membership. Any other one makes a
 /// node, because a server for tests admits private networks as operators.
 const SETTINGS_FOR_TESTS: [&str; 18] = [
     "ZONEMQ_ACCOUNT",
     "ZONEMQ_AWS_COOLDOWNS",
     "ZONEMQ_CA",
-    "ZONEMQ_ENABLE_FAULTS",
+    ENABLE_FAULTS,
     "ZONEMQ_HOST_NAMES",
     "ZONEMQ_LISTEN",
     "ZONEMQ_LOG_FORMAT",
@@ -77,7 +79,7 @@ pub(crate) async fn run() -> Result<(), Failure> {
     };
     let mounted = image::mounted_files();
     let Some(reason) = of_setting.or_else(of_data) else {
-        return Box::pin(serve_tests(&mounted)).await;
+        return Box::pin(serve_tests(&mounted, &args)).await;
     };
     for unused in [mounted.queues, mounted.init_scripts].into_iter().flatten() {
         print_error!(
@@ -88,18 +90,26 @@ pub(crate) async fn run() -> Result<(), Failure> {
     Box::pin(server::run(args)).await
 }
 
-async fn serve_tests(mounted: &SetupArgs) -> Result<(), Failure> {
+/// `of_node` is what the variables alone say.
+async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Failure> {
     if let Some(scripts) = &mounted.init_scripts {
         return Err(image::cannot_run(scripts));
     }
     let plan = SetupPlan::read(mounted)?;
-    let (mut args, given) = node_args(&[
-        "--enable-faults",
-        "--auth=off",
-        "--raise-rules=now",
-        "--admin-from",
-        PRIVATE_NETWORKS,
-    ])?;
+    let mut address = of_node.listen.context("ZONEMQ_LISTEN is not set")?;
+    if address.ip().is_unspecified() {
+        address = SocketAddr::from((Ipv4Addr::LOCALHOST, address.port()));
+    }
+    let is_open = of_node.enable_faults || std::env::var_os(ENABLE_FAULTS).is_none();
+    // This process applies the file, from the address on which it listens.
+    let own = address.ip().to_string();
+    let mut options = vec!["--auth=off", "--raise-rules=now"];
+    if is_open {
+        options.extend(["--enable-faults", "--admin-from", PRIVATE_NETWORKS]);
+    } else if !address.ip().is_loopback() {
+        options.extend(["--admin-from", &own]);
+    }
+    let (mut args, given) = node_args(&options)?;
     args.service.aws_cooldowns.get_or_insert(Switch::Off);
     let file = test_server_file(&args.data);
     let stored = std::fs::read(&file).ok();
@@ -108,16 +118,19 @@ async fn serve_tests(mounted: &SetupArgs) -> Result<(), Failure> {
     plan.choose_names(&mut args.service, given, stored);
     mark_as_test_data(&file, &args)?;
     args.setup = Some(plan.for_nodes(true));
+    let reset = if is_open {
+        format!(
+            "and callers from this machine and from private networks can delete them with POST /admin/reset. To forbid \
+             that, set {ENABLE_FAULTS}=false. For a node that cannot be reset, add the command `node`, which opens the \
+             same data"
+        )
+    } else {
+        format!("but not reset them or inject faults, because {ENABLE_FAULTS} is false")
+    };
     print_line!(
-        "This is a server for tests, which keeps its messages in {}. Anybody who reaches it can use all queues, and \
-         callers from this machine and from private networks can delete them with POST /admin/reset. For a node that \
-         cannot be reset, add the command `node`, which opens the same data.",
+        "This is a server for tests, which keeps its messages in {}. Anybody who reaches it can use all queues, {reset}.",
         args.data.display()
     );
-    let mut address = args.listen.context("ZONEMQ_LISTEN is not set")?;
-    if address.ip().is_unspecified() {
-        address = SocketAddr::from((Ipv4Addr::LOCALHOST, address.port()));
-    }
     let setting_up = async {
         until_available(address).await;
         let nodes = WaitingNodes {
