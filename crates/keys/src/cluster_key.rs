@@ -13,6 +13,8 @@ use crate::secret::Secret;
 
 /// The start of the line with the key. The digit is the version of the key and of everything that is derived from it.
 const PREFIX: &str = "zonemq-cluster-key-1:";
+/// The id of every root access key begins with this.
+pub const ROOT_KEY_PREFIX: &str = "ZMQROOT";
 const KEY_BYTES: usize = 32;
 /// Separates these secrets from others that are derived from the same bytes.
 const SALT: &[u8] = b"zonemq cluster key 1";
@@ -122,7 +124,10 @@ impl ClusterKey {
         let id = self.derive(Purpose::RootKeyId);
         let secret = self.derive(Purpose::RootKeySecret);
         AccessKey {
-            id: format!("ZMQROOT{}", to_hex(&id.expose()[..6]).to_uppercase()),
+            id: format!(
+                "{ROOT_KEY_PREFIX}{}",
+                to_hex(&id.expose()[..6]).to_uppercase()
+            ),
             secret: Secret::new(to_hex(&secret.expose()[..20])),
         }
     }

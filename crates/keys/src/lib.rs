@@ -10,7 +10,7 @@ mod seal;
 mod secret;
 
 pub use body_key::{DataKey, MasterKey, WrongKey};
-pub use cluster_key::{AccessKey, ClusterKey, InvalidClusterKey, Purpose};
+pub use cluster_key::{AccessKey, ClusterKey, InvalidClusterKey, Purpose, ROOT_KEY_PREFIX};
 pub use console_pass::{Passes, TokenPurpose};
 pub use hex::{from_hex, to_hex};
 pub use kms_keys::{InvalidKmsKeys, KmsKey, KmsKeys, master_key_name};

@@ -29,6 +29,8 @@ const PICKED_PORTS: std::ops::Range<u16> = 12_000..31_000;
 
 /// Environment variables with the CA file: for AWS SDKs and the AWS CLI, and for Node.js.
 pub(crate) const CA_VARIABLES: [&str; 2] = ["AWS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"];
+/// The access key and its secret for a cluster that accepts any.
+pub(crate) const ANY_KEY: &str = "zonemq";
 
 /// Size and ports of a local cluster.
 #[derive(Args, Debug)]
@@ -226,8 +228,7 @@ impl Cluster {
     ) -> Result<Vec<(&'static str, String)>, Failure> {
         let (key, secret) = match self.credentials(folder)? {
             Some(Credentials { key, .. }) => (key.id, key.secret.expose().clone()),
-            // Any key works.
-            None => ("zonemq".to_owned(), "zonemq".to_owned()),
+            None => (ANY_KEY.to_owned(), ANY_KEY.to_owned()),
         };
         let (region, endpoint) = (&self.service.region, self.endpoint());
         let mut variables = vec![

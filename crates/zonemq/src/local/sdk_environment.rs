@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 
 use tokio::process::Command;
+use zonemq_keys::ROOT_KEY_PREFIX;
 
 use crate::failure::Failure;
-use crate::local::cluster::{Cluster, DataFolder};
+use crate::local::cluster::{ANY_KEY, Cluster, DataFolder};
 
 /// These would make SDKs use other keys or ignore the endpoints, or make zonemq use another cluster.
 /// `AWS_ENDPOINT_URL` stays: it has a lower priority, and without it the clients of other services would call AWS.
-const REMOVED: [&str; 5] = [
+const REMOVED: [&str; 6] = [
+    "ZONEMQ_CLUSTER_KEY",
     "ZONEMQ_ENDPOINT",
     "AWS_PROFILE",
     "AWS_DEFAULT_PROFILE",
@@ -31,7 +33,7 @@ impl SdkEnvironment {
         let mut environment =
             SdkEnvironment(variables.map(|(name, it)| (name, it.into())).collect());
         environment.set("ZONEMQ_DATA", folder.path());
-        if std::env::var_os(STS).is_some_and(|it| !it.is_empty()) {
+        if has_other_sts(|name| std::env::var(name).ok()) {
             environment.leave(STS);
         }
         Ok(environment)
@@ -52,6 +54,15 @@ impl SdkEnvironment {
         }
         command.envs(&self.0);
     }
+}
+
+/// Whether STS has an endpoint, other than the one that `zonemq up` printed for an earlier cluster. An emulator such as
+/// LocalStack serves SQS and STS at one address as well, so the access key decides.
+fn has_other_sts(variable: impl Fn(&str) -> Option<String>) -> bool {
+    let is_of_up = variable(STS) == variable("AWS_ENDPOINT_URL_SQS")
+        && variable("AWS_ACCESS_KEY_ID")
+            .is_some_and(|id| id == ANY_KEY || id.starts_with(ROOT_KEY_PREFIX));
+    variable(STS).is_some_and(|it| !it.is_empty()) && !is_of_up
 }
 
 /// The proxy of a company network cannot reach this machine.
