@@ -64,8 +64,9 @@ fn main() -> ExitCode {
 
 /// The command in the arguments and the environment, or the exit code after help or an error was printed.
 fn parse() -> Result<Command, ExitCode> {
-    let mut all = environment::lenient(cli::with_grouped_help());
-    let matches = all.try_get_matches_from_mut(std::env::args_os());
+    let words: Vec<OsString> = std::env::args_os().collect();
+    let mut all = environment::below_typed(environment::lenient(cli::with_grouped_help()), &words);
+    let matches = all.try_get_matches_from_mut(words);
     let matches = matches.map_err(|error| reject(&error))?;
     environment::check_comments(&all, &matches).map_err(|failure| fail(&failure))?;
     let cli = Cli::from_arg_matches(&matches).map_err(|error| reject(&error))?;

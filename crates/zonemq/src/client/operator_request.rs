@@ -9,12 +9,14 @@ use anyhow::anyhow;
 use serde_json::Value;
 use zonemq_bench::Endpoint;
 use zonemq_keys::{AccessKey, ClusterKey};
+use zonemq_node::responses::Status;
 
 use crate::failure::Failure;
 use crate::files::key_file;
 use crate::http::{Client, url};
 use crate::local::cluster::DataFolder;
 use crate::options::ClusterArgs;
+use crate::terminal::confirmation::name_cluster;
 
 /// An election takes less.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -28,6 +30,26 @@ impl ClusterArgs {
             Some(_) => Ok(None),
             None => DataFolder::at(&self.at.data.data).map(Some),
         }
+    }
+
+    /// Says which cluster a command is about to change for good. A variable may have chosen it.
+    pub(crate) async fn announce(&self) -> Result<(), Failure> {
+        let Some(endpoint) = &self.at.endpoint else {
+            let (folder, cluster) = DataFolder::existing(&self.at.data.data)?;
+            name_cluster(
+                &cluster.name,
+                format_args!("in {}", folder.path().display()),
+            );
+            return Ok(());
+        };
+        let endpoint = endpoint.trim_end_matches('/');
+        let client = Client::trusting(endpoint, self.at.tls.ca.as_deref())?;
+        let status = client.get(&format!("{endpoint}/admin/status")).await;
+        // If the node does not say, the command itself reports why.
+        let status = status.and_then(|response| response.json::<Status>());
+        let name = status.map_or_else(|_| "of unknown name".to_owned(), |it| it.cluster);
+        name_cluster(&name, format_args!("at {endpoint}"));
+        Ok(())
     }
 
     pub(crate) fn key(&self) -> Result<ClusterKey, Failure> {

@@ -127,6 +127,10 @@ pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
 }
 
 async fn carry_out(change: Change, NamedArgs { node, operator }: NamedArgs) -> Result<(), Failure> {
+    let is_for_good = matches!(change, Change::Replace | Change::Remove);
+    if is_for_good {
+        operator.announce().await?;
+    }
     let accepted = request_change(change, node, &operator).await?;
     print_line!("{}", prediction(change, node, &accepted));
     match watch(&operator, change, node).await {
@@ -143,9 +147,7 @@ async fn carry_out(change: Change, NamedArgs { node, operator }: NamedArgs) -> R
             return Err(anyhow!(why).into());
         }
     }
-    if matches!(change, Change::Replace | Change::Remove)
-        && let Some(folder) = operator.local_folder()?
-    {
+    if is_for_good && let Some(folder) = operator.local_folder()? {
         delete_node(&folder, node).await?;
     }
     print_line!("Done.");

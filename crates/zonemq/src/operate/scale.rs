@@ -51,6 +51,7 @@ pub(crate) struct SpreadArgs {
 }
 
 pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
+    args.cluster.announce().await?;
     if !args.yes
         && ask_all(&View::of(&args.cluster).await?)
             .await?
@@ -85,6 +86,7 @@ pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
 }
 
 pub(crate) async fn spread(args: SpreadArgs) -> Result<(), Failure> {
+    args.cluster.announce().await?;
     let filters = [("region", &args.region), ("account", &args.account)].into_iter();
     let filters = filters.filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?)));
     let path = format!(

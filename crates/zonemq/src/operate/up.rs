@@ -30,6 +30,7 @@ use crate::operate::init_scripts::ScriptRunner;
 use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
+use crate::terminal::confirmation::name_cluster;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
 use crate::terminal::table;
@@ -269,8 +270,9 @@ fn prepare_cluster(
             cluster.agrees_with(&args.shape, folder)?;
             cluster.on_port(args.shape.port)?
         }
-        _ => {
-            if args.fresh {
+        existing => {
+            if let Some(old) = existing {
+                name_cluster(&old.name, format_args!("in {}", folder.path().display()));
                 folder.clear()?;
             }
             Cluster::plan(&args.shape, &service)?

@@ -1,11 +1,11 @@
-//! Options from environment variables, as people write them into files such as `node.env`.
+//! Options from environment variables, as people write them into files such as `node.env`. A typed option beats them.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::parser::ValueSource;
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgMatches, Command, Id};
 
 use crate::failure::Failure;
 use crate::files::identity::identity_file;
@@ -21,6 +21,45 @@ pub(crate) fn lenient(command: Command) -> Command {
         (Some(_), _) => arg.ignore_case(true),
     };
     command.mut_args(lenient_arg).mut_subcommands(lenient)
+}
+
+/// Ignores the variables that contradict an option among these words.
+pub(crate) fn below_typed(command: Command, words: &[OsString]) -> Command {
+    let tolerant = command.clone().ignore_errors(true);
+    match tolerant.try_get_matches_from(words) {
+        Ok(matches) => without_overruled(command, &matches),
+        // The help or the version, which the real parse prints.
+        Err(_) => command,
+    }
+}
+
+fn without_overruled(command: Command, matches: &ArgMatches) -> Command {
+    if let Some((name, matches)) = matches.subcommand() {
+        return command.mut_subcommand(name, |it| without_overruled(it, matches));
+    }
+    let is_typed =
+        |arg: &&Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
+    let typed: Vec<&Arg> = command.get_arguments().filter(is_typed).collect();
+    let has = |id: &str| command.get_arguments().any(|arg| arg.get_id() == id);
+    let was_typed = |id: &str| typed.iter().any(|arg| arg.get_id() == id);
+    // A local cluster has its addresses and its key in its folder.
+    let means_folder = was_typed("data") && has("endpoint") && !was_typed("endpoint");
+    let excludes = |one: &Arg, other: &Arg| command.get_arg_conflicts_with(one).contains(&other);
+    let is_overruled = |arg: &&Arg| {
+        (means_folder && ["endpoint", "cluster_key"].contains(&arg.get_id().as_str()))
+            || typed
+                .iter()
+                .any(|it| excludes(it, arg) || excludes(arg, it))
+    };
+    let overruled = command.get_arguments().filter(is_overruled);
+    let overruled: Vec<Id> = overruled.map(|arg| arg.get_id().clone()).collect();
+    command.mut_args(|arg| {
+        if overruled.contains(arg.get_id()) {
+            arg.env(None)
+        } else {
+            arg
+        }
+    })
 }
 
 /// If a comment in a variable has caused this error of clap, a sentence that says so.

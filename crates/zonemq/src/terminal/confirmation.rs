@@ -1,11 +1,17 @@
-//! Asks before a step that cannot be undone.
+//! Names the cluster, and asks, before a step that cannot be undone.
 
+use std::fmt::Display;
 use std::io::{self, IsTerminal};
 
 use anyhow::Context;
 
-use super::output::{print_line, prompt};
+use super::output::{print_error, print_line, prompt};
 use crate::failure::Failure;
+
+/// Writes to standard error, because programs read the output of these commands.
+pub(crate) fn name_cluster(name: &str, place: impl Display) {
+    print_error!("this command applies to the cluster {name} {place}");
+}
 
 /// Whether the user types yes. Without any input, the error names `--yes`.
 pub(crate) fn confirm() -> Result<bool, Failure> {

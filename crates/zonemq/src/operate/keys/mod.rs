@@ -111,6 +111,7 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
             ask(&operator, Some(change("enable", &id))).await.map(drop)
         }
         KeysCommand::Delete(NamedArgs { id, operator }) => {
+            operator.announce().await?;
             ask(&operator, Some(change("delete", &id))).await.map(drop)
         }
     }

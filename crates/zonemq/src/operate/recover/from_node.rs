@@ -19,6 +19,7 @@ use crate::http::{self, Client, no_response};
 use crate::local::cluster::DataFolder;
 use crate::operate::check_store;
 use crate::options::DataArgs;
+use crate::terminal::confirmation::name_cluster;
 use crate::terminal::output::print_line;
 
 /// A node asks all others before it accepts.
@@ -113,6 +114,7 @@ pub(super) async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     let shown = folder.display();
     let owner = Identity::read(folder)?
         .ok_or_else(|| Failure::Usage(format!("{shown} is not the data folder of a node")))?;
+    name_cluster(&owner.cluster, format_args!("in {shown}"));
     let world = RealWorld::new();
     let _held = lock_stopped(folder, world.disk())?;
     let store = store_folder(folder);

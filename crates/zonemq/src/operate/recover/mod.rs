@@ -74,6 +74,7 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
         key: args.key,
     };
     let view = View::of(&operator).await?;
+    operator.announce().await?;
     let Some(from) = args.from else {
         let request = RecoveryRequest {
             destroyed: args.destroyed.into_iter().collect(),
