@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use zonemq_scenario::Scenario;
 use crate::args::CaseArgs;
 use crate::syncs::FailingSync;
 
-const FILE_END: &str = ".failure.toml";
+pub(crate) const FILE_END: &str = ".failure.toml";
 const DEFAULT_SEED: u64 = 1;
 
 /// The calls to make for each client: their numbers, and the earliest time of each in milliseconds. So leaving out
@@ -66,6 +66,23 @@ pub(crate) struct Case {
     /// The file from which this was read.
     #[serde(skip)]
     pub(crate) file: Option<String>,
+}
+
+/// An output file that must not be written.
+#[derive(Debug, thiserror::Error)]
+#[error("the output would replace {}: choose another file for it", .0.display())]
+pub(crate) struct ReplacesSource(PathBuf);
+
+/// Refuses an output that would replace a scenario, a lesson or a failure.
+pub(crate) fn check_output(output: &Path) -> Result<(), ReplacesSource> {
+    let is_source = |real: PathBuf| {
+        real.extension()
+            .is_some_and(|it| it.eq_ignore_ascii_case("toml"))
+    };
+    if output.canonicalize().is_ok_and(is_source) {
+        return Err(ReplacesSource(output.to_owned()));
+    }
+    Ok(())
 }
 
 impl Case {

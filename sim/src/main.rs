@@ -58,6 +58,7 @@ fn main() -> ExitCode {
         Err(error) => {
             if error.is::<ScenarioError>()
                 || error.is::<Impossible>()
+                || error.is::<case::ReplacesSource>()
                 || error.is::<lecture::BadScript>()
             {
                 eprintln!("{error}");
@@ -108,6 +109,12 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
 
 fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     let case = Case::of(&args.case)?;
+    for output in [&args.report, &args.history, &args.trace]
+        .into_iter()
+        .flatten()
+    {
+        case::check_output(output)?;
+    }
     let scenario = case::scenario(&case.scenario)?;
     if let Some(bug) = case.bug()? {
         zonemq_bug_injection::inject(bug);

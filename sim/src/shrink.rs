@@ -12,7 +12,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use zonemq_history::event::{Event, EventKind, Operation};
 
 use crate::args::ShrinkArgs;
-use crate::case::{Calls, Case};
+use crate::case::{Calls, Case, FILE_END, check_output};
 use crate::{case, faults};
 
 /// Working times to try, in seconds.
@@ -30,6 +30,10 @@ type CallName = (String, u64, u64);
 pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
     let case = Case::of(&args.case)?;
     let out = args.out.clone().unwrap_or_else(|| case.default_file());
+    // A failure is made by this command, and may be shrunk further in its place.
+    if !out.ends_with(FILE_END) {
+        check_output(Path::new(&out))?;
+    }
     let folder = tempfile::tempdir().context("no folder for the tries")?;
     let bar = ProgressBar::new_spinner().with_style(
         ProgressStyle::with_template("{spinner} {elapsed} {msg}")

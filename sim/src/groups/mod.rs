@@ -22,7 +22,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::args::{ExploreArgs, GroupCheck, GroupCheckArgs, GroupsArgs};
 use crate::trace::Trace;
-use crate::{explore, run};
+use crate::{case, explore, run};
 
 /// Runs one check, with one seed or many.
 pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
@@ -46,6 +46,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         };
         return explore::explore("groups", &all);
     }
+    args.trace.as_deref().map(case::check_output).transpose()?;
     let trace = args
         .trace
         .as_deref()

@@ -1,6 +1,7 @@
 //! Reads and writes the files with the results of experiments.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::Context;
@@ -22,6 +23,36 @@ pub(crate) fn read(path: &Path) -> Result<Timeline, Failure> {
             "{name} is not the report of a run: `zonemq run SCENARIO --report FILE` writes one"
         ))
     })
+}
+
+/// Refuses an output that would replace a file which a person has written: one of the command's `inputs`, or any
+/// scenario, lesson or queue file.
+pub(crate) fn check_output(
+    output: &Path,
+    inputs: impl IntoIterator<Item = impl AsRef<Path>>,
+) -> Result<(), Failure> {
+    let is_source = |end: &str| {
+        let ending = output.extension();
+        ending.is_some_and(|it| it.eq_ignore_ascii_case(end)) && output.is_file()
+    };
+    if ["toml", "conf"].into_iter().any(is_source)
+        || inputs.into_iter().any(|it| is_same(it.as_ref(), output))
+    {
+        return Err(Failure::Usage(format!(
+            "the output would replace {}: choose another file for it",
+            output.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Whether two paths lead to the same existing file, also through links.
+pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
+    let identity = |path: &Path| {
+        let file = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
+        Some((file.dev(), file.ino()))
+    };
+    identity(one).is_some_and(|it| Some(it) == identity(other))
 }
 
 /// Creates or replaces a file.

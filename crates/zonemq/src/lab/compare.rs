@@ -23,19 +23,12 @@ pub(crate) struct CompareArgs {
 
 /// Prints the figures of the runs, and writes the page.
 pub(crate) fn run(args: &CompareArgs) -> Result<(), Failure> {
-    let output = args
-        .report
-        .as_ref()
-        .and_then(|path| path.canonicalize().ok());
+    if let Some(output) = &args.report {
+        report_file::check_output(output, &args.reports)?;
+    }
     let mut runs = Vec::new();
     for path in &args.reports {
-        let name = path.display().to_string();
-        if output.is_some() && path.canonicalize().ok() == output {
-            return Err(Failure::Usage(format!(
-                "--report would replace {name}: choose another file"
-            )));
-        }
-        runs.push((name, report_file::read(path)?));
+        runs.push((path.display().to_string(), report_file::read(path)?));
     }
     let comparison = Comparison(runs);
     let figures = comparison.table();

@@ -89,6 +89,17 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
             "the file of --report must end in .html".to_owned(),
         ));
     }
+    for output in [&page, &csv, &svg] {
+        report_file::check_output(output, [&args.scenario])?;
+    }
+    let variant_file = |number: usize| folder.join(format!("variant-{number}.toml"));
+    let is_source = |file: PathBuf| report_file::is_same(&file, Path::new(&args.scenario));
+    if (1..=variants.len()).map(variant_file).any(is_source) {
+        return Err(Failure::Usage(format!(
+            "the sweep would replace {}: choose another --report",
+            args.scenario
+        )));
+    }
     fs::create_dir_all(&folder)
         .with_context(|| format!("{} cannot be created", folder.display()))?;
     let location = match args.engine {
@@ -118,8 +129,8 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
     // The values take turns, so that a machine whose speed changes affects all of them alike.
     for round in 0..args.repeat {
         let seed = args.seed.wrapping_add(round.into());
-        for (variant, number) in variants.iter().zip(1_u32..) {
-            let scenario = folder.join(format!("variant-{number}.toml"));
+        for (variant, number) in variants.iter().zip(1..) {
+            let scenario = variant_file(number);
             report_file::write(&scenario, &variant.text)?;
             let name = format!("variant-{number}-seed-{seed}.html");
             let once = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name), &args.bug);

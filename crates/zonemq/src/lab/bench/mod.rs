@@ -4,8 +4,6 @@ mod args;
 mod progress;
 mod table;
 
-use std::fs;
-
 use anyhow::{Context, anyhow};
 use zonemq_bench::{BenchError, EndReason, Endpoint, Results, plot};
 use zonemq_workload::Credentials;
@@ -14,6 +12,7 @@ use zonemq_world::{Random, World, real::RealWorld};
 pub(crate) use args::BenchArgs;
 
 use crate::failure::Failure;
+use crate::files::report_file;
 use crate::http;
 use crate::local::cluster::DataFolder;
 use crate::terminal::output::{self, print_error, print_line};
@@ -21,6 +20,9 @@ use crate::terminal::stop_signal::StopSignal;
 use progress::Display;
 
 pub(crate) async fn run(args: BenchArgs) -> Result<(), Failure> {
+    if let Some(file) = &args.plot {
+        report_file::check_output(file, &args.tls.ca)?;
+    }
     let (local, credentials) = if args.endpoints.is_empty() {
         living_nodes(&args)?
     } else {
@@ -44,8 +46,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), Failure> {
     let results = ran.map_err(failure)?;
 
     if let Some(file) = &args.plot {
-        fs::write(file, plot::svg(&results))
-            .with_context(|| format!("{} cannot be written", file.display()))?;
+        report_file::write(file, &plot::svg(&results))?;
     }
     if args.json {
         let text = serde_json::to_string_pretty(&results).map_err(anyhow::Error::from)?;

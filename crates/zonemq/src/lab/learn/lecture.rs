@@ -8,17 +8,22 @@ use serde_json::{Value, json};
 use zonemq_lessons::{Course, Story, recording};
 
 use crate::failure::Failure;
+use crate::files::report_file;
 use crate::lab::play::Script;
 use crate::terminal::output::print_line;
 
 /// Writes the named lessons, or all bundled ones. The simulator records those that are files.
 pub(super) async fn write(path: &Path, names: &[String]) -> Result<(), Failure> {
+    report_file::check_output(path, names).map_err(|refusal| {
+        let example = "as in `zonemq learn LESSON --lecture lecture.html`";
+        Failure::Usage(format!("{refusal}, {example}"))
+    })?;
     let page = if names.is_empty() {
         zonemq_node::lecture_page()
     } else {
         page_of(names).await?
     };
-    std::fs::write(path, page).with_context(|| format!("{} cannot be written", path.display()))?;
+    report_file::write(path, &page)?;
     print_line!("Open {} in a browser. It needs no network.", path.display());
     Ok(())
 }

@@ -62,6 +62,9 @@ async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
         return Ok(ExitCode::SUCCESS);
     }
     args.bug.check(args.engine)?;
+    for output in args.report.iter().chain(&args.history) {
+        report_file::check_output(output, [args.name()])?;
+    }
     if args.engine == Engine::Sim {
         if !args.is_failure() {
             scenario(args)?;
