@@ -10,6 +10,8 @@ use crate::syncs::FailingSync;
 /// Run a simulated zonemq cluster with faults, and judge whether it keeps its guarantees
 #[derive(Debug, Parser)]
 #[command(
+    name = "zonemq-sim",
+    version,
     after_help = "Exit codes: 0 if all guarantees were kept, 1 if one was broken, 2 if the run does not show it, 3 if the simulator failed"
 )]
 pub(crate) enum Args {

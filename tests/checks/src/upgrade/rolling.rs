@@ -19,7 +19,7 @@ use crate::upgrade::topic_settings::TopicSettings;
 
 #[derive(Args, Clone, Debug)]
 pub struct RollingArgs {
-    /// The program of an earlier release with a lower rules version and the same peer handshake
+    /// The program of an earlier release with the same peer handshake
     #[arg(long, value_name = "PROGRAM")]
     pub from: PathBuf,
     /// Senders, each with one message in flight
@@ -33,6 +33,8 @@ pub struct RollingArgs {
 const NODES: [u64; 3] = [1, 2, 3];
 /// The rules version that added topics.
 const WITH_TOPICS: u64 = 4;
+/// The one that added wildcards to filter policies.
+const WITH_WILDCARDS: u64 = 10;
 const RAISED_WITHIN: Duration = Duration::from_mins(1);
 const COMPARED_EVERY: u64 = 8192;
 const COMPARED_WITHIN: Duration = Duration::from_mins(5);
@@ -70,6 +72,9 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
             let last = admin_status(&cluster, node).await["last_log_index"].as_u64();
             passes_comparison(&cluster, last.unwrap_or_default()).await;
             if let Some(settings) = &settings {
+                if before["rules"].as_u64() < Some(WITH_WILDCARDS) {
+                    settings.check_new_filter_waits(&cluster, report).await;
+                }
                 settings.check_beside_earlier_nodes(&cluster, report).await;
             }
         }
@@ -87,7 +92,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         differ,
         differ == 0,
     );
-    let raised_at = raised(&cluster, &before["rules"]).await;
+    let raised_at = raised(&cluster).await;
     let is_raised = raised_at.is_some();
     report.figure(
         "new rules in force on all nodes",
@@ -128,11 +133,25 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         received.len() == outcome.acknowledged.len(),
     );
 
-    check_downgrade(&cluster, args, report).await
+    if admin_status(&cluster, 1).await["rules"] == before["rules"] {
+        check_downgrade(&cluster, args).await;
+        Ok(())
+    } else {
+        check_refused_downgrade(&cluster, args, report).await
+    }
+}
+
+/// Starts n3 with the earlier release, which has the same rules, and so must serve again.
+async fn check_downgrade(cluster: &TestCluster, args: &RollingArgs) {
+    cluster.terminate(3).await;
+    let restarted = cluster.run(&args.from, &["fault", "restart", "n3", "--no-watch"]);
+    assert!(restarted.status.success(), "{restarted:?}");
+    cluster.caught_up().await;
+    change_queues(cluster, 3).await;
 }
 
 /// Starts n3 with the earlier release, which does not know the new rules.
-async fn check_downgrade(
+async fn check_refused_downgrade(
     cluster: &TestCluster,
     args: &RollingArgs,
     report: &mut Report,
@@ -156,14 +175,14 @@ async fn check_downgrade(
     Ok(())
 }
 
-/// Waits until a node has a higher rules version, and returns its last log index. `None` after a timeout.
-async fn raised(cluster: &TestCluster, before: &Value) -> Option<u64> {
+/// Waits until all nodes use the newest rules version, and returns their last log index. `None` after a timeout.
+async fn raised(cluster: &TestCluster) -> Option<u64> {
     let until = Instant::now() + RAISED_WITHIN;
     while Instant::now() < until {
         let mut last = None;
         for node in NODES {
             let response = admin_status(cluster, node).await;
-            if response["rules"] == *before {
+            if response["rules"] != response["knows_rules"] {
                 last = None;
                 break;
             }

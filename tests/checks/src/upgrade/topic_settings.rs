@@ -49,8 +49,8 @@ impl TopicSettings {
         }
     }
 
-    /// Checks them on n1, which has the new release while other nodes do not.
-    pub async fn check_beside_earlier_nodes(&self, cluster: &TestCluster, report: &mut Report) {
+    /// Checks that n1 refuses a filter which other nodes do not know yet.
+    pub async fn check_new_filter_waits(&self, cluster: &TestCluster, report: &mut Report) {
         let refusal = self.set_new_filter(cluster).await.unwrap_or_default();
         let says_why = refusal.contains("rules version");
         report.figure(
@@ -59,6 +59,10 @@ impl TopicSettings {
             refusal,
             says_why,
         );
+    }
+
+    /// Checks them on n1, which has the new release while other nodes do not.
+    pub async fn check_beside_earlier_nodes(&self, cluster: &TestCluster, report: &mut Report) {
         self.check_filter(
             cluster,
             "the stored filter beside earlier nodes",
