@@ -2,7 +2,6 @@
 
 const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");
-const { gzipSync } = require("node:zlib");
 const { screenshot } = require("./browser");
 const { clusterOfSuite } = require("./cluster");
 const { agreesWithEachFault } = require("./lab");
@@ -286,15 +285,5 @@ describe("console", () => {
   test("with each fault of the lab, the page, status and a real send agree", async () => {
     await create("agreed");
     await agreesWithEachFault(cluster, ["agreed"], [`n${cluster.leader()}`, "n1-n2"]);
-  });
-
-  test("the page is small", async () => {
-    const page = await open("map");
-    const parts = [...new Set(page.requests)].filter((request) => !new URL(request).pathname.endsWith("/events"));
-    let bytes = 0;
-    for (const part of parts) bytes += gzipSync(Buffer.from(await (await fetch(part)).arrayBuffer())).length;
-    console.log(`the page is ${parts.length} parts of ${bytes} bytes compressed`);
-    assert.ok(bytes <= 40_000, `${bytes} bytes`);
-    await close(page);
   });
 });

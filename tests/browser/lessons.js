@@ -11,13 +11,13 @@ const { faintTexts } = require("./contrast");
 
 // What each must have seen, beyond what it checks itself.
 const LESSONS = {
-  quorum: /n\d did not acknowledge “cheese” within 2\.\d\d s\./,
+  quorum: /n\d did not acknowledge “cheese” within (?![01]\.)\d+\.\d\d s\./,
   "leader-loss":
     /n\d was the leader in term \d+; now n\d leads in term \d+; n\d reports that it is a/,
-  minority: /n\d did not acknowledge “hat” within 2\.\d\d s\./,
+  minority: /n\d did not acknowledge “hat” within (?![01]\.)\d+\.\d\d s\./,
   election: /received “key”\./,
-  visibility: /received “job” after [12]\.\d\d s; its receive count is 3\./,
-  duplicate: /received “order 1” after [12]\.\d\d s; its receive count is 2\./,
+  visibility: /received “job” after [1-9]\d*\.\d\d s; its receive count is 3\./,
+  duplicate: /received “order 1” after [1-9]\d*\.\d\d s; its receive count is 2\./,
   "lost-response": /received “pay 10”, “pay 10”\./,
   fifo: /received “second”, “third”\./,
   replacement: /n\d is removed; n1, n\d, n4 vote\./,

@@ -2,13 +2,13 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::process::Command;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use aws_sdk_sqs::error::ProvideErrorMetadata;
 use aws_sdk_sqs::primitives::{DateTime, DateTimeFormat};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use zonemq_tests::benchmark;
 use zonemq_tests::binary;
 use zonemq_tests::client::{connect_as, create_queue};
 use zonemq_tests::cluster::TestCluster;
@@ -69,9 +69,10 @@ async fn access_key_is_valid_on_every_node_until_it_is_disabled() {
     for api in &nodes {
         // A follower learns of the change with the next heartbeat.
         while refusal(*api, &made).await.is_none() {
-            assert!(began.elapsed() < Duration::from_secs(5));
+            assert!(began.elapsed() < Duration::from_mins(1), "{api} accepts it");
         }
     }
+    benchmark::at_most("disabling a key", began.elapsed(), Duration::from_secs(5));
 }
 
 #[tokio::test]
@@ -236,7 +237,7 @@ async fn imported_access_key_is_accepted_and_cannot_replace_the_root_key() {
         Some("InvalidClientTokenId")
     );
     let import = |id: &str, secret: &str| {
-        let import = Command::new(binary::path())
+        let import = binary::command()
             .args(["keys", "import", "baker", "--data"])
             .arg(cluster.data())
             .env("AWS_ACCESS_KEY_ID", id)

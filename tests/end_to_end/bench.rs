@@ -1,7 +1,7 @@
 //! The results, plots and cleanup of `zonemq bench` on a real cluster.
 
 use std::net::TcpListener;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -178,7 +178,7 @@ async fn publish_workload_measures_a_topic_with_subscribed_queues(cluster: &Test
 }
 
 async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
-    let bench = Command::new(binary::path())
+    let bench = binary::command()
         .args([
             "bench",
             "wait",

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use aws_sdk_sqs::types::QueueAttributeName;
@@ -29,7 +29,7 @@ struct Server {
 
 impl Server {
     fn start(options: &[&str]) -> Server {
-        let mut command = Command::new(binary::path());
+        let mut command = binary::command();
         command
             .args([
                 "test",

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, BufReader};
 use std::net::TcpListener;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -100,7 +100,7 @@ fn node_with_remote_peers_requires_a_valid_cluster_key() {
 fn cluster_exits_with_an_error_when_its_data_folder_is_removed() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data");
-    let mut up = Command::new(binary::path())
+    let mut up = binary::command()
         .args(["up", "--zones", "a", "--port", "0", "--data"])
         .arg(&data)
         .stdout(Stdio::piped())
@@ -297,7 +297,7 @@ async fn commands_finish_quietly_when_stdout_is_closed(cluster: &TestCluster) {
     cluster.leader().await;
     let data = cluster.data().display().to_string();
     let zonemq = |line: &str| {
-        let mut command = Command::new(binary::path());
+        let mut command = binary::command();
         command
             .args(line.split_whitespace())
             .args(["--data", &data]);

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use reqwest::header::{CONTENT_TYPE, HOST, ORIGIN};
 use reqwest::{Client, Method};
 use serde_json::{Value, json};
+use zonemq_tests::benchmark;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::console_events::ClusterViews;
@@ -142,7 +143,7 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn console_shows_a_sent_message_within_250_ms() {
+async fn console_shows_each_sent_message() {
     let cluster = &TestCluster::start();
     let client = cluster.client(1);
     let queue = create_queue(&client, "pushed").await;
@@ -166,10 +167,7 @@ async fn console_shows_a_sent_message_within_250_ms() {
     }
     took.sort();
     let median = took[took.len() / 2];
-    assert!(
-        median <= MAX_PUSH_LATENCY,
-        "half took longer than {median:?}: {took:?}"
-    );
+    benchmark::at_most("median time until it is shown", median, MAX_PUSH_LATENCY);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,25 +178,34 @@ async fn expired_visibility_timeout_shows_in_the_counts_of_an_idle_queue() {
     let send = client.send_message().queue_url(&queue).message_body("one");
     send.send().await.expect("it is sent");
     let receive = client.receive_message().queue_url(&queue);
-    let received = receive.visibility_timeout(2).send().await;
-    assert_eq!(received.expect("an answer").messages().len(), 1);
-    let received_at = Instant::now();
+    let received = receive.send().await.expect("an answer");
+    let handle = received.messages()[0].receipt_handle().expect("a handle");
     // Only the leader reports the queues.
     let are = |view: &Value, expected: (u64, u64)| {
         let nodes = view["nodes"].as_array().expect("a list");
         let queues = nodes.iter().map(|node| &node["seen"]["queues"][0]);
-        let mut actual = queues.filter(|queue| !queue.is_null());
-        actual.all(|it| it["visible"] == expected.0 && it["in_flight"] == expected.1)
+        let mut actual = queues.filter(|queue| !queue.is_null()).peekable();
+        actual.peek().is_some()
+            && actual.all(|it| it["visible"] == expected.0 && it["in_flight"] == expected.1)
     };
     let mut views = ClusterViews::of(cluster, 2).await;
     views.until("in flight", |now| are(now, (0, 1))).await;
+    let shorten = client.change_message_visibility().queue_url(&queue);
+    let shorten = shorten.receipt_handle(handle).visibility_timeout(2);
+    shorten.send().await.expect("it is in flight");
+    let changed_at = Instant::now();
     views.until("visible", |now| are(now, (1, 0))).await;
-    assert!(received_at.elapsed() < Duration::from_secs(3));
+    benchmark::at_most(
+        "a timeout of 2 s",
+        changed_at.elapsed(),
+        Duration::from_secs(3),
+    );
+    let shown_at = Instant::now();
     for id in 1..=3 {
         let is_visible = |line: &str| line.contains("state=\"visible\"") && line.ends_with(" 1");
         // A follower learns of it a moment later.
         while !cluster.get(id, "/metrics").await.1.lines().any(is_visible) {
-            assert!(received_at.elapsed() < Duration::from_secs(9), "n{id}");
+            assert!(shown_at.elapsed() < TIMEOUT, "n{id}");
         }
     }
 }

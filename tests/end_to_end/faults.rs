@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use zonemq_tests::benchmark;
 use zonemq_tests::cluster::Status;
 use zonemq_tests::fault_cluster::{
     FaultCluster, LONG_TIMEOUT, SHORT_TIMEOUT, assert_expected, assert_unavailable,
@@ -137,8 +138,7 @@ async fn link_latency_adds_one_round_trip_to_each_send() {
     println!("usual {usual:?}, with 22 ms there and back {slow:?}");
     assert!(slow[0] >= Duration::from_millis(44), "{slow:?}");
     test.undo(&fault);
-    let after = test.sends(test.leader, 10).await;
-    assert!(after[0] < Duration::from_millis(44), "{after:?}");
+    test.wait_until_faster_than(Duration::from_millis(44)).await;
 
     // One of two followers: the other one makes the majority.
     let one = format!(
@@ -147,8 +147,8 @@ async fn link_latency_adds_one_round_trip_to_each_send() {
     );
     let fault = test.cluster.fault_json(&one);
     assert_expected(&fault);
-    let fast = test.sends(test.leader, 10).await;
-    assert!(fast[0] < Duration::from_millis(200), "{fast:?}");
+    test.wait_until_faster_than(Duration::from_millis(200))
+        .await;
     test.cluster.fault_json("heal");
     test.wait_until_recovered().await;
 }
@@ -160,8 +160,13 @@ async fn jitter_and_packet_loss_delay_some_sends() {
     let fault = test.cluster.fault_json("slow leader --jitter 24ms");
     assert_expected(&fault);
     let jittery = test.sends(test.leader, 20).await;
-    println!("usual {usual:?}, with jitter {jittery:?}");
-    assert!(jittery[10] > usual[10] + Duration::from_millis(8));
+    let least = Duration::from_millis(8);
+    assert!(jittery[10] > least, "{jittery:?}");
+    benchmark::at_most(
+        "median send without jitter",
+        usual[10],
+        jittery[10].saturating_sub(least),
+    );
     test.undo(&fault);
 
     let fault = test.cluster.fault_json("slow all --loss 30%");
@@ -198,15 +203,14 @@ async fn slow_disks_delay_sends_only_if_a_majority_is_slow() {
     let test = &FaultCluster::new().await;
     let one = format!("slow-disk n{} --fsync 400ms", test.followers[0]);
     assert_expected(&test.cluster.fault_json(&one));
-    let fast = test.sends(test.leader, 10).await;
-    assert!(fast[0] < Duration::from_millis(400), "{fast:?}");
+    test.wait_until_faster_than(Duration::from_millis(400))
+        .await;
     assert_expected(&test.cluster.fault_json("slow-disk all --fsync 400ms"));
     let slow = test.sends(test.leader, 3).await;
-    println!("one slow disk {fast:?}, all {slow:?}");
     assert!(slow[0] >= Duration::from_millis(400), "{slow:?}");
     test.cluster.fault_json("heal");
-    let after = test.sends(test.leader, 10).await;
-    assert!(after[0] < Duration::from_millis(400), "{after:?}");
+    test.wait_until_faster_than(Duration::from_millis(400))
+        .await;
     test.wait_until_recovered().await;
 }
 

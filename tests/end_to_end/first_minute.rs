@@ -1,9 +1,11 @@
 //! The first steps of a new user, with the unmodified SDK on any node.
 
 use aws_sdk_sqs::types::{MessageAttributeValue, MessageSystemAttributeName};
+use zonemq_tests::binary;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::drain::assert_empty;
+use zonemq_tests::queue::Queue;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn message_is_sent_received_and_deleted_through_different_nodes() {
@@ -62,4 +64,39 @@ async fn message_is_sent_received_and_deleted_through_different_nodes() {
         .await
         .expect("deleted");
     assert_empty(&three, &url).await;
+}
+
+/// The commands of the README that use a running cluster.
+fn commands_of_the_readme() -> impl Iterator<Item = &'static str> {
+    let blocks = include_str!("../../README.md").split("```sh\n").skip(1);
+    let lines = blocks.flat_map(|block| block.lines().take_while(|line| *line != "```"));
+    let commands = lines.filter_map(|line| line.strip_prefix("zonemq "));
+    commands.filter(|it| !it.starts_with("up") && !it.starts_with("down"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_of_the_readme_cause_a_failover_and_the_first_message_survives_it() {
+    let mut cluster = TestCluster::start();
+    let (mut printed, mut failovers) = (String::new(), 0);
+    for command in commands_of_the_readme() {
+        let leader = cluster.leader().await;
+        let mut shell = binary::command_of("sh");
+        shell
+            .args(["-c", &format!("\"$0\" {command}")])
+            .arg(binary::path());
+        let output = shell.env("ZONEMQ_DATA", cluster.data()).output();
+        let output = output.expect("a shell starts");
+        assert!(output.status.success(), "{command}: {output:?}");
+        printed += &String::from_utf8_lossy(&output.stdout);
+        if command.starts_with("fault kill leader") {
+            assert_ne!(cluster.leader().await, leader, "{printed}");
+            failovers += 1;
+        }
+    }
+    assert_eq!(failovers, 1, "{printed}");
+    assert!(printed.contains("my first message"), "{printed}");
+    cluster.caught_up().await;
+    let hello = Queue::create(&cluster.client(2), "hello", &[]).await;
+    assert_eq!(hello.receive_one().await.body(), Some("my first message"));
+    cluster.down();
 }

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use zonemq_history::event::{EventKind, Operation};
 use zonemq_history::{Verdict, judge};
 use zonemq_scenario::{Load, Workload};
+use zonemq_tests::benchmark;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_workload::{
     ClientConfig, ClientPool, DRAIN_TIMEOUT, Names, Nodes, QUIET, Recorder, Seeded, Stopwatch,
@@ -172,9 +173,8 @@ async fn cluster_recovers_from_twenty_random_faults_without_losing_messages() {
     }
     let began = Instant::now();
     let healed = cluster.fault_json("heal");
-    let took = began.elapsed();
-    println!("healed in {took:?}: {healed}");
-    assert!(took < MAX_HEAL_TIME, "{took:?}");
+    benchmark::at_most("healing", began.elapsed(), MAX_HEAL_TIME);
+    println!("{healed}");
     pool.recorder.note(EventKind::Healed);
     wait_for_sends(&pool.recorder, 100).await;
     println!("100 more sends to each queue after {:?}", began.elapsed());

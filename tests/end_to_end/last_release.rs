@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
@@ -131,7 +130,7 @@ impl Transcript {
             "AWS_PROFILE",
         ];
         let names = || endpoints.iter().map(String::as_str).chain(others);
-        let mut with = Command::new(program);
+        let mut with = binary::command_of(program);
         with.args(["with", "--", "env"])
             .envs(names().map(|name| (name, "kept")));
         let output = String::from_utf8(with.output().expect("it runs").stdout).expect("text");

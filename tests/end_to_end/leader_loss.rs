@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use zonemq_tests::benchmark;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::drain::{assert_empty, assert_exactly_as_sent, drain};
@@ -50,14 +51,8 @@ async fn repeated_leader_kills_under_load_cause_no_loss_and_no_client_errors() {
 
     gaps.sort();
     let median = gaps[KILLS / 2];
-    println!(
-        "{KILLS} kills of the leader, {} sends acknowledged: longest gap in acknowledged sends: \
-         median {median:.0?}, each {gaps:.0?}",
-        acknowledged.len()
-    );
-
     let all = cluster.clients_except(0);
     assert_exactly_as_sent(&acknowledged, &drain(&all, &url).await);
     assert_empty(&all[0], &url).await;
-    assert!(median <= LONGEST_MEDIAN_GAP, "median gap {median:?}");
+    benchmark::at_most("median pause", median, LONGEST_MEDIAN_GAP);
 }

@@ -5,7 +5,10 @@ use std::time::{Duration, Instant};
 use aws_sdk_sqs::Client;
 use aws_sdk_sqs::error::ProvideErrorMetadata;
 use aws_sdk_sqs::operation::receive_message::ReceiveMessageOutput;
+use aws_sdk_sqs::types::QueueAttributeName::RedrivePolicy;
+use serde_json::json;
 use tokio::task::JoinHandle;
+use zonemq_tests::benchmark;
 use zonemq_tests::client::{connect_as, create_queue};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Queue, bodies};
@@ -39,7 +42,7 @@ async fn waiting_receiver(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_long_poll_is_woken_by_a_send_on_another_node_within_milliseconds() {
+async fn a_long_poll_is_woken_by_a_send_on_another_node() {
     let cluster = TestCluster::start();
     let url = create_queue(&cluster.client(1), "orders").await;
     let mut delays = Vec::new();
@@ -57,9 +60,8 @@ async fn a_long_poll_is_woken_by_a_send_on_another_node_within_milliseconds() {
         delays.push(at - sent_at);
     }
     delays.sort();
-    println!("from the send's start to the waiting receiver's answer: {delays:.1?}");
     let median = delays[delays.len() / 2];
-    assert!(median < Duration::from_millis(100), "{delays:?}");
+    benchmark::at_most("median delivery", median, Duration::from_millis(100));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,6 +101,30 @@ async fn message_for_a_waiting_receiver_costs_one_entry_and_its_deletion_another
         queue.delete(&received.messages()[0]).await;
         assert_eq!(last_index().await - before, 2);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_poll_that_moves_a_dead_letter_to_another_group_gets_the_next_message() {
+    let cluster = TestCluster::start_with(&["--queue-groups", "3"]);
+    let client = cluster.client(1);
+    let dead = Queue::create(&client, "failed", &[]).await;
+    let policy = json!({"deadLetterTargetArn": dead.arn().await, "maxReceiveCount": 1}).to_string();
+    let queue = Queue::create(&client, "orders", &[(RedrivePolicy, policy.as_str())]).await;
+    let group_of = async |name| {
+        let queue = cluster.get_json(1, &format!("/admin/queues/{name}")).await;
+        queue["group"].as_u64().expect("a group")
+    };
+    assert_ne!(group_of("orders").await, group_of("failed").await);
+    queue.send("poison").await;
+    let poison = queue.receive_one().await;
+    let waiting = waiting_receiver(&cluster, &client, &queue.url).await;
+    queue.change_visibility(&poison, 0).await;
+    let moved = dead.receiver().wait_time_seconds(20).send().await;
+    assert_eq!(bodies(moved.expect("received").messages()), ["poison"]);
+    queue.send("next").await;
+    let answered = tokio::time::timeout(Duration::from_secs(40), waiting).await;
+    let (received, _) = answered.expect("it ends").expect("no panic");
+    assert_eq!(bodies(received.messages()), ["next"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

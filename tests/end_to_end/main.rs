@@ -3,8 +3,10 @@
 mod access_keys;
 mod bench;
 mod chaos;
+mod cluster_choice;
 mod command_line;
 mod console;
+mod earlier_data;
 mod encryption;
 mod fault_command;
 mod faults;

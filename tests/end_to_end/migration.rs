@@ -6,7 +6,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use reqwest::Method;
@@ -38,7 +38,7 @@ impl Server {
             }
         }
         let path = format!("{}/bin:/usr/bin:/bin", folder.path().display());
-        let process = Command::new(binary::path())
+        let process = binary::command()
             .args("test --local --port 0 --json --stop-with-input".split(' '))
             .args(options.split_whitespace())
             .current_dir(folder.path())
@@ -166,6 +166,103 @@ async fn only_queues_from_an_elasticmq_config_are_found_by_name_alone() {
     let server = Server::ready(&[("q.conf", file)], "--queues q.conf --region us-east-1").await;
     let arn = "arn:aws:sqs:us-east-1:123456789012:orders";
     assert_eq!(attributes(&server.api, "orders").await["QueueArn"], arn);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_it_unless_that_arn_exists() {
+    let file =
+        "aws { region = us-west-2, accountId = \"123456789012\" }\nqueues { orders {}, dead {} }";
+    let server = Server::ready(&[("q.conf", file)], "--queues q.conf --queue-groups 3").await;
+    let client = |key, service| server.api.claiming(key, "us-east-1", service);
+    let (sqs, topics) = (client("x", "sqs"), client("x", "sns"));
+    let topic = topics.create_topic("events", &[]).await;
+    let guessed = |name| format!("arn:aws:sqs:us-east-1:000000000000:{name}");
+    topics
+        .subscribe(
+            &topic,
+            &guessed("orders"),
+            &[("RawMessageDelivery", "true")],
+        )
+        .await;
+    topics.publish(&topic, "published").await;
+    assert_eq!(receive(&sqs, "orders").await, "published");
+
+    let real = attributes(&sqs, "dead").await["QueueArn"].take();
+    let redrive = |target: &Value| {
+        let policy = json!({"deadLetterTargetArn": target, "maxReceiveCount": 1});
+        json!({"RedrivePolicy": policy.to_string()})
+    };
+    let own = json!({"QueueName": "own", "Attributes": redrive(&real)});
+    sqs.call("CreateQueue", &own).await.value();
+    let of_file = json!({"QueueUrl": "orders", "Attributes": redrive(&guessed("dead").into())});
+    sqs.call("SetQueueAttributes", &of_file).await.value();
+    let send = json!({"QueueUrl": "own", "MessageBody": "poison"});
+    sqs.call("SendMessage", &send).await.value();
+    for _ in 0..2 {
+        let at_once = json!({"QueueUrl": "own", "VisibilityTimeout": 0});
+        sqs.call("ReceiveMessage", &at_once).await.value();
+    }
+    assert_eq!(
+        attributes(&sqs, "dead").await["ApproximateNumberOfMessages"],
+        "1"
+    );
+    sqs.call("StartMessageMoveTask", &json!({"SourceArn": real}))
+        .await
+        .value();
+    let returned = json!({"QueueUrl": "own", "WaitTimeSeconds": 20});
+    let returned = sqs.call("ReceiveMessage", &returned).await.value();
+    assert_eq!(returned["Messages"][0]["Body"], "poison");
+
+    let worker = client("111111111111", "sqs");
+    worker
+        .call("CreateQueue", &json!({"QueueName": "dead"}))
+        .await
+        .value();
+    let separate = attributes(&worker, "dead").await["QueueArn"].take();
+    let separate = separate.as_str().expect("an ARN");
+    topics
+        .subscribe(&topic, separate, &[("RawMessageDelivery", "true")])
+        .await;
+    topics.publish(&topic, "separate").await;
+    assert_eq!(receive(&worker, "dead").await, "separate");
+    let not_of_file = attributes(&sqs, "own").await["QueueArn"].take();
+    let foreign = json!({"QueueName": "foreign", "Attributes": redrive(&not_of_file)});
+    assert_eq!(worker.call("CreateQueue", &foreign).await.status, 400);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn start_names_each_stored_setting_that_has_left_the_queue_file() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("q.toml").display().to_string();
+    let before = "[queues.orders]\nattributes = { DelaySeconds = 10, VisibilityTimeout = 5 }\ntags.team = 'shop'\n\
+                  dead_letters = { queue = 'dead', after = 3 }\n[queues.'jobs.fifo']\n[topics.old]\n\
+                  [topics.'news.fifo']\nsubscribers.'jobs.fifo' = {}\n\
+                  [topics.events]\nattributes.DisplayName = 'Events'\nsubscribers.dead = {}\n\
+                  subscribers.orders = { raw = true, filter = { kind = ['paid'] } }\n";
+    fs::write(&file, before).expect("writable");
+    let mut cluster = TestCluster::start_with(&["--zones", "a", "--queues", &file]);
+    cluster.down();
+    let named_at_start = || {
+        let up = cluster.zonemq(&["up", "--detach", "--port", "0", "--queues", &file]);
+        assert!(up.status.success(), "{up:?}");
+        cluster.stdout(&["down"]);
+        String::from_utf8(up.stderr).expect("UTF-8")
+    };
+    assert_eq!(named_at_start(), "");
+    let after = "[queues.orders]\nattributes.VisibilityTimeout = 7\n[topics.'news.fifo']\n\
+                 subscribers.'jobs.fifo' = {}\n[topics.events]\nsubscribers.orders = { raw = true }\n";
+    fs::write(&file, after).expect("writable");
+    let named = named_at_start();
+    assert_eq!(
+        named.lines().skip(1).map(str::trim).collect::<Vec<_>>(),
+        [
+            "queue orders: DelaySeconds, RedrivePolicy, tag \"team\"",
+            "topic events: DisplayName, subscription of dead",
+            "subscription of orders to events: FilterPolicy",
+            "queues: dead",
+            "topics: old",
+        ]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

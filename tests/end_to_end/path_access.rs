@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use reqwest::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderValue, ORIGIN};
@@ -155,7 +155,7 @@ async fn commands_use_the_given_endpoint_and_sign_with_the_cluster_key() {
     let key = home.path().join("cluster.key");
     fs::write(&key, binary::run(&["cluster-key"]).stdout).expect("written");
     // Its advertised address is unreachable, as that of a remote machine may be.
-    let node = Command::new(binary::path())
+    let node = binary::command()
         .args([
             "node",
             "--cluster",

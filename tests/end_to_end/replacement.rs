@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use zonemq_tests::benchmark;
 use zonemq_tests::binary;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
@@ -9,7 +10,7 @@ use zonemq_tests::drain::{assert_empty, assert_exactly_as_sent, drain};
 use zonemq_tests::senders::Senders;
 
 const SENDERS: usize = 8;
-/// The documented limit is half a second, but other tests run at the same time.
+/// The documented limit is half a second, but the clients are not optimized.
 const LONGEST_MEDIAN_GAP: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -34,15 +35,11 @@ async fn replacing_every_node_under_load_causes_no_loss_and_no_client_errors() {
     cluster.caught_up().await;
     let left: Vec<u64> = cluster.status().nodes.iter().map(|it| it.id).collect();
     assert_eq!(left, [4, 5, 6]);
-    println!(
-        "{} sends acknowledged; longest gap while each node was replaced: {gaps:.0?}",
-        acknowledged.len()
-    );
     let all = cluster.clients_except(0);
     assert_exactly_as_sent(&acknowledged, &drain(&all, &url).await);
     assert_empty(&all[0], &url).await;
     gaps.sort();
-    assert!(gaps[1] <= LONGEST_MEDIAN_GAP, "{gaps:?}");
+    benchmark::at_most("median pause", gaps[1], LONGEST_MEDIAN_GAP);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use serde_json::Value;
 use zonemq_tests::binary;
@@ -46,7 +46,7 @@ fn zonemq(command: &str, home: &Path, text: &str, arguments: &[&str]) -> Output 
     fs::write(&file, text).expect("a file");
     let temporary = home.join("temporary");
     fs::create_dir_all(&temporary).expect("a folder");
-    let output = Command::new(binary::path())
+    let output = binary::command()
         .arg(command)
         .current_dir(home)
         .arg(&file)
@@ -244,7 +244,7 @@ fn sim_engine_runs_the_simulator_program_or_explains_how_to_get_it() {
     }
     fs::copy(binary::path(), &alone).expect("a copy");
     let run = |path: &str| {
-        Command::new(&alone)
+        binary::command_of(&alone)
             .args(["run", "smoke", "--engine", "sim", "--seed", "5"])
             .env("PATH", path)
             .output()

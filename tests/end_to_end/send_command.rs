@@ -1,7 +1,7 @@
 //! `zonemq send` and `zonemq publish` need nothing else, and an operator deletes messages by their ids.
 
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 use zonemq_tests::binary;
@@ -64,7 +64,7 @@ async fn send_signs_its_request_creates_a_queue_only_on_request_and_keeps_the_bo
     );
 
     for _ in 0..2 {
-        let mut command = Command::new(binary::path());
+        let mut command = binary::command();
         command
             .args(["send", "jobs.fifo", "--create", "--data"])
             .arg(cluster.data());

@@ -10,7 +10,7 @@ use zonemq_tests::binary;
 
 /// `zonemq` with these words, in a folder that also takes its temporary files.
 fn zonemq(folder: &Path, words: &str) -> Command {
-    let mut command = Command::new(binary::path());
+    let mut command = binary::command();
     command.args(words.split(' ')).current_dir(folder);
     command.env("TMPDIR", folder).stdin(Stdio::null());
     command
@@ -178,5 +178,38 @@ fn boolean_environment_variables_accept_common_spellings_in_any_case() {
         ("ZONEMQ_LOG_FORMAT", "Text"),
     ] {
         assert_eq!(node_with(home.path(), name, value), accepted, "{name}");
+    }
+}
+
+#[test]
+fn no_output_replaces_a_source_file() {
+    let home = tempfile::tempdir().expect("a folder");
+    let printed = zonemq(home.path(), "run smoke --print").output();
+    let source = printed.expect("it runs").stdout;
+    let sources = ["mine.toml", "sweep.runs/variant-1.toml"].map(|it| home.path().join(it));
+    fs::create_dir(home.path().join("sweep.runs")).expect("writable");
+    for file in &sources {
+        fs::write(file, &source).expect("writable");
+    }
+    std::os::unix::fs::symlink("mine.toml", home.path().join("link.html")).expect("writable");
+    for words in [
+        "learn --lecture mine.toml",
+        "learn quorum --lecture ./mine.toml",
+        "run mine.toml --seconds 1 --report link.html",
+        "run smoke --engine sim --history mine.toml",
+        "sweep mine.toml --report link.html",
+        "sweep sweep.runs/variant-1.toml",
+        "compare a.html b.html --report mine.toml",
+        "bench --plot mine.toml",
+    ] {
+        let output = zonemq(home.path(), words).output().expect("it runs");
+        for file in &sources {
+            assert!(fs::read(file).expect("readable") == source, "{words}");
+        }
+        assert!(!output.status.success(), "{words}");
+        assert!(
+            errors(&output).contains("would replace"),
+            "{words}: {output:?}"
+        );
     }
 }

@@ -14,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// `zonemq with`, using this folder for its temporary files.
 fn with(temporary: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(binary::path());
+    let mut command = binary::command();
     command
         .arg("with")
         .args(arguments)
@@ -68,6 +68,29 @@ fn only_the_sqs_and_sns_endpoint_variables_are_replaced() {
         .map(|value| value == "http://other")
         .collect();
     assert_eq!(stays, [true, true, false, false], "{stdout}");
+}
+
+#[test]
+fn sts_endpoint_that_up_has_printed_is_replaced_but_that_of_an_emulator_stays() {
+    let temporary = folder();
+    let old = "http://127.0.0.1:1";
+    for (sqs, key, stays) in [
+        (old, "zonemq", false),
+        (old, "ZMQROOT0123456789AB", false),
+        (old, "test", true),
+        ("http://127.0.0.1:2", "zonemq", true),
+    ] {
+        let mut command = with(
+            temporary.path(),
+            &["--", "printenv", "AWS_ENDPOINT_URL_STS"],
+        );
+        command.env("AWS_ENDPOINT_URL_STS", old);
+        command.env("AWS_ENDPOINT_URL_SQS", sqs);
+        let output = command.env("AWS_ACCESS_KEY_ID", key).output();
+        let sts = stdout_of(&output.expect("it runs"));
+        assert!(sts.starts_with("http://127.0.0.1:"), "{sts}");
+        assert_eq!(sts.trim() == old, stays, "{sqs}, {key}");
+    }
 }
 
 #[test]

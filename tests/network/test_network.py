@@ -75,8 +75,7 @@ def test_a_leader_whose_large_packets_vanish_is_replaced(cluster):
     )
     assert all(sends(client, queue, body) for _ in range(5))
     unreached.append(others[0])
-    took = cluster.until(lambda: sends(client, queue, body) and cluster.leader() in others, 15)
-    assert took < 10
+    cluster.until(lambda: sends(client, queue, body) and cluster.leader() in others, 10)
     assert "ERROR" not in cluster.log(leader), "it follows"
 
 

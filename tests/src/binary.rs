@@ -1,8 +1,18 @@
 //! Finds and runs the `zonemq` program under test.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::LazyLock;
+
+/// These name no cluster. With the last two, all tests can be run with queue groups.
+const INHERITED: [&str; 5] = [
+    "ZONEMQ_BIN",
+    "ZONEMQ_SIM_BIN",
+    "ZONEMQ_LOG",
+    "ZONEMQ_QUEUE_GROUPS",
+    "ZONEMQ_SPREAD_QUEUES",
+];
 
 /// The path in `ZONEMQ_BIN`, or else the `zonemq` that cargo built in the profile of the running executable.
 pub fn path() -> &'static Path {
@@ -26,6 +36,24 @@ fn in_target_folder() -> PathBuf {
     folder.expect("a target folder").join("zonemq")
 }
 
+/// `zonemq`, without the settings of whoever runs the tests.
+pub fn command() -> Command {
+    command_of(path())
+}
+
+/// Another program, without these settings. They could name a real cluster, which a test would then change.
+pub fn command_of(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if (text.starts_with("ZONEMQ_") || text.starts_with("AWS_")) && !INHERITED.contains(&&*text)
+        {
+            command.env_remove(name);
+        }
+    }
+    command
+}
+
 /// Runs `zonemq` with these arguments to its end.
 pub fn run(arguments: &[&str]) -> Output {
     run_of(path(), arguments)
@@ -33,7 +61,7 @@ pub fn run(arguments: &[&str]) -> Output {
 
 /// Runs another program to its end.
 pub fn run_of(program: &Path, arguments: &[&str]) -> Output {
-    Command::new(program)
+    command_of(program)
         .args(arguments)
         .stdin(Stdio::null())
         .output()

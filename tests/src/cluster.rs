@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Output, Stdio};
 use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 
@@ -174,7 +174,7 @@ impl TestCluster {
     /// Runs `zonemq up` on the folder, and waits until the cluster is ready.
     pub fn up(&mut self, arguments: &[&str]) {
         assert!(self.up.is_none(), "the cluster runs already");
-        let mut up = Command::new(binary::path())
+        let mut up = binary::command()
             .arg("up")
             .arg("--data")
             .arg(self.data())

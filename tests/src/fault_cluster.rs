@@ -71,6 +71,19 @@ impl FaultCluster {
         took
     }
 
+    /// Waits until a send through the leader takes less than this time. A busy machine delays that, but a fault which
+    /// delays every send prevents it.
+    pub async fn wait_until_faster_than(&self, limit: Duration) {
+        let until = Instant::now() + 6 * LONG_TIMEOUT;
+        loop {
+            let took = self.send(self.leader, LONG_TIMEOUT).await;
+            if took.as_ref().is_ok_and(|took| *took < limit) {
+                return;
+            }
+            assert!(Instant::now() < until, "{took:?}");
+        }
+    }
+
     /// Waits until a send through this node is acknowledged.
     pub async fn wait_until_serving(&self, through: u64) {
         let until = Instant::now() + LONG_TIMEOUT;

@@ -8,6 +8,7 @@
     reason = "a comment on plain data would only repeat its name"
 )]
 
+pub mod benchmark;
 pub mod binary;
 pub mod client;
 pub mod cluster;

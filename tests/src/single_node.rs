@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::process::{Child, Command};
+use std::process::Child;
 
 use tempfile::TempDir;
 
@@ -27,7 +27,7 @@ impl SingleNode {
         for (name, text) in files {
             fs::write(home.path().join(name), text).expect("written");
         }
-        let process = Command::new(binary::path())
+        let process = binary::command()
             .args(["node", "--cluster", "alone", "--id", "1", "--bootstrap"])
             .args(["--member", &format!("1=a@{api}/{peer}"), "--data", "n1"])
             .args(arguments)

@@ -227,10 +227,45 @@ fn scripted_checks_of_groups_pass() {
         "stalled-publish",
         "deposed-leader",
         "waiting-receivers",
+        "dead-letter-poll",
         "spread-queues",
     ] {
         simulate(0, &["groups", check]);
     }
+}
+
+#[test]
+fn poll_ends_in_time_and_with_few_entries_although_it_gets_the_same_empty_reply_for_ever() {
+    let check = ["groups", "dead-letter-poll"];
+    let text = simulate(
+        1,
+        &[&check[..], &["--plant", "empty-reply-repeated"]].concat(),
+    );
+    assert!(text.contains("hidden message"), "{text}");
+    assert!(!text.contains("endless poll"), "{text}");
+}
+
+#[test]
+fn version_is_that_of_the_server() {
+    let version = concat!("zonemq-sim ", env!("CARGO_PKG_VERSION"), "\n");
+    assert_eq!(simulate(0, &["--version"]), version);
+}
+
+#[test]
+fn no_output_replaces_a_scenario() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("mine.toml").display().to_string();
+    std::fs::copy(SHORT, &file).expect("writable");
+    for (command, option) in [
+        ("run", "--report"),
+        ("run", "--history"),
+        ("run", "--trace"),
+        ("shrink", "--out"),
+    ] {
+        let text = simulate(3, &[command, &file, option, &file]);
+        assert!(text.contains("would replace"), "{text}");
+    }
+    assert_eq!(std::fs::read(&file).ok(), std::fs::read(SHORT).ok());
 }
 
 #[test]

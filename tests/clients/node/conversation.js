@@ -114,7 +114,7 @@ for (const [way, newClient] of WAYS) {
       await new Promise((resolve) => setTimeout(resolve, 500));
       await call("SendMessage", { QueueUrl, MessageBody: "wake up" });
       assert.deepEqual(bodies(await poll), ["wake up"]);
-      assert.ok(Date.now() - started < 10_000);
+      assert.ok(Date.now() - started < 20_000, "before its wait is over");
     });
 
     test("visibility hides and shows", async () => {

@@ -87,7 +87,7 @@ async def poll_while_others_send(sqs):
     await asyncio.gather(*(sqs.send_message(QueueUrl=url, MessageBody=body) for body in sent))
     woken = [message for messages in await asyncio.gather(*polls) for message in messages]
     assert sorted(bodies(woken)) == sorted(sent)
-    assert time.monotonic() - started < 15
+    assert time.monotonic() - started < 20, "before their wait is over"
     assert await receive(sqs, url, WaitTimeSeconds=1) == []
 
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread;
 
 use serde_json::Value;
@@ -129,7 +129,7 @@ fn printed(cluster: &TestCluster, words: &str) -> Value {
 
 /// The first line that a temporary cluster prints, before it is stopped.
 fn started(words: &str) -> Value {
-    let mut started = Command::new(binary::path())
+    let mut started = binary::command()
         .args(words.split(' '))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -1,4 +1,4 @@
-// What is on the screen soon after it happened: measured with nothing else beside it.
+// A benchmark of `scripts/checks limits`: how soon the screen shows what has happened.
 
 const assert = require("node:assert/strict");
 const { after, before, describe, test } = require("node:test");

@@ -1,0 +1,148 @@
+//! The data of each earlier release opens whole. Its own program wrote the folders in `tests/earlier-data`, and
+//! `scripts/record-data` says with which requests: `early` messages are in snapshots, and `late` ones only in the log.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use aws_sdk_sqs::types::{Message, QueueAttributeName};
+use zonemq_tests::binary;
+use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::queue::{Counts, Queue, bodies};
+use zonemq_tests::raw_http::Api;
+
+/// The first formats with topics, and with spread queues, that were released.
+const WITH_TOPICS: u32 = 9;
+const WITH_SPREAD_QUEUES: u32 = 14;
+const TOPIC: &str = "arn:aws:sns:us-east-1:000000000000:events";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_1_opens_whole() {
+    check(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_9_opens_whole() {
+    check(9).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_11_opens_whole() {
+    check(11).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_14_opens_whole() {
+    check(14).await;
+}
+
+async fn check(format: u32) {
+    let home = tempfile::tempdir().expect("a folder");
+    let archive = format!("../../tests/earlier-data/format-{format}.tar.gz");
+    let mut tar = Command::new("tar");
+    tar.arg("-xzf")
+        .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(archive));
+    let unpacked = tar.current_dir(&home).status();
+    assert!(unpacked.expect("tar starts").success());
+    let checked = binary::run(&[
+        "check-store",
+        &home.path().join("data").display().to_string(),
+    ]);
+    assert!(checked.status.success(), "{checked:?}");
+
+    let cluster = TestCluster::start_in(home.path(), &[]);
+    let queue = |name: &str| Queue {
+        client: cluster.client(2),
+        url: format!("http://{}/000000000000/{name}", cluster.api(2)),
+    };
+    settings_are_kept(&queue("orders")).await;
+    let dead = receive_all(&queue("failed")).await;
+    assert_eq!(sorted(&dead), ["dead early", "dead late"]);
+    order_and_deduplication_are_kept(&queue("jobs.fifo")).await;
+    attributes_of_messages_are_kept(&queue("wide")).await;
+    if format >= WITH_SPREAD_QUEUES {
+        let wide = cluster.get_json(1, "/admin/queues/wide").await;
+        assert!(wide["partitions"][1].is_object(), "{wide}");
+    }
+    if format >= WITH_TOPICS {
+        for message in [r#"{"paid":"now"}"#, r#"{"open":"now"}"#] {
+            Api::of(&cluster, 3).publish(TOPIC, message).await;
+        }
+        let paid = ["early", "late", "now"].map(|when| format!(r#"{{"paid":"{when}"}}"#));
+        assert_eq!(sorted(&receive_all(&queue("paid")).await), paid);
+    }
+
+    let later = queue("later");
+    let hidden = Counts {
+        visible: 0,
+        in_flight: 2,
+        delayed: 2,
+    };
+    assert_eq!(later.counts().await, hidden);
+    cluster.advance_clock(1, Duration::from_hours(2)).await;
+    assert_eq!(
+        sorted(&receive_all(&later).await),
+        [
+            "delayed early",
+            "delayed late",
+            "in flight early",
+            "in flight late"
+        ]
+    );
+}
+
+async fn settings_are_kept(orders: &Queue) {
+    assert_eq!(
+        orders
+            .attribute(QueueAttributeName::VisibilityTimeout)
+            .await,
+        "3600"
+    );
+    let redrive = orders.attribute(QueueAttributeName::RedrivePolicy).await;
+    assert!(redrive.contains(":failed"), "{redrive}");
+    let tags = orders.client.list_queue_tags().queue_url(&orders.url);
+    let tags = tags.send().await.expect("listed").tags.expect("tags");
+    assert_eq!(tags["team"], "shop");
+    assert_eq!(orders.counts().await, Counts::NONE);
+}
+
+async fn order_and_deduplication_are_kept(jobs: &Queue) {
+    for id in ["early-1", "late-3"] {
+        jobs.send_to("g", "duplicate", id).await;
+    }
+    let sent = ["early", "late"].map(|half| [1, 2, 3].map(|number| format!("job {number} {half}")));
+    assert_eq!(bodies(&receive_all(jobs).await), sent.concat());
+}
+
+async fn attributes_of_messages_are_kept(wide: &Queue) {
+    let messages = receive_all(wide).await;
+    let sent =
+        [1, 2, 3].map(|number| ["early", "late"].map(|half| format!("größe {number} {half}")));
+    assert_eq!(sorted(&messages), sent.concat());
+    for message in messages {
+        let half = message.message_attributes().expect("attributes")["half"].string_value();
+        assert_eq!(message.body().and_then(|it| it.rsplit(' ').next()), half);
+    }
+}
+
+/// Receives and deletes messages until none is visible.
+async fn receive_all(queue: &Queue) -> Vec<Message> {
+    let mut all = Vec::new();
+    while queue.counts().await.visible > 0 {
+        let receive = queue.receiver().message_attribute_names("All");
+        let received = receive.max_number_of_messages(10).send().await;
+        let received = received.expect("received").messages.unwrap_or_default();
+        assert!(!received.is_empty(), "{} hides messages", queue.url);
+        for message in received {
+            queue.delete(&message).await;
+            all.push(message);
+        }
+    }
+    all
+}
+
+fn sorted(messages: &[Message]) -> Vec<&str> {
+    let mut bodies = bodies(messages);
+    bodies.sort_unstable();
+    bodies
+}
