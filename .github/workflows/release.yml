@@ -1,4 +1,4 @@
-# A tag like v0.2.0 makes a draft release with packages for each machine. Each package is started before.
+# A tag like v0.3.0 makes a draft release with packages for each machine, if all tests pass and each package starts.
 # Weekly runs and runs by hand do all but the last step, so that a broken workflow is noticed before a release.
 name: release
 on:
@@ -23,6 +23,12 @@ jobs:
             echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has the version $version. Change one of them."
             exit 1
           fi
+
+  # It has a weekly run of its own.
+  full:
+    needs: version
+    if: github.event_name != 'schedule'
+    uses: ./.github/workflows/full.yml
 
   packages:
     needs: version
@@ -55,7 +61,8 @@ jobs:
         with: { name: "${{ matrix.runner }}", path: packages, if-no-files-found: error }
 
   release:
-    needs: packages
+    needs: [full, packages]
+    if: ${{ !failure() && !cancelled() }}
     runs-on: ubuntu-24.04
     permissions:
       contents: write

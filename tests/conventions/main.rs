@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 mod imports;
 mod links;
+mod suites;
 mod tidy;
 
 /// Folders whose files are not part of the repository.

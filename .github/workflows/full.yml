@@ -1,0 +1,50 @@
+# Runs `scripts/test full` in parallel jobs: each week, and before a release. A test that is skipped is a failure.
+name: full
+on:
+  schedule:
+    - cron: "23 2 * * 1"
+  workflow_call:
+  workflow_dispatch:
+permissions:
+  contents: read
+env:
+  # Nothing is built twice here.
+  CARGO_INCREMENTAL: 0
+  # The oldest that is supported. A newer one may have new lints, which would fail unrelated changes.
+  RUSTUP_TOOLCHAIN: "1.95"
+
+jobs:
+  suites:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Suites that need the same build share a job. tests/conventions checks that none is missing.
+        include:
+          - { name: lint, suites: format clippy linters dependencies rustdoc standalone }
+          - { name: clusters, suites: unit end-to-end outages }
+          - { name: simulator, suites: simulator instructions seeds }
+          - { name: bugs, suites: bugs }
+          - { name: clients, suites: boto3 node clients chaos }
+          - { name: hosts, suites: short-checks network packages manual, needs_root: true }
+          - { name: browser, suites: browser }
+          - { name: upgrades, suites: upgrade }
+          - { name: terraform, suites: terraform, needs_micromamba: true }
+          - { name: other systems, suites: workflows macos arm, needs_micromamba: true }
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      # Earlier releases are built from the history.
+      - uses: actions/checkout@v6
+        with: { fetch-depth: 0 }
+      - uses: ./.github/actions/tools
+      - if: matrix.needs_micromamba
+        uses: mamba-org/setup-micromamba@v2
+      - if: ${{ !matrix.needs_root }}
+        uses: Swatinem/rust-cache@v2
+        with: { key: "${{ matrix.name }}" }
+      - if: ${{ !matrix.needs_root }}
+        run: scripts/test --strict ${{ matrix.suites }}
+      # For mounts, network namespaces and chroot.
+      - if: matrix.needs_root
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" scripts/test --strict ${{ matrix.suites }}

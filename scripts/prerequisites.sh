@@ -1,0 +1,72 @@
+# shellcheck shell=bash
+# What each suite of scripts/test needs on the machine, and cannot install into .tools/ by itself.
+
+prerequisites_of() {
+    echo rust cc
+    case $1 in
+    format) echo rustfmt ;;
+    clippy) echo clippy ;;
+    standalone) echo rustfmt clippy ;;
+    linters) echo python node git ;;
+    dependencies | network | instructions) echo python ;;
+    boto3 | clients) echo python openssl ;;
+    node) echo node ;;
+    console | pages) echo node chromium ;;
+    chaos) echo python node ;;
+    manual | packages) echo python node curl git ;;
+    seeds) echo git ;;
+    upgrade) echo history ;;
+    workflows) echo micromamba ;;
+    terraform | macos) echo python micromamba ;;
+    arm) echo python micromamba debian ;;
+    esac
+}
+
+has_rust() {
+    local oldest installed
+    oldest="$(sed -n 's/^rust-version = "1\.\(.*\)"$/\1/p' Cargo.toml)"
+    installed="$(cargo --version | cut -d . -f 2)"
+    [ "$installed" -ge "$oldest" ]
+}
+
+# Prints what is missing, and how to get it.
+describe_if_missing() {
+    case $1 in
+    rust) has_rust || echo "Rust $(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml) or newer: see https://rustup.rs" ;;
+    cc) ${CC:-cc} --version >&2 || echo "a C compiler: apt install build-essential" ;;
+    rustfmt) cargo fmt --version >&2 || echo "rustfmt: rustup component add rustfmt" ;;
+    clippy) cargo clippy --version >&2 || echo "clippy: rustup component add clippy" ;;
+    python)
+        python3 -c 'import ensurepip, sys, venv; assert sys.version_info >= (3, 11)' ||
+            echo "Python 3.11 or newer with venv: apt install python3-venv"
+        ;;
+    node)
+        node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' && command -v npm >&2 ||
+            echo "Node.js 20 or newer with npm: see https://nodejs.org"
+        ;;
+    chromium)
+        # With apt, it is unpacked into .tools/.
+        command -v chromium chromium-browser google-chrome apt-get >&2 || echo "Chromium or Google Chrome"
+        ;;
+    history)
+        git cat-file -e 'bf29015^{commit}' || echo "the history of the repository: git fetch --unshallow"
+        ;;
+    debian) command -v apt-get >&2 || echo "Debian or Ubuntu" ;;
+    micromamba) command -v micromamba >&2 || echo "micromamba: see \"Micromamba Installation\" in Mamba's manual" ;;
+    *) command -v "$1" >&2 || echo "$1: apt install $1" ;;
+    esac 2>/dev/null
+}
+
+# Names all that these suites lack, each with the first suite that needs it.
+check_prerequisites() {
+    local suite need missing checked=" " status=0
+    for suite in "$@"; do
+        for need in $(prerequisites_of "$suite"); do
+            [[ $checked != *" $need "* ]] || continue
+            checked+="$need "
+            missing="$(describe_if_missing "$need")"
+            [ -z "$missing" ] || { echo "scripts/test: the suite $suite needs $missing" >&2 && status=1; }
+        done
+    done
+    return $status
+}
