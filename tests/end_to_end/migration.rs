@@ -169,7 +169,7 @@ async fn only_queues_from_an_elasticmq_config_are_found_by_name_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_it_unless_that_arn_exists() {
+async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_that_queue() {
     let file =
         "aws { region = us-west-2, accountId = \"123456789012\" }\nqueues { orders {}, dead {} }";
     let server = Server::ready(&[("q.conf", file)], "--queues q.conf --queue-groups 3").await;
@@ -212,22 +212,59 @@ async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_it_unless_t
     let returned = json!({"QueueUrl": "own", "WaitTimeSeconds": 20});
     let returned = sqs.call("ReceiveMessage", &returned).await.value();
     assert_eq!(returned["Messages"][0]["Body"], "poison");
+}
 
-    let worker = client("111111111111", "sqs");
-    worker
-        .call("CreateQueue", &json!({"QueueName": "dead"}))
-        .await
-        .value();
-    let separate = attributes(&worker, "dead").await["QueueArn"].take();
-    let separate = separate.as_str().expect("an ARN");
-    topics
-        .subscribe(&topic, separate, &[("RawMessageDelivery", "true")])
-        .await;
-    topics.publish(&topic, "separate").await;
-    assert_eq!(receive(&worker, "dead").await, "separate");
-    let not_of_file = attributes(&sqs, "own").await["QueueArn"].take();
-    let foreign = json!({"QueueName": "foreign", "Attributes": redrive(&not_of_file)});
-    assert_eq!(worker.call("CreateQueue", &foreign).await.status, 400);
+#[tokio::test(flavor = "multi_thread")]
+async fn other_accounts_keep_their_own_arns_beside_an_elasticmq_config() {
+    let file = "aws.region = us-west-2\nqueues { orders {}, dead {} }";
+    let server = Server::ready(&[("q.conf", file)], "--queues q.conf").await;
+    let worker = server.api.claiming("111111111111", "us-east-1", "sqs");
+    let own = |name| format!("arn:aws:sqs:us-east-1:111111111111:{name}");
+    let create = async |api: &Api, name: &str, attribute: &str, value: Value| {
+        let input = json!({"QueueName": name, "Attributes": {attribute: value.to_string()}});
+        api.call("CreateQueue", &input).await.status
+    };
+    let redrive = json!({"deadLetterTargetArn": own("dead"), "maxReceiveCount": 1});
+
+    // Both name a queue that does not exist yet.
+    let topics = server.api.claiming("111111111111", "us-east-1", "sns");
+    let topic = "arn:aws:sns:us-east-1:111111111111:events";
+    sns(&topics, "Action=CreateTopic&Name=events").await;
+    let queue = format!("Protocol=sqs&Endpoint={}", own("orders"));
+    sns(
+        &topics,
+        &format!("Action=Subscribe&TopicArn={topic}&{queue}"),
+    )
+    .await;
+    let allowed = json!({"redrivePermission": "byQueue", "sourceQueueArns": [own("orders")]});
+    assert_eq!(
+        create(&worker, "dead", "RedriveAllowPolicy", allowed).await,
+        200
+    );
+    assert_eq!(
+        create(&worker, "orders", "RedrivePolicy", redrive.clone()).await,
+        200
+    );
+
+    // Another account names one that exists.
+    let shared = server.api.create_topic("events", &[]).await;
+    server.api.subscribe(&shared, &own("orders"), &[]).await;
+    server.api.publish(&shared, "shared").await;
+    sns(
+        &topics,
+        &format!("Action=Publish&TopicArn={topic}&Message=own"),
+    )
+    .await;
+    assert_eq!(
+        attributes(&worker, "orders").await["ApproximateNumberOfMessages"],
+        "2"
+    );
+
+    let stranger = server.api.claiming("222222222222", "us-east-1", "sqs");
+    assert_eq!(
+        create(&stranger, "orders", "RedrivePolicy", redrive).await,
+        400
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

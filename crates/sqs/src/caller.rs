@@ -111,13 +111,22 @@ impl<'r> Caller<'r> {
     }
 
     /// Whether the region and the account of this queue do not matter. The server then finds out which one is meant.
-    pub(crate) fn finds_by_name(&self, queue: &QueueKey) -> bool {
+    fn finds_by_name(&self, queue: &QueueKey) -> bool {
         !self.policies_apply && self.defaults.found_by_name.contains(&queue.name)
     }
 
     /// Whether the caller may name this queue by its ARN.
     pub(crate) fn reaches(&self, queue: &QueueKey) -> bool {
         queue.region == self.region || self.finds_by_name(queue)
+    }
+
+    /// Whether a queue may have this dead-letter queue. Both need the same account and region, unless one is found by
+    /// its name, and one is in the account of such queues.
+    pub(crate) fn may_redrive(&self, source: &QueueKey, target: &QueueKey) -> bool {
+        let is_default = |queue: &QueueKey| queue.account == self.defaults.account;
+        (source.account == target.account && source.region == target.region)
+            || (self.finds_by_name(source) && is_default(source))
+            || (self.finds_by_name(target) && (is_default(source) || is_default(target)))
     }
 
     /// Where the caller reaches the service. Queue URLs in responses start with it.

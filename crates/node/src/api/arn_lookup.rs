@@ -1,5 +1,5 @@
 //! Finds the queues that the ARNs in a request mean. A queue that a file of ElasticMQ defines is found by its name alone,
-//! so an ARN with that name means it, unless a queue with exactly this ARN exists.
+//! so an ARN with that name means it, unless a queue with exactly this ARN exists, or the caller may yet create one.
 
 use zonemq_queue::command::{Command, CommandError};
 use zonemq_queue::ids::QueueKey;
@@ -22,9 +22,12 @@ pub(super) async fn resolve<W: World>(
     node: &NodeState<W>,
     command: &mut Command,
 ) -> Result<(), Unavailable> {
-    for queue in named_by_arn(command) {
+    let (owner, queues) = named_by_arn(command);
+    // Only the file's account cannot have a queue of its own with such a name.
+    let owner = owner.filter(|account| **account != node.defaults.account);
+    for queue in queues {
         let of_file = node.default_queue(&queue.name);
-        if *queue == of_file || !is_found_by_name(node, queue) {
+        if *queue == of_file || owner == Some(&queue.account) || !is_found_by_name(node, queue) {
             continue;
         }
         let lookup = Command::GetQueueUrl {
@@ -37,22 +40,28 @@ pub(super) async fn resolve<W: World>(
     Ok(())
 }
 
-fn named_by_arn(command: &mut Command) -> Vec<&mut QueueKey> {
+/// The account of the queue or topic that stores some ARNs, and these ARNs.
+type Arns<'c> = (Option<&'c String>, Vec<&'c mut QueueKey>);
+
+fn named_by_arn(command: &mut Command) -> Arns<'_> {
     match command {
         Command::CreateQueue {
+            queue,
             attributes: changes,
             ..
         }
-        | Command::SetQueueAttributes { changes, .. } => in_attributes(changes),
+        | Command::SetQueueAttributes { queue, changes } => {
+            (Some(&queue.account), in_attributes(changes))
+        }
         Command::StartMessageMoveTask {
             source,
             destination,
             ..
-        } => std::iter::once(source).chain(destination).collect(),
+        } => (None, std::iter::once(source).chain(destination).collect()),
         Command::ListMessageMoveTasks { source, .. }
-        | Command::CancelMessageMoveTask { source, .. } => vec![source],
+        | Command::CancelMessageMoveTask { source, .. } => (None, vec![source]),
         Command::Topic(command) => in_subscription(command),
-        _ => Vec::new(),
+        _ => Arns::default(),
     }
 }
 
@@ -69,21 +78,26 @@ fn in_attributes(changes: &mut AttributeChanges) -> Vec<&mut QueueKey> {
     queues
 }
 
-fn in_subscription(command: &mut TopicCommand) -> Vec<&mut QueueKey> {
+fn in_subscription(command: &mut TopicCommand) -> Arns<'_> {
     match command {
-        TopicCommand::SubscribeWith { subscriber, .. }
-        | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => {
+        TopicCommand::SubscribeWith { topic, subscriber }
+        | TopicCommand::SubscribeHttpEndpoint {
+            topic, subscriber, ..
+        } => {
             let subscribed = match &mut subscriber.endpoint {
                 Endpoint::Queue(queue) => Some(queue),
                 Endpoint::Http(_) => None,
             };
-            let dead_letters = &mut subscriber.dead_letter_queue;
-            subscribed.into_iter().chain(dead_letters).collect()
+            let queues = subscribed
+                .into_iter()
+                .chain(&mut subscriber.dead_letter_queue);
+            (Some(&topic.account), queues.collect())
         }
         TopicCommand::SetSubscription {
+            topic,
             change: SubscriptionChange::DeadLetterQueue(Some(queue)),
             ..
-        } => vec![queue],
-        _ => Vec::new(),
+        } => (Some(&topic.account), vec![queue]),
+        _ => Arns::default(),
     }
 }

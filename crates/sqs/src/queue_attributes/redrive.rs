@@ -61,10 +61,7 @@ pub(super) fn read_policy(
         .as_str()
         .and_then(queue_of_arn)
         .ok_or_else(|| invalid("Invalid value for deadLetterTargetArn."))?;
-    if (&dead_letter_queue.account, &dead_letter_queue.region) != (&source.account, &source.region)
-        && !caller.finds_by_name(&dead_letter_queue)
-        && !caller.finds_by_name(source)
-    {
+    if !caller.may_redrive(source, &dead_letter_queue) {
         return Err(invalid(
             "Dead letter target owner should be same as the source.",
         ));
