@@ -22,7 +22,7 @@ use crate::signatures;
 use crate::world::SimWorld;
 
 pub(crate) const API_PORT: u16 = 4100;
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a node stopped by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]

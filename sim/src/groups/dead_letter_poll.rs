@@ -1,15 +1,18 @@
 //! A long poll moves a dead letter to another group, and waits on. It must get the next message at once, and otherwise
-//! end with its wait time. The judge cannot demand that, because it excuses a request without a response.
+//! end with its wait time. Without a majority, it fails after the request timeout. The judge cannot demand that,
+//! because it excuses a request without a response.
 
 use std::time::Duration;
 
 use anyhow::Context;
 use serde_json::{Value, json};
 use zonemq_raft::GroupId;
+use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::operator::{Operator, arn, sqs};
 use crate::cluster::HostIndex;
 use crate::script::Scripted;
+use crate::software::REQUEST_TIMEOUT;
 
 const SOURCE: GroupId = GroupId(1);
 const DEAD_LETTERS: GroupId = GroupId(2);
@@ -66,7 +69,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         }
         if is_fed && message["Body"] != "next" {
             violations.push("hidden message: a poll did not get the next message".to_owned());
-            break;
+            return Ok(violations);
         }
         let due = if is_fed { NEXT_MESSAGE_AFTER } else { wait };
         if !(due..due + AT_ONCE).contains(&took) || entries > USUAL_ENTRIES {
@@ -82,6 +85,17 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         if moved != ["poison"] {
             violations.push(format!("dead letters: their queue has {moved:?}"));
         }
+    }
+    let began = operator.now();
+    let pending = operator.begin(hosts[0], sqs("ReceiveMessage", &queue, json!({})));
+    operator.pass(AT_ONCE)?;
+    operator.set_links(&hosts[..1], LinkRule::passing(Passage::Held));
+    let has_failed = operator.finish(pending)?.is_err();
+    let took = operator.now().saturating_sub(began);
+    if took > wait + REQUEST_TIMEOUT + AT_ONCE || !has_failed {
+        violations.push(format!(
+            "endless poll: without a majority, it took {took:?}"
+        ));
     }
     violations.append(&mut operator.invariants.violations);
     Ok(violations)

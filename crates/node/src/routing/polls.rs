@@ -121,7 +121,7 @@ impl Partitions<'_> {
             router.groups.directory().partitions_of(self.queue),
             move |group| until_ready(shared.0.clone(), shared.1.clone(), group),
         );
-        let mut pace = Pace::since(Instant::now());
+        let mut attempts = Pace::since(Instant::now());
         loop {
             let group = tokio::select! {
                 biased;
@@ -138,7 +138,7 @@ impl Partitions<'_> {
             }
             place.note_empty(group);
             tried?;
-            pace.after_empty_attempt().await;
+            attempts.after_empty_attempt().await;
         }
         if !self.all().any(|it| router.groups.serves(it)) {
             return Err(Unavailable::because(

@@ -117,9 +117,9 @@ impl RoutedRequest<'_> {
     }
 }
 
-/// How long a receive may wait. Only the leader knows the queue's default.
-pub(super) fn longest_wait(requested: Option<Seconds>) -> Duration {
-    requested.map_or(MAX_WAIT, |wait| Duration::from_secs(wait.0.into()))
+/// How long a receive may wait, if its wait time is known here or not.
+pub(super) fn longest_wait(wait_time: Option<Seconds>) -> Duration {
+    wait_time.map_or(MAX_WAIT, |wait| Duration::from_secs(wait.0.into()))
 }
 
 fn millis_since(since: Instant) -> u64 {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Reply};
-use zonemq_queue::ids::GroupId;
+use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::spread::Spread;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
@@ -91,18 +91,34 @@ impl Router {
         command: &Command,
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        let Command::ReceiveMessages { wait_time, .. } = command else {
+        let Command::ReceiveMessages {
+            queue, wait_time, ..
+        } = command
+        else {
             return self.dispatch(command, requester).await;
         };
         // A receive can take any number of attempts, each with a request timeout of its own.
-        let limit = longest_wait(*wait_time) + self.request_timeout + ATTEMPT_FAILS_FIRST;
-        let reply = timeout(limit, self.dispatch(command, requester)).await;
-        reply.unwrap_or_else(|_| {
-            Err(Unavailable::because(
+        tokio::select! {
+            biased;
+            reply = self.dispatch(command, requester) => reply,
+            () = self.until_overdue(queue, *wait_time) => Err(Unavailable::because(
                 "The receive did not finish within its wait time and the request timeout. Messages that it may have \
                  received become visible again after their visibility timeout. Try again.",
-            ))
-        })
+            )),
+        }
+    }
+
+    /// Waits for the wait time of a receive that begins now, and the request timeout.
+    async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>) {
+        let of_queue = || {
+            let replica = self.groups.route_to_queue(queue).replica()?;
+            replica.group.read(|state| state.receive_wait_time(queue))
+        };
+        let overdue = Instant::now() + self.request_timeout + ATTEMPT_FAILS_FIRST;
+        // Twice, because this node may not have applied a change of the queue's wait time yet.
+        for _ in 0..2 {
+            sleep_until(overdue + longest_wait(requested.or_else(of_queue))).await;
+        }
     }
 
     /// Executes a command in the groups that it concerns.
