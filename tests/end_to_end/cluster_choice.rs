@@ -98,3 +98,22 @@ fn commands_inside_with_mean_the_temporary_cluster() {
     assert!(errors.contains(&format!("{endpoint}/health")), "{errors}");
     assert!(of_shell.status().nodes[0].alive);
 }
+
+#[test]
+fn queue_urls_inside_with_lead_to_the_temporary_cluster() {
+    let mut with = binary::command();
+    with.args([
+        "with",
+        "--",
+        "sh",
+        "-c",
+        "cat \"$ZONEMQ_DATA/cluster.json\"",
+    ]);
+    let output = with.env("ZONEMQ_PUBLIC_URL", "http://127.0.0.1:1").output();
+    let cluster: serde_json::Value =
+        serde_json::from_slice(&output.expect("it starts").stdout).expect("JSON");
+    assert_eq!(
+        cluster["service"].get("public_url"),
+        Some(&serde_json::Value::Null)
+    );
+}

@@ -81,6 +81,8 @@ impl Server {
         ];
         let spawned = Command::new(program)
             .args(arguments)
+            // It cannot lead to a free port, and SDKs would follow queue URLs to another cluster.
+            .env_remove("ZONEMQ_PUBLIC_URL")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn();

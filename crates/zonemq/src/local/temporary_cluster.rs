@@ -103,6 +103,8 @@ fn up(arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> anyhow::Result<
     Command::new(program)
         .args(["up", "--port", "0", "--temporary", "--json"])
         .args(arguments)
+        // It cannot lead to a free port, and SDKs would follow queue URLs to another cluster.
+        .env_remove("ZONEMQ_PUBLIC_URL")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         // Ctrl-C in the terminal must reach only this process, which stops the cluster gracefully.
