@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# What each suite of scripts/test needs on the machine, and cannot install into .tools/ by itself.
+# What each suite of scripts/test needs on the machine, and cannot install into .tools/ by itself. That script
+# sets `is_strict`.
 
 prerequisites_of() {
     echo rust cc
@@ -8,18 +9,21 @@ prerequisites_of() {
     clippy) echo clippy ;;
     standalone) echo rustfmt clippy ;;
     linters) echo python node git ;;
-    dependencies | network | instructions) echo python ;;
+    dependencies) echo python ;;
+    network) echo python ip ;;
+    instructions) echo python valgrind ;;
     boto3 | clients) echo python openssl ;;
     node) echo node ;;
     console | pages) echo node chromium ;;
-    chaos) echo python node ;;
-    manual | packages) echo python node curl git ;;
+    chaos) echo python node curl ;;
+    manual | packages) echo python node curl git ip debian ;;
     seeds) echo git ;;
     upgrade) echo history ;;
     workflows) echo micromamba ;;
     terraform | macos) echo python micromamba ;;
     arm) echo python micromamba debian ;;
     esac
+    case $1 in network | manual | packages) ! $is_strict || echo root ;; esac
 }
 
 has_rust() {
@@ -51,6 +55,9 @@ describe_if_missing() {
     history)
         git cat-file -e 'bf29015^{commit}' || echo "the history of the repository: git fetch --unshallow"
         ;;
+    valgrind) command -v valgrind apt-get >&2 || echo "valgrind" ;;
+    ip) command -v ip >&2 || echo "ip: apt install iproute2" ;;
+    root) [ "$(id -u)" = 0 ] || echo "root, or it skips tests: use sudo, or leave out --strict" ;;
     debian) command -v apt-get >&2 || echo "Debian or Ubuntu" ;;
     micromamba) command -v micromamba >&2 || echo "micromamba: see \"Micromamba Installation\" in Mamba's manual" ;;
     *) command -v "$1" >&2 || echo "$1: apt install $1" ;;

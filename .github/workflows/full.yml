@@ -48,3 +48,13 @@ jobs:
       # For mounts, network namespaces and chroot.
       - if: matrix.needs_root
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" scripts/test --strict ${{ matrix.suites }}
+
+  # A benchmark. Shared machines are too noisy for it to stop a release.
+  limits:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/tools
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" scripts/checks limits

@@ -62,7 +62,9 @@ jobs:
 
   release:
     needs: [full, packages]
-    if: ${{ !failure() && !cancelled() }}
+    if: >-
+      !cancelled() && needs.packages.result == 'success'
+      && (needs.full.result == 'success' || github.event_name == 'schedule')
     runs-on: ubuntu-24.04
     permissions:
       contents: write
