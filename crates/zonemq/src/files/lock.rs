@@ -110,21 +110,29 @@ mod tests {
         );
     }
 
-    /// A process that has a lock as Python's `lockf` takes it with these words: the same kind.
-    fn process_with_lock(path: &Path, words: &str) -> Child {
-        let script = format!(
-            "import fcntl, sys\nf = open(sys.argv[1], 'r+')\nfcntl.lockf(f, {words})\n\
-             print('locked', flush=True)\nsys.stdin.read()"
-        );
-        let mut child = Command::new("python3")
-            .args(["-c", &script])
-            .arg(path)
+    /// Another process that has this lock. It runs the calling `test` too, and stays in this function.
+    fn process_with_lock(test: &str, path: &Path, lock: &libc::flock) -> Child {
+        const FILE: &str = "FILE_TO_LOCK";
+        if let Some(of_parent) = std::env::var_os(FILE) {
+            let file = File::options().read(true).write(true).open(of_parent);
+            let file = file.expect("the parent has created it");
+            wait_for(&file, lock).expect("it is free");
+            io::stderr().write_all(b"locked\n").expect("piped");
+            let _ = io::stdin().read_line(&mut String::new());
+            std::process::exit(0);
+        }
+        // Nothing would remove its temporary files, so they go into the parent's folder.
+        let mut child = Command::new(std::env::current_exe().expect("this program"))
+            .arg(test)
+            .env(FILE, path)
+            .env("TMPDIR", path.parent().expect("a folder"))
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
             .spawn()
-            .expect("python3 is installed");
+            .expect("it starts");
         let mut locked = [0; 7];
-        std::io::Read::read_exact(child.stdout.as_mut().expect("piped"), &mut locked)
+        std::io::Read::read_exact(child.stderr.as_mut().expect("piped"), &mut locked)
             .expect("the child says that it holds the lock");
         child
     }
@@ -134,7 +142,11 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("node.pid");
         std::fs::write(&path, "").expect("writable");
-        let mut child = process_with_lock(&path, "fcntl.LOCK_EX");
+        let both = libc::flock {
+            l_len: 2,
+            ..byte(HOLDER, libc::F_WRLCK)
+        };
+        let mut child = process_with_lock("lock_is_released_when_its_process_dies", &path, &both);
 
         let pid = Pid::from_raw(i32::try_from(child.id()).expect("a pid"));
         assert_eq!(holder(&path).expect("readable"), Some(pid));
@@ -153,7 +165,8 @@ mod tests {
         let path = folder.path().join("up.pid");
         std::fs::write(&path, "").expect("writable");
         // What `wait_until_free` has for a moment.
-        let mut child = process_with_lock(&path, "fcntl.LOCK_SH, 1, 1");
+        let test = "process_that_waits_for_a_lock_is_not_reported_as_its_holder";
+        let mut child = process_with_lock(test, &path, &byte(END, libc::F_RDLCK));
         assert_eq!(holder(&path).expect("readable"), None);
         let taking = std::thread::spawn(move || take(&path).expect("writable").is_some());
         child.kill().expect("a living child");
