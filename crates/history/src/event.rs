@@ -45,12 +45,26 @@ pub enum EventKind {
     QueueGroups,
     /// Standard queues may deliver a message again while it is hidden or after it was deleted, as those of AWS may.
     DuplicatesAllowed,
+    /// The state of the cluster from here on. Progress is judged only in histories with this event.
+    Health { state: Health },
     /// All faults are undone.
     Healed,
     /// Receivers have drained this queue: they received and deleted until nothing arrived.
     Drained { queue: String },
     /// A fault or an election, to show it with the calls.
     Note { text: String },
+}
+
+/// What the simulator knows of its cluster, from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Health {
+    /// A fault is active, or the cluster has not had time to settle.
+    Faulty,
+    /// Some links have been cut for a while, but other paths connect all nodes, and each group has a leader.
+    Connected,
+    /// No fault is active, and the cluster has settled.
+    Healthy,
 }
 
 /// A request.
@@ -73,6 +87,9 @@ pub enum Operation {
         visibility_millis: Option<u64>,
         /// The receive request attempt id, for FIFO queues.
         attempt: Option<String>,
+        /// The wait time of a long poll.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        wait_millis: Option<u64>,
     },
     /// `DeleteMessage`, or `DeleteMessageBatch`.
     Delete {
@@ -97,6 +114,17 @@ pub enum Operation {
     },
     /// Advances the queue time with the operator API.
     AdvanceClock { millis: u64 },
+    /// Spreads a queue with the operator API.
+    Spread { queue: String },
+    /// Turns a setting or permission of a queue on or off. All are off at first.
+    Change {
+        queue: String,
+        /// Any name.
+        setting: String,
+        on: bool,
+    },
+    /// A request whose response shows whether a setting or permission is on.
+    Probe { queue: String, setting: String },
 }
 
 /// The settings of a queue that the judge needs.
@@ -139,6 +167,9 @@ pub struct NewMessage {
     pub deduplication_id: Option<String>,
     /// `DelaySeconds` of the message.
     pub delay_millis: Option<u64>,
+    /// Whether it was published to a topic, so that its sender learns neither its id nor its number in the queue.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub published: bool,
 }
 
 /// The result of a call.
@@ -161,6 +192,11 @@ pub enum Outcome {
     Deleted {
         /// The error code for each receipt handle, if it failed, in the order of the batch.
         refusals: Vec<Option<String>>,
+    },
+    /// The result of a probe.
+    Probed {
+        /// Whether the setting was on.
+        on: bool,
     },
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::event::{Event, EventKind, Operation, Outcome, Settings};
+use crate::event::{Event, EventKind, Health, Operation, Outcome, Settings};
 
 /// The end of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +27,8 @@ pub struct Call {
     pub invoked_at: u64,
     /// End time; `u64::MAX` if the result is unknown, because the call can take effect at any time.
     pub ended_at: u64,
+    /// When its client stopped waiting; `u64::MAX` if it never did.
+    pub returned_at: u64,
     pub end: End,
 }
 
@@ -68,6 +70,8 @@ pub struct History {
     duplicates_allowed: bool,
     /// Rules versions with the times when they came into force, in order.
     rules: Vec<(u64, u16)>,
+    /// The states of the cluster with the times when they began, in order.
+    health: Vec<(u64, Health)>,
     last: u64,
 }
 
@@ -98,12 +102,14 @@ impl History {
                     operation,
                     invoked_at: at,
                     ended_at: u64::MAX,
+                    returned_at: u64::MAX,
                     end: End::Unknown,
                 });
             }
             EventKind::Ok { call, outcome } => self.end(call, at, End::Ok(outcome))?,
             EventKind::Failed { call, code } => self.end(call, at, End::Failed(code))?,
-            EventKind::Unknown { call, why: _ } => self.end(call, u64::MAX, End::Unknown)?,
+            EventKind::Unknown { call, why: _ } => self.end(call, at, End::Unknown)?,
+            EventKind::Health { state } => self.health.push((at, state)),
             EventKind::ClocksErr => self.clocks_err = true,
             EventKind::QueueGroups => self.has_queue_groups = true,
             EventKind::DuplicatesAllowed => self.duplicates_allowed = true,
@@ -122,7 +128,10 @@ impl History {
             .remove(&call)
             .ok_or(EventOrderError::NotPending(call))?;
         let ended = &mut self.calls[index];
-        ended.ended_at = at;
+        ended.returned_at = at;
+        if end != End::Unknown {
+            ended.ended_at = at;
+        }
         ended.end = end;
         Ok(())
     }
@@ -161,6 +170,26 @@ impl History {
     /// Whether this queue may deliver a message that is hidden or deleted.
     pub fn may_duplicate(&self, queue: &str) -> bool {
         self.duplicates_allowed && !self.settings(queue).fifo
+    }
+
+    /// Whether the history tells the state of the cluster.
+    pub(crate) fn tells_health(&self) -> bool {
+        !self.health.is_empty()
+    }
+
+    /// The beginning of the period that includes this whole span, if the cluster was in at least this state then. Nothing
+    /// is known of the time after the last event.
+    pub(crate) fn has_been(&self, least: Health, since: u64, until: u64) -> Option<u64> {
+        let next = self.health.partition_point(|(at, _)| *at <= since);
+        let (began, state) = self.health[next.checked_sub(1)?];
+        let end = self.health.get(next).map_or(self.last + 1, |(at, _)| *at);
+        (state >= least && until < end).then_some(began)
+    }
+
+    /// Whether each group could reach each other during this call, so that no channel was left behind.
+    pub(crate) fn reaches_all_groups(&self, call: &Call) -> bool {
+        let connected = self.has_been(Health::Connected, call.invoked_at, call.returned_at);
+        !self.has_queue_groups || connected.is_some()
     }
 
     /// Whether guarantees about time can be judged.

@@ -1,12 +1,16 @@
 //! The invariants, grouped by file. Unknown results are interpreted in favour of the queue.
 
+mod attempts;
 mod counting;
 mod deduplication;
 mod fifo;
 pub(crate) mod loss;
 mod one_queue;
 mod phantom;
+mod progress;
+mod published;
 mod resurrection;
+mod settings;
 mod time;
 mod turns;
 mod visibility;
@@ -25,7 +29,7 @@ const MAX_VIOLATIONS: usize = 10;
 
 /// All violations of guarantees.
 pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
-    let always: [fn(&Messages<'_>, &mut Report); 8] = [
+    let always: [fn(&Messages<'_>, &mut Report); 10] = [
         loss::check,
         phantom::check,
         resurrection::check,
@@ -34,6 +38,8 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
         counting::check,
         one_queue::check,
         time::check_purges,
+        published::check,
+        settings::check,
     ];
     let with_right_clocks: [fn(&Messages<'_>, &mut Report); 3] =
         [visibility::check, deduplication::check, time::check];
@@ -48,6 +54,13 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
     run(&always);
     if messages.history.clocks_are_right() {
         run(&with_right_clocks);
+        if messages.history.tells_health() {
+            run(&[
+                progress::check_answers,
+                progress::check_empty_receives,
+                attempts::check,
+            ]);
+        }
     }
     violations
 }

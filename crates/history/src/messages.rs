@@ -64,6 +64,8 @@ pub(crate) struct Delete<'h> {
 /// A move task that was started, or may have been.
 #[derive(Clone, Copy)]
 pub(crate) struct Move<'h> {
+    pub(crate) call: &'h Call,
+    pub(crate) source: &'h str,
     /// The destination; by default, the queues from which the messages came.
     pub(crate) destination: Option<&'h str>,
 }
@@ -103,6 +105,7 @@ impl<'h> Messages<'h> {
                 queue,
                 visibility_millis,
                 attempt,
+                ..
             } => {
                 let settings = self.history.settings(queue);
                 let visibility = visibility_millis.unwrap_or(settings.visibility_millis);
@@ -134,10 +137,14 @@ impl<'h> Messages<'h> {
             Operation::Purge { queue } if call.may_have_effect() => {
                 self.purges.push(OfQueue { call, queue });
             }
-            Operation::StartMove { destination, .. } if call.may_have_effect() => {
-                let destination = destination.as_deref();
-                self.moves.push(Move { destination });
-            }
+            Operation::StartMove {
+                source,
+                destination,
+            } if call.may_have_effect() => self.moves.push(Move {
+                call,
+                source,
+                destination: destination.as_deref(),
+            }),
             Operation::AdvanceClock { millis } if call.may_have_effect() => {
                 self.advances.push((call, *millis));
             }
@@ -145,7 +152,10 @@ impl<'h> Messages<'h> {
             | Operation::ChangeVisibility { .. }
             | Operation::Purge { .. }
             | Operation::StartMove { .. }
-            | Operation::AdvanceClock { .. } => {}
+            | Operation::AdvanceClock { .. }
+            | Operation::Spread { .. }
+            | Operation::Change { .. }
+            | Operation::Probe { .. } => {}
         }
     }
 
@@ -213,6 +223,30 @@ impl<'h> Messages<'h> {
         })
     }
 
+    /// Whether a move task that was requested before this time may have added messages to a queue.
+    pub(crate) fn may_be_moved_to(&self, queue: &str, until: u64) -> bool {
+        let mut moves = self.moves.iter();
+        moves.any(|it| it.destination.is_none_or(|to| to == queue) && it.call.invoked_at < until)
+    }
+
+    /// A queue, and all into which its messages can get as dead letters or by move tasks.
+    pub(crate) fn reachable_from(&self, queue: &str) -> Vec<String> {
+        let mut all = vec![queue.to_owned()];
+        let mut seen = 0;
+        while let Some(from) = all.get(seen).cloned() {
+            let moves = self.moves.iter().filter(|it| it.source == from);
+            let moved_to = moves.filter_map(|it| it.destination.map(str::to_owned));
+            let dead_letters = self.settings(&from).dead_letters.map(|it| it.queue);
+            for to in moved_to.chain(dead_letters) {
+                if !all.contains(&to) {
+                    all.push(to);
+                }
+            }
+            seen += 1;
+        }
+        all
+    }
+
     /// Microseconds by which queue time may have been advanced between these times.
     pub(crate) fn advanced_between(&self, since: u64, until: u64) -> u64 {
         let within = self
@@ -224,6 +258,14 @@ impl<'h> Messages<'h> {
 
     pub(crate) fn settings(&self, queue: &str) -> Settings {
         self.history.settings(queue)
+    }
+}
+
+impl<'h> Send<'h> {
+    /// The id that the message has in its queue, if the response tells it.
+    pub(crate) fn message_id(&self) -> Option<&'h str> {
+        let accepted = self.accepted.filter(|_| !self.message.published)?;
+        Some(&accepted.message_id)
     }
 }
 

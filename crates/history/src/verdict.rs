@@ -41,6 +41,14 @@ pub enum Invariant {
     Purge,
     /// A receipt handle belongs to one delivery.
     Handles,
+    /// A cluster without faults answers each request in time.
+    AnswersInTime,
+    /// A receive is not empty while a message is available.
+    EmptyReceives,
+    /// An acknowledged change of a setting or permission holds.
+    Settings,
+    /// A receive that repeats an attempt id gets the same messages.
+    AttemptIds,
 }
 
 impl Invariant {
@@ -63,6 +71,10 @@ impl Invariant {
             Invariant::Retention => "retention",
             Invariant::Purge => "purge",
             Invariant::Handles => "handles",
+            Invariant::AnswersInTime => "answers in time",
+            Invariant::EmptyReceives => "empty receives",
+            Invariant::Settings => "settings",
+            Invariant::AttemptIds => "attempt ids",
         }
     }
 }

@@ -26,7 +26,7 @@ fn check_answers(messages: &Messages<'_>, report: &mut Report) {
         let Some(id) = send.message.deduplication_id.as_deref() else {
             continue;
         };
-        if !settings.fifo || send.accepted.is_none() {
+        if !settings.fifo || send.message_id().is_none() {
             continue;
         }
         let group = send.message.group.as_deref();
@@ -68,7 +68,7 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
     let Some(first) = message.sends.first() else {
         return;
     };
-    let is_unknown = |send: &Send<'_>| send.accepted.is_none() && !send.is_refused;
+    let is_unknown = |send: &Send<'_>| send.message_id().is_none() && !send.is_refused;
     let is_the_same = |send: &Send<'_>| {
         let (one, other) = (send.message, first.message);
         send.queue == first.queue
@@ -84,10 +84,8 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
     {
         return;
     }
-    let acknowledged = message.sends.iter().filter_map(|send| {
-        let accepted = send.accepted?;
-        Some((send.call.ended_at, accepted.message_id.as_str()))
-    });
+    let sends = message.sends.iter();
+    let acknowledged = sends.filter_map(|send| Some((send.call.ended_at, send.message_id()?)));
     let delivered = message.deliveries.iter();
     let delivered = delivered.map(|d| (d.call.ended_at, d.delivery.message_id.as_str()));
     let mut seen: Vec<(u64, &str)> = acknowledged.chain(delivered).collect();

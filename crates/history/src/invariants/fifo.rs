@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Report, moment};
 use crate::history::Call;
-use crate::messages::{Delivered, Messages};
+use crate::messages::{Delivered, Messages, Send};
 use crate::verdict::Invariant;
 
 /// A message group of a queue.
@@ -27,6 +27,21 @@ pub(super) struct Member<'h> {
     pub(super) known_at: u64,
     /// The time from which it may be gone.
     gone_at: u64,
+}
+
+fn parse(sequence_number: Option<&str>) -> Option<u128> {
+    sequence_number?.parse().ok()
+}
+
+impl Delivered<'_> {
+    pub(super) fn number(&self) -> Option<u128> {
+        parse(self.delivery.sequence_number.as_deref())
+    }
+
+    /// A message that a move task returns to its queue gets a new number, and so a new position.
+    fn is_numbered(&self, number: u128) -> bool {
+        self.number().is_none_or(|own| own == number)
+    }
 }
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
@@ -56,18 +71,18 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
             // messages.
             continue;
         }
-        let here = message.deliveries.iter().filter(|d| d.queue == send.queue);
-        let mut numbers = reported
-            .filter_map(|accepted| accepted.sequence_number.as_deref())
-            .chain(
-                here.clone()
-                    .filter_map(|d| d.delivery.sequence_number.as_deref()),
-            );
-        let Some(number) = numbers.find_map(|text| text.parse().ok()) else {
+        let in_queue = message.deliveries.iter().filter(|d| d.queue == send.queue);
+        let accepted = reported.filter_map(|accepted| parse(accepted.sequence_number.as_deref()));
+        let delivered = in_queue.clone().filter_map(Delivered::number);
+        let Some(number) = accepted.chain(delivered).next() else {
             continue;
         };
-        let acknowledged = message.acknowledged().map(|send| send.call.ended_at);
+        let here = in_queue.filter(|d| d.is_numbered(number));
+        // A published message may arrive later, and an attempt with an unknown result may have made another copy.
+        let is_this_copy = |send: &&Send<'_>| send.message_id().is_some();
+        let acknowledged = message.acknowledged().filter(is_this_copy);
         let known_at = acknowledged
+            .map(|send| send.call.ended_at)
             .into_iter()
             .chain(here.clone().map(|d| d.call.ended_at))
             .min();
@@ -84,8 +99,8 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
     groups
 }
 
-/// The time from which a message may have left its queue: a delete or purge was requested, or it may have been moved
-/// to the dead-letter queue.
+/// The time from which a message may have left its queue: a delete, purge or move task was requested, or it may have been
+/// moved to the dead-letter queue.
 fn gone_at<'h>(
     messages: &Messages<'h>,
     queue: &str,
@@ -114,8 +129,10 @@ fn gone_at<'h>(
             .min()
     });
     let expires = settings.retention_millis.map(|_| 0);
+    let moves = messages.moves.iter().filter(|it| it.source == queue);
     deletes
         .chain(purges)
+        .chain(moves.map(|it| it.call.invoked_at))
         .chain(dies)
         .chain(expires)
         .min()
@@ -225,7 +242,7 @@ fn responses<'h>(
         for (index, member) in members.iter().enumerate() {
             for delivered in &messages.by_body[member.body].deliveries {
                 // Messages in dead-letter queues have the order of another queue.
-                if delivered.queue != group.0 {
+                if delivered.queue != group.0 || !delivered.is_numbered(member.number) {
                     continue;
                 }
                 let call = delivered.call;
@@ -268,8 +285,7 @@ fn check_sequence_numbers(messages: &Messages<'_>, report: &mut Report) {
         let (Some(group), Some(accepted)) = (&send.message.group, send.accepted) else {
             continue;
         };
-        let number = accepted.sequence_number.as_deref();
-        let Some(number) = number.and_then(|text| text.parse().ok()) else {
+        let Some(number) = parse(accepted.sequence_number.as_deref()) else {
             continue;
         };
         let sends = acknowledged.entry((send.queue, group)).or_default();

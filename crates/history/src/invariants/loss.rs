@@ -56,7 +56,6 @@ fn all_drained_at(messages: &Messages<'_>, send: &Send<'_>) -> Option<u64> {
 
 fn is_excused(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -> bool {
     let settings = messages.settings(send.queue);
-    let dead_letters = settings.dead_letters.map(|dead| dead.queue);
     let may_expire = settings.retention_millis.is_some();
     let is_purged = |queue: &str| messages.may_be_purged(queue, send.call.invoked_at, u64::MAX);
     // It is a duplicate of another message, which is checked instead.
@@ -65,9 +64,8 @@ fn is_excused(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -
         && is_delivered_under_another_body(messages, send);
     may_expire
         || is_duplicate
-        || is_purged(send.queue)
-        || dead_letters.is_some_and(|queue| is_purged(&queue))
         || messages.may_be_deleted_before(message, u64::MAX)
+        || (messages.reachable_from(send.queue).iter()).any(|queue| is_purged(queue))
 }
 
 /// Whether a different body was sent with the same deduplication id.

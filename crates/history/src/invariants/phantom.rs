@@ -40,15 +40,9 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 report.add(Invariant::Integrity, delivery.call.ended_at, explanation);
             }
         }
-        let ids = |id: &str| {
-            message
-                .sends
-                .iter()
-                .filter_map(|send| send.accepted)
-                .any(|a| a.message_id == id)
-        };
+        let ids = |id: &str| message.sends.iter().any(|it| it.message_id() == Some(id));
         // A move task assigns new ids, and so may a send with an unknown result.
-        let all_known = message.sends.iter().all(|send| send.accepted.is_some());
+        let all_known = message.sends.iter().all(|it| it.message_id().is_some());
         if all_known && messages.moves.is_empty() && !ids(&first.delivery.message_id) {
             let explanation = format!(
                 "{delivered} under the id {}, which is not the id that its sender received",

@@ -1,13 +1,14 @@
 //! Delays, retention and purges.
 
 use super::{Report, clock_error, moment};
+use crate::event::Operation;
 use crate::history::End;
 use crate::messages::Messages;
 use crate::verdict::Invariant;
 
 /// Microseconds that queue time can lose when the leader changes: each leader learns it from entries that it may
 /// apply a tenth of a second late.
-const FAILOVER_DRIFT_MICROS: u64 = 500_000;
+pub(super) const FAILOVER_DRIFT_MICROS: u64 = 500_000;
 
 /// Messages are not delivered during their delay, or after their retention period.
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
@@ -75,19 +76,25 @@ pub(super) fn check_purges(messages: &Messages<'_>, report: &mut Report) {
         if !matches!(purge.call.end, End::Ok(_)) {
             continue;
         }
+        // A purge does without a group that it cannot reach, unless that has a partition of the queue.
+        let is_spread = messages.history.calls().iter().any(|call| {
+            matches!(&call.operation, Operation::Spread { queue } if queue == purge.queue)
+                && call.may_have_effect()
+                && call.ended_at < purge.call.invoked_at
+        });
+        let includes_channels = is_spread || messages.history.reaches_all_groups(purge.call);
         for (body, message) in &messages.by_body {
             let was_there = message.sends.iter().any(|send| {
-                send.queue == purge.queue && send.call.ended_at < purge.call.invoked_at
+                send.queue == purge.queue
+                    && send.call.ended_at < purge.call.invoked_at
+                    && (includes_channels || !send.message.published)
             });
             let is_only_send = message.sends.len() == 1;
             let again = message.deliveries.iter().find(|delivered| {
                 delivered.queue == purge.queue && delivered.call.invoked_at > purge.call.ended_at
             });
             // If the message may have been in another queue during the purge, nothing is certain.
-            let comes_back = messages
-                .moves
-                .iter()
-                .any(|task| task.destination.is_none_or(|queue| queue == purge.queue));
+            let comes_back = messages.may_be_moved_to(purge.queue, u64::MAX);
             let is_elsewhere = message
                 .deliveries
                 .iter()

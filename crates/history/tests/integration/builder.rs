@@ -148,6 +148,7 @@ impl HistoryBuilder {
             queue: queue.to_owned(),
             visibility_millis: None,
             attempt: None,
+            wait_millis: None,
         };
         let messages = deliveries;
         self.call(operation, Some(Outcome::Received { messages }));

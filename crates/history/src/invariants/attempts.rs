@@ -1,0 +1,67 @@
+//! A receive that repeats an attempt id gets the same messages and handles, as long as nothing has happened to them.
+
+use std::collections::BTreeMap;
+
+use super::{Report, clock_error, moment};
+use crate::event::{Delivery, Operation, Outcome};
+use crate::history::{Call, End};
+use crate::messages::Messages;
+use crate::verdict::Invariant;
+
+pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
+    let mut first_of: BTreeMap<(&str, &str), &Call> = BTreeMap::new();
+    for again in messages.history.calls() {
+        let Operation::Receive {
+            queue,
+            attempt: Some(id),
+            visibility_millis: None,
+            ..
+        } = &again.operation
+        else {
+            continue;
+        };
+        let first = *first_of.entry((queue, id)).or_insert(again);
+        let (Some(given @ [_, ..]), Some(repeated)) = (received(first), received(again)) else {
+            continue;
+        };
+        let handles = |all: &'_ [Delivery]| Vec::from_iter(all.iter().map(|it| it.handle.clone()));
+        let (since, until) = (first.invoked_at, again.ended_at);
+        let visibility = messages.settings(queue).visibility_millis * 1000;
+        let longest = until - since + messages.advanced_between(since, until);
+        let is_untouched = |it: &Delivery| {
+            let deletes = messages.deletes.get(it.handle.as_str()).into_iter();
+            let changes = messages.changes.get(it.handle.as_str()).into_iter();
+            let deletes = deletes.flatten().map(|delete| delete.call);
+            (deletes.chain(changes.flatten().copied())).all(|call| call.invoked_at > until)
+        };
+        // A partition without a majority is skipped.
+        let is_asked = !messages.history.may_have_partitions(queue)
+            || messages.history.reaches_all_groups(again);
+        if first.ended_at < again.invoked_at
+            && handles(given) != handles(repeated)
+            && longest + clock_error(visibility) < visibility.min(300_000_000)
+            && given.iter().all(is_untouched)
+            && !messages.may_be_purged(queue, since, until)
+            && is_asked
+        {
+            report.add(
+                Invariant::AttemptIds,
+                until,
+                format!(
+                    "attempt {id} at {queue} got message {} at {}, and its repetition at {} got {}",
+                    given[0].body,
+                    moment(first.ended_at),
+                    moment(until),
+                    repeated.first().map_or("nothing", |it| &it.body),
+                ),
+            );
+        }
+    }
+}
+
+fn received(call: &Call) -> Option<&[Delivery]> {
+    match &call.end {
+        End::Ok(Outcome::Received { messages }) => Some(messages),
+        _ => None,
+    }
+}

@@ -1,0 +1,73 @@
+//! A FIFO queue keeps the order between published messages and those that are sent to it directly.
+
+use std::collections::BTreeMap;
+
+use super::fifo::Group;
+use super::{Report, moment};
+use crate::messages::{Message, Messages, Send};
+use crate::verdict::Invariant;
+
+/// A message whose place in its queue is known.
+struct Placed<'h> {
+    send: Send<'h>,
+    number: u128,
+}
+
+pub(super) fn check<'h>(messages: &Messages<'h>, report: &mut Report) {
+    let mut groups: BTreeMap<Group<'h>, Vec<Placed<'h>>> = BTreeMap::new();
+    for message in messages.by_body.values() {
+        if let Some(placed) = place_of(messages, message)
+            && let Some(group) = placed.send.message.group.as_deref()
+        {
+            let group = (placed.send.queue, group);
+            groups.entry(group).or_default().push(placed);
+        }
+    }
+    let is_published = |it: &Placed<'_>| it.send.message.published;
+    for ((queue, group), all) in groups {
+        if !all.iter().any(is_published) {
+            continue;
+        }
+        for later in &all {
+            let overtaken = all.iter().find(|earlier| {
+                // A send does without the group of a topic that it cannot reach.
+                let is_awaited = !is_published(earlier)
+                    || is_published(later)
+                    || messages.history.reaches_all_groups(later.send.call);
+                earlier.send.call.ended_at < later.send.call.invoked_at
+                    && earlier.number > later.number
+                    && is_awaited
+            });
+            if let Some(earlier) = overtaken {
+                report.add(
+                    Invariant::GroupOrder,
+                    later.send.call.ended_at,
+                    format!(
+                        "group {group} of {queue}: message {} was acknowledged at {}, and is behind message {}, \
+                         which was sent from {} on",
+                        earlier.send.message.body,
+                        moment(earlier.send.call.ended_at),
+                        later.send.message.body,
+                        moment(later.send.call.invoked_at),
+                    ),
+                );
+            }
+        }
+    }
+}
+
+/// `None` unless it was sent once and acknowledged, and its first sequence number in the queue is known.
+fn place_of<'h>(messages: &Messages<'h>, message: &Message<'h>) -> Option<Placed<'h>> {
+    let [send] = message.sends[..] else {
+        return None;
+    };
+    let number = match &send.accepted?.sequence_number {
+        Some(number) => number.parse().ok()?,
+        None => {
+            let first = message.deliveries.first()?;
+            let may_be_back = messages.may_be_moved_to(send.queue, first.call.ended_at);
+            (first.number()).filter(|_| first.queue == send.queue && !may_be_back)?
+        }
+    };
+    Some(Placed { send, number })
+}
