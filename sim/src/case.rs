@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::Bug;
-use zonemq_scenario::Scenario;
+use zonemq_scenario::{Scenario, Size};
+use zonemq_workload::Seeded;
 
 use crate::args::CaseArgs;
 use crate::syncs::FailingSync;
@@ -121,6 +122,18 @@ impl Case {
             file: Some(path.clone()),
             ..case
         })
+    }
+
+    /// Its scenario, with what the seed draws of it.
+    pub(crate) fn scenario(&self) -> anyhow::Result<Scenario> {
+        let mut scenario = scenario(&self.scenario)?;
+        if scenario.workload.drawn && scenario.cluster == Size::default() {
+            scenario.cluster = Size::draw(&mut Seeded::new(self.seed, "cluster"));
+        }
+        if scenario.workload.drawn && self.seed.is_multiple_of(4) {
+            scenario.random = None;
+        }
+        Ok(scenario)
     }
 
     /// Writes the case to a file for `replay` and `shrink`.

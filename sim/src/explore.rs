@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, ExitCode};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::args::{ExploreArgs, GroupsArgs};
+use crate::features::Pairs;
 use crate::report::HARNESS_FAILED;
 
 /// Runs this command of the simulator with all seeds, and counts their results.
@@ -27,6 +28,7 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
     let next = AtomicU64::new(args.seeds.start);
     let stops = AtomicBool::new(false);
     let codes: Mutex<BTreeMap<u8, u64>> = Mutex::default();
+    let pairs: Mutex<Pairs> = Mutex::default();
     std::thread::scope(|scope| {
         for _ in 0..jobs {
             scope.spawn(|| {
@@ -47,12 +49,11 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
                     } else {
                         run.once(&[])
                     };
+                    (pairs.lock().unwrap_or_else(PoisonError::into_inner)).add(&text);
                     if code != 0 {
                         bar.suspend(|| println!("{}", text.trim_end()));
                     }
-                    let mut codes = codes
-                        .lock()
-                        .unwrap_or_else(std::sync::PoisonError::into_inner);
+                    let mut codes = codes.lock().unwrap_or_else(PoisonError::into_inner);
                     *codes.entry(code).or_default() += 1;
                     let failed = codes.iter().filter(|(code, _)| **code != 0).map(|(_, n)| n);
                     bar.set_message(format!("{} not passed", failed.sum::<u64>()));
@@ -65,9 +66,14 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
         }
     });
     bar.finish();
-    let codes = codes
+    let codes = codes.into_inner().unwrap_or_else(PoisonError::into_inner);
+    if let Some(report) = pairs
         .into_inner()
-        .unwrap_or_else(std::sync::PoisonError::into_inner);
+        .unwrap_or_else(PoisonError::into_inner)
+        .report()
+    {
+        println!("{report}");
+    }
     let count = |code: u8| codes.get(&code).copied().unwrap_or(0);
     println!(
         "{}: {} passed, {} violations, {} unknown, {} failures of the simulator",

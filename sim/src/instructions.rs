@@ -18,6 +18,8 @@ use zonemq_scenario::{Load, Size, Store};
 use zonemq_sim_determinism as determinism;
 
 use crate::args::InstructionsArgs;
+use zonemq_workload::ClientPool;
+
 use crate::builds::Builds;
 use crate::cluster::Cluster;
 use crate::run::simulation;
@@ -125,7 +127,9 @@ fn send_for(busy: Duration, without_recording: bool) -> anyhow::Result<usize> {
         Builds::Newest,
         recorder,
     );
-    let pool = workload::start(&mut cluster, &load, SEED, None, None);
+    let pool = ClientPool::new(&load, workload::recorder());
+    let clients = workload::workers(&cluster, &pool, &load, (SEED, None));
+    workload::start(&mut cluster, clients, Vec::new());
     while cluster.now() < busy {
         cluster.step()?;
         determinism::advance(EPOCH + cluster.now());

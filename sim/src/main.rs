@@ -2,6 +2,7 @@
 //! judges the responses to clients. Runs with the same seed are the same, byte for byte.
 
 mod addresses;
+mod application;
 mod args;
 mod bit_flips;
 mod bugs;
@@ -11,6 +12,7 @@ mod cluster;
 mod coverage;
 mod explore;
 mod faults;
+mod features;
 mod full_disks;
 mod groups;
 mod instructions;
@@ -21,6 +23,7 @@ mod lecture;
 mod limits;
 mod observer;
 mod placement;
+mod progress;
 mod report;
 mod run;
 mod script;
@@ -115,7 +118,7 @@ fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     {
         case::check_output(output)?;
     }
-    let scenario = case::scenario(&case.scenario)?;
+    let scenario = case.scenario()?;
     if let Some(bug) = case.bug()? {
         zonemq_bug_injection::inject(bug);
     }

@@ -54,6 +54,9 @@ pub(crate) fn print(args: &RunArgs, case: &Case, finished: &Finished) {
             simulated / wall
         );
     }
+    for line in &finished.features {
+        println!("{line}");
+    }
     let title = case.title();
     match &finished.verdict {
         Verdict::Pass => println!("pass: {title}"),

@@ -8,22 +8,26 @@ use anyhow::Context;
 use turmoil::Sim;
 use zonemq_history::event::{Event, EventKind};
 use zonemq_history::{Verdict as Judged, judge};
-use zonemq_node::RulesVersion;
+use zonemq_node::{Cooldown, RulesVersion};
 use zonemq_raft::GroupId;
 use zonemq_report::{Fault, Node, Violation};
-use zonemq_scenario::{DiskSettings, Load, Scenario};
+use zonemq_scenario::{Application, DiskSettings, Load, Scenario};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, QUIET};
 use zonemq_world::World;
 
+use crate::application;
 use crate::builds::Builds;
 use crate::case::Case;
 use crate::cluster::{Cluster, Host, HostIndex};
 use crate::faults::{self, Injector, LogLine};
+use crate::features;
 use crate::full_disks;
 use crate::invariants::Invariants;
 use crate::limits;
 use crate::observer::Observer;
+use crate::progress::Progress;
+use crate::signatures;
 use crate::software::Layout;
 use crate::spread;
 use crate::syncs;
@@ -53,6 +57,8 @@ pub(crate) struct Finished {
     pub(crate) verdict: Verdict,
     pub(crate) happened: Vec<LogLine>,
     pub(crate) summary: String,
+    /// For each queue of a drawn application, the features that it has really had.
+    pub(crate) features: Vec<String>,
     /// Acknowledged messages that are lost.
     pub(crate) lost: u64,
     /// Requests of clients and their results.
@@ -121,9 +127,18 @@ pub(crate) fn run(
     } else {
         Builds::Newest
     };
+    let is_signed = signatures::draw(seed).is_some();
+    let application =
+        (load.drawn).then(|| application::draw(case.seed, queue_groups > 0, is_signed));
+    let has_cooldowns = application.as_ref().is_some_and(|it| it.has_cooldowns);
     let layout = Layout {
         store,
         queue_groups,
+        cooldown: if has_cooldowns {
+            Cooldown::Minute
+        } else {
+            Cooldown::Off
+        },
     };
     let mut cluster = Cluster::start(sim, seed, size, layout, clients, builds, recorder);
     if let Some(failing) = &case.failing_sync {
@@ -138,14 +153,20 @@ pub(crate) fn run(
         None => scenario.run.seconds,
     };
 
-    let operator = case
-        .spread
-        .then(|| spread::at_random_moments(&cluster, load, seed, busy));
-    let pool = workload::start(&mut cluster, load, seed, case.calls.as_ref(), operator);
+    let pool = ClientPool::new(load, workload::recorder());
+    let client_zones = start_clients(
+        &mut cluster,
+        &pool,
+        (load, application.as_ref()),
+        case,
+        busy,
+    );
     if queue_groups > 0 {
         pool.recorder.note(EventKind::QueueGroups);
     }
     let mut injector = Injector::new(plan, seed, &scenario.network);
+    // At a small limit, a receive is empty although messages are available.
+    let judges_progress = scenario.run.progress && small_limits.is_empty();
     for limit in small_limits {
         injector.note(Duration::ZERO, format!("a limit is small: {limit}"));
     }
@@ -159,6 +180,12 @@ pub(crate) fn run(
         rules: RulesVersion::FIRST,
         disk: scenario.disk,
         configured_disks: 0,
+        progress: judges_progress.then(|| Progress::new(queue_groups)),
+        quiet: if load.drawn {
+            application::QUIET
+        } else {
+            QUIET
+        },
         lost: 0,
         steps: 0,
     };
@@ -173,7 +200,9 @@ pub(crate) fn run(
         .add("cluster: rules raised", u64::from(raised));
     let events = run.pool.recorder.events();
     workload::count_ends(&events, &run.cluster.coverage);
+    let history = run.pool.recorder.history()?;
     Ok(Finished {
+        features: application.map_or_else(Vec::new, |it| features::lines(&it, &history)),
         verdict,
         happened: run.injector.log,
         summary,
@@ -182,10 +211,34 @@ pub(crate) fn run(
         coverage: run.cluster.coverage.counts(),
         nodes: run.cluster.hosts.iter().map(node).collect(),
         faults: run.injector.faults,
-        client_zones: workload::homes(&run.cluster, load),
+        client_zones,
         simulated: run.cluster.now(),
         wall: determinism::wall_elapsed().saturating_sub(wall_start),
     })
+}
+
+/// Returns the zone of each client.
+fn start_clients(
+    cluster: &mut Cluster,
+    pool: &ClientPool,
+    (load, application): (&Load, Option<&Application>),
+    case: &Case,
+    busy: Duration,
+) -> BTreeMap<String, String> {
+    let (seed, calls) = (case.random_seed(), case.calls.as_ref());
+    let (clients, operators) = if let Some(application) = application {
+        application::tasks(cluster, pool, application, (seed, calls), busy)
+    } else {
+        let spreading = || spread::all_queues(cluster, &pool.recorder, load, seed, busy);
+        let operators = case.spread.then(spreading).unwrap_or_default();
+        (
+            workload::workers(cluster, pool, load, (seed, calls)),
+            operators,
+        )
+    };
+    let zones = workload::homes(cluster, clients.len());
+    workload::start(cluster, clients, operators);
+    zones
 }
 
 fn node(host: &Host) -> Node {
@@ -217,6 +270,10 @@ struct Run {
     disk: DiskSettings,
     /// The number of hosts whose disks have these settings. New hosts can join.
     configured_disks: usize,
+    /// If the run must make progress.
+    progress: Option<Progress>,
+    /// A queue is empty if nothing arrives for so long.
+    quiet: Duration,
     /// Acknowledged messages that the judge has found lost.
     lost: u64,
     steps: u64,
@@ -249,6 +306,9 @@ impl Run {
         }
         for jumps in &mut self.time_jumps {
             jumps.look(&self.cluster, &self.pool.recorder);
+        }
+        if let Some(progress) = &mut self.progress {
+            progress.look(&self.cluster, &self.injector, &self.pool.recorder);
         }
         Ok(is_finished)
     }
@@ -302,7 +362,7 @@ impl Run {
         } else if !self.wait_until_drained()? {
             violations.push(format!(
                 "liveness: the queues were not drained within {:?} after everything was healed",
-                QUIET + DRAIN_TIMEOUT
+                self.quiet + DRAIN_TIMEOUT
             ));
         } else {
             self.pool.note_drained();
@@ -326,6 +386,12 @@ impl Run {
         }
         let events = self.pool.recorder.events();
         violations.extend(workload::missed_queue(&events));
+        violations.extend(
+            self.progress
+                .take()
+                .into_iter()
+                .flat_map(|it| it.violations),
+        );
         violations.extend(full_disks::broken(&events, &self.injector.faults));
         self.invariants.check_states(&self.cluster);
         // Violations by nodes come before those that clients noticed.
@@ -346,7 +412,7 @@ impl Run {
     /// Whether the nodes agree in time.
     fn wait_until_settled(&mut self) -> anyhow::Result<bool> {
         let until = self.cluster.now() + SETTLE_TIMEOUT;
-        self.pool.begin_drain(QUIET);
+        self.pool.begin_drain(self.quiet);
         while !self.cluster.is_settled(&self.excused())
             || self
                 .cluster
@@ -375,7 +441,7 @@ impl Run {
 
     /// Whether receivers drain the queues in time.
     fn wait_until_drained(&mut self) -> anyhow::Result<bool> {
-        let until = self.cluster.now() + QUIET + DRAIN_TIMEOUT;
+        let until = self.cluster.now() + self.quiet + DRAIN_TIMEOUT;
         while !self.step()? {
             if self.cluster.now() > until {
                 return Ok(false);

@@ -13,7 +13,7 @@ use zonemq_history::event::{Event, EventKind, Operation};
 
 use crate::args::ShrinkArgs;
 use crate::case::{Calls, Case, FILE_END, check_output};
-use crate::{case, faults};
+use crate::{faults};
 
 /// Working times to try, in seconds.
 const LENGTHS: [f64; 9] = [0.5, 1.0, 2.0, 3.0, 5.0, 8.0, 12.0, 20.0, 30.0];
@@ -83,7 +83,7 @@ fn size(case: &Case, calls: &[CallName]) -> anyhow::Result<(usize, usize)> {
 
 /// The faults that begin while clients work.
 fn fault_numbers(case: &Case) -> anyhow::Result<Vec<usize>> {
-    let scenario = case::scenario(&case.scenario)?;
+    let scenario = case.scenario()?;
     let busy = case.seconds.map(Duration::from_secs_f64);
     let planned = faults::plan(&scenario, case.seed).into_iter();
     let planned = planned.filter(|planned| busy.is_none_or(|busy| planned.at < busy));

@@ -156,21 +156,22 @@ fn is_refusal(error: &StartError) -> bool {
     }
 }
 
-/// How all nodes store their data.
+/// The options that all nodes of a run share.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Layout {
     pub(crate) store: Store,
     /// See [`NodeConfig::queue_groups`].
     pub(crate) queue_groups: u32,
+    pub(crate) cooldown: Cooldown,
 }
 
 impl From<Store> for Layout {
     /// With one group.
     fn from(store: Store) -> Layout {
-        let queue_groups = 0;
         Layout {
             store,
-            queue_groups,
+            queue_groups: 0,
+            cooldown: Cooldown::Off,
         }
     }
 }
@@ -182,6 +183,7 @@ pub(crate) fn node_config(
     Layout {
         store,
         queue_groups,
+        cooldown,
     }: Layout,
     credentials: Option<&Credentials>,
 ) -> NodeConfig {
@@ -229,7 +231,7 @@ pub(crate) fn node_config(
         request_timeout: REQUEST_TIMEOUT,
         account: "000000000000".to_owned(),
         region: "us-east-1".to_owned(),
-        cooldown: Cooldown::Off,
+        cooldown,
         host_names: Vec::new(),
         public_url: None,
         setup: zonemq_node::Setup::default(),

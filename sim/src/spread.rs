@@ -4,64 +4,72 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::Rng;
-use rand::seq::IndexedRandom;
 use serde_json::json;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
+use zonemq_history::event::{Operation, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_scenario::Load;
-use zonemq_workload::{Client, Names};
+use zonemq_workload::{Client, Names, Recorder};
 
 use crate::cluster::Cluster;
-use crate::joining::post_as_operator;
-use crate::workload::Operator;
+use crate::software::REQUEST_TIMEOUT;
+use crate::workload::{self, Task};
 use crate::world::{SimNetwork, SimRandom};
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-const RETRY_PAUSE: Duration = Duration::from_millis(300);
+fn up_to(longest: Duration, random: &SimRandom) -> Duration {
+    random.draw(|rng| rng.random_range(Duration::ZERO..=longest))
+}
+
+/// Spreads a queue, at the `latest` after this time if it exists by then.
+pub(crate) fn at_a_random_moment(
+    cluster: &Cluster,
+    recorder: &Recorder,
+    queue: &str,
+    random: &SimRandom,
+    latest: Duration,
+) -> impl Future<Output = ()> + use<> {
+    let path = format!("/admin/queues/{queue}/spread");
+    let request = workload::operate(cluster, path, json!({}), random.clone());
+    let (recorder, coverage) = (recorder.clone(), cluster.coverage.clone());
+    let (pause, queue) = (up_to(latest, random), queue.to_owned());
+    async move {
+        sleep(pause).await;
+        request.await;
+        let call = recorder.invoke("operator", Operation::Spread { queue });
+        recorder.ok(call, Outcome::Done);
+        coverage.add("cluster: queues spread", 1);
+    }
+}
 
 /// Spreads each queue of the load at some moment in the first half of the time for which clients are `busy`, and changes
 /// its tags from then on.
-pub(crate) fn at_random_moments(
+pub(crate) fn all_queues(
     cluster: &Cluster,
+    recorder: &Recorder,
     load: &Load,
     seed: u64,
     busy: Duration,
-) -> Operator {
+) -> Vec<Task> {
     let network = SimNetwork::new(&cluster.fabric, cluster.clients()[0].ip);
-    let nodes: Vec<_> = cluster.hosts.iter().map(|host| host.api).collect();
     let queues = load.workloads.iter().flat_map(|workload| workload.queues());
     let queues: BTreeSet<&str> = queues.map(|(name, _)| name).collect();
     let operators = queues.into_iter().map(|queue| {
-        let (network, nodes, coverage) = (network.clone(), nodes.clone(), cluster.coverage.clone());
-        let mut client = Client::new(network.clone(), nodes.clone(), 0, cluster.credentials.clone());
+        let (nodes, credentials) = (cluster.nodes.clone(), cluster.credentials.clone());
+        let mut client = Client::new(network.clone(), nodes, 0, credentials);
         let random = SimRandom::new(seed, &format!("spread {queue}"));
-        async move {
-            let pause = || random.draw(|rng| rng.random_range(Duration::ZERO..=busy / 2));
-            sleep(pause()).await;
-            let (path, input) = (format!("/admin/queues/{queue}/spread"), json!({}));
-            while let Some(node) = random.draw(|rng| nodes.choose(rng).copied()) {
-                let asked = timeout(REQUEST_TIMEOUT, post_as_operator(&network, node, &path, &input));
-                if matches!(asked.await, Ok(Ok(_))) {
-                    break;
-                }
-                sleep(RETRY_PAUSE).await;
-            }
-            coverage.add("cluster: queues spread", 1);
+        let spreading = at_a_random_moment(cluster, recorder, queue, &random, busy / 2);
+        workload::at_most(busy, async move {
+            spreading.await;
             for number in 0_u64.. {
-                sleep(pause()).await;
+                sleep(up_to(busy / 2, &random)).await;
                 let input = json!({"QueueUrl": Names::default().url(queue), "Tags": {"change": number.to_string()}});
                 // The invariants must hold whether or not it succeeds.
                 let _ = client.call("TagQueue", &input, REQUEST_TIMEOUT).await;
             }
-        }
+        })
     });
-    let operators: Vec<_> = operators.collect();
-    Box::pin(async move {
-        let all: JoinSet<()> = operators.into_iter().collect();
-        let _ = timeout(busy, all.join_all()).await;
-    })
+    operators.collect()
 }
 
 /// The broken invariants, given the state of each group at one moment.

@@ -1,10 +1,13 @@
 //! Distributes the clients of all workloads over hosts.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::pin::Pin;
+use std::time::Duration;
 
+use rand::seq::IndexedRandom;
+use serde_json::Value;
 use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 use zonemq_history::event::{Event, EventKind};
 use zonemq_scenario::Load;
 use zonemq_workload::{ClientConfig, ClientPool, Names, Recorder, Stopwatch};
@@ -12,78 +15,112 @@ use zonemq_workload::{ClientConfig, ClientPool, Names, Recorder, Stopwatch};
 use crate::case::Calls;
 use crate::cluster::{ClientHost, Cluster};
 use crate::coverage::Coverage;
+use crate::joining::post_as_operator;
+use crate::software::REQUEST_TIMEOUT;
 use crate::world::{self, SimNetwork, SimRandom};
 
-/// A task that runs beside the clients.
-pub(crate) type Operator = Pin<Box<dyn Future<Output = ()> + Send>>;
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// A client, or an operator that works beside the clients.
+pub(crate) type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Creates an empty history with the simulated clock.
 pub(crate) fn recorder() -> Recorder {
     Recorder::new(Stopwatch::new(world::elapsed))
 }
 
-/// All clients and their hosts, distributed evenly.
-fn places<'c>(
-    hosts: &'c [ClientHost],
-    load: &Load,
-) -> impl Iterator<Item = (String, &'c ClientHost)> {
-    let names = (1..=load.roles().len()).map(|number| format!("c{number}"));
-    names.zip(hosts.iter().cycle())
+/// The name and the host of a client. Clients are distributed evenly.
+fn place(cluster: &Cluster, number: usize) -> (String, &ClientHost) {
+    let hosts = cluster.clients();
+    (format!("c{}", number + 1), &hosts[number % hosts.len()])
 }
 
-/// The zone of each client.
-pub(crate) fn homes(cluster: &Cluster, load: &Load) -> BTreeMap<String, String> {
-    let places = places(cluster.clients(), load);
+/// The zone of each of so many clients.
+pub(crate) fn homes(cluster: &Cluster, clients: usize) -> BTreeMap<String, String> {
+    let places = (0..clients).map(|number| place(cluster, number));
     places
         .map(|(name, host)| (name, host.zone.clone()))
         .collect()
 }
 
-/// Starts all clients on their hosts, and an operator on the first one.
-pub(crate) fn start(
-    cluster: &mut Cluster,
-    load: &Load,
+/// The configuration of the client that [`start`] gets at this position.
+pub(crate) fn config(
+    cluster: &Cluster,
+    number: usize,
     seed: u64,
     calls: Option<&Calls>,
-    mut operator: Option<Operator>,
-) -> ClientPool {
-    let pool = ClientPool::new(load, recorder());
-    let hosts = cluster.clients().to_vec();
-    let mut crews: BTreeMap<IpAddr, Vec<_>> = BTreeMap::new();
-    let clients = places(&hosts, load).zip(load.roles());
-    for (number, ((name, host), (workload, role))) in clients.enumerate() {
-        let config = ClientConfig {
-            network: SimNetwork::new(&cluster.fabric, host.ip),
-            nodes: cluster.nodes.clone(),
-            // Each client first uses the node in its own zone.
-            credentials: cluster.credentials.clone(),
-            first: number,
-            random: SimRandom::new(seed, &name),
-            names: Names::default(),
-            kept: calls.map(|calls| calls.get(&name).cloned().unwrap_or_default()),
-            name,
-        };
-        let worker = pool.worker(workload, config);
-        crews.entry(host.ip).or_default().push((worker, role));
+) -> ClientConfig<SimNetwork, SimRandom> {
+    let (name, host) = place(cluster, number);
+    ClientConfig {
+        network: SimNetwork::new(&cluster.fabric, host.ip),
+        nodes: cluster.nodes.clone(),
+        credentials: cluster.credentials.clone(),
+        // Each client first uses the node in its own zone.
+        first: number,
+        random: SimRandom::new(seed, &name),
+        names: Names::default(),
+        kept: calls.map(|calls| calls.get(&name).cloned().unwrap_or_default()),
+        name,
     }
-    for host in &hosts {
-        let crew = crews.remove(&host.ip).unwrap_or_default();
-        let operator = operator.take();
+}
+
+/// The clients of all workloads.
+pub(crate) fn workers(
+    cluster: &Cluster,
+    pool: &ClientPool,
+    load: &Load,
+    (seed, calls): (u64, Option<&Calls>),
+) -> Vec<Task> {
+    let roles = load.roles().into_iter().enumerate();
+    let workers = roles.map(|(number, (workload, role))| -> Task {
+        let config = config(cluster, number, seed, calls);
+        Box::pin(pool.worker(workload, config).run(role))
+    });
+    workers.collect()
+}
+
+/// Starts the clients on their hosts, and the operators on the first one.
+pub(crate) fn start(cluster: &mut Cluster, clients: Vec<Task>, operators: Vec<Task>) {
+    let hosts = cluster.clients().to_vec();
+    let mut crews: Vec<Vec<Task>> = hosts.iter().map(|_| Vec::new()).collect();
+    crews[0] = operators;
+    for (number, client) in clients.into_iter().enumerate() {
+        crews[number % hosts.len()].push(client);
+    }
+    for (host, crew) in hosts.iter().zip(crews) {
         cluster.sim.client(host.name.as_str(), async move {
-            let mut at_work = JoinSet::new();
-            if let Some(operator) = operator {
-                at_work.spawn(operator);
-            }
-            for (worker, role) in crew {
-                at_work.spawn(worker.run(role));
-            }
+            let mut at_work: JoinSet<()> = crew.into_iter().collect();
             while let Some(done) = at_work.join_next().await {
                 done?;
             }
             Ok(())
         });
     }
-    pool
+}
+
+/// Ends an operator's work after this time.
+pub(crate) fn at_most(time: Duration, work: impl Future<Output = ()> + Send + 'static) -> Task {
+    Box::pin(async move { timeout(time, work).await.unwrap_or(()) })
+}
+
+/// Repeats a request of an operator at any node until one accepts it.
+pub(crate) fn operate(
+    cluster: &Cluster,
+    path: String,
+    input: Value,
+    random: SimRandom,
+) -> impl Future<Output = ()> + use<> {
+    let network = SimNetwork::new(&cluster.fabric, cluster.clients()[0].ip);
+    let nodes: Vec<_> = cluster.hosts.iter().map(|host| host.api).collect();
+    async move {
+        while let Some(node) = random.draw(|rng| nodes.choose(rng).copied()) {
+            let asked = post_as_operator(&network, node, &path, &input);
+            if matches!(timeout(REQUEST_TIMEOUT, asked).await, Ok(Ok(_))) {
+                return;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
 }
 
 /// Counts the results of calls.
@@ -98,6 +135,7 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
             | EventKind::Rules { .. }
             | EventKind::QueueGroups
             | EventKind::DuplicatesAllowed
+            | EventKind::Health { .. }
             | EventKind::Healed
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,

@@ -4,6 +4,10 @@
 pub const BUNDLED: &[(&str, &str)] = &[
     ("smoke", include_str!("../scenarios/smoke.toml")),
     ("everything", include_str!("../scenarios/everything.toml")),
+    (
+        "applications",
+        include_str!("../scenarios/applications.toml"),
+    ),
     ("retention", include_str!("../scenarios/retention.toml")),
     ("leader-kill", include_str!("../scenarios/leader-kill.toml")),
     ("topics", include_str!("../scenarios/topics.toml")),

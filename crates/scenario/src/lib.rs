@@ -3,6 +3,7 @@
 //! The simulator and `zonemq run` read the same files, and inject the faults in their own ways. [`load`] finds a
 //! [`Scenario`] by its name, and [`plan`] draws its faults and their times from a seed.
 
+mod application;
 mod bundled;
 mod encoding;
 mod kind;
@@ -17,6 +18,7 @@ mod validation;
 mod variation;
 mod workload;
 
+pub use application::{Application, DrawnQueue, Feature};
 pub use bundled::BUNDLED;
 pub use encoding::{check_toml_size, decode_text};
 pub use kind::Kind;

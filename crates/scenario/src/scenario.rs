@@ -133,6 +133,8 @@ pub struct RunLength {
     pub seconds: Duration,
     /// Whether the seed of a simulation also chooses small limits, old builds, and nodes that stay dead.
     pub surprises: bool,
+    /// Whether a simulation must also make progress whenever it can.
+    pub progress: bool,
 }
 
 impl Default for RunLength {
@@ -140,6 +142,7 @@ impl Default for RunLength {
         RunLength {
             seconds: Duration::from_secs(20),
             surprises: true,
+            progress: false,
         }
     }
 }

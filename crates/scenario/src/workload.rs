@@ -240,6 +240,8 @@ pub struct Load {
     /// If set, each FIFO message gets one of so many message groups at random.
     #[serde(deserialize_with = "message_groups")]
     pub message_groups: Option<u64>,
+    /// Whether the seed of a simulation draws an [application](crate::Application), which replaces all of the above.
+    pub drawn: bool,
 }
 
 /// When a sender sends its next request.
@@ -303,6 +305,7 @@ impl Default for Load {
             message_bytes: 0,
             high_throughput: false,
             message_groups: None,
+            drawn: false,
         }
     }
 }

@@ -39,6 +39,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
             | EventKind::Rules { .. }
             | EventKind::QueueGroups
             | EventKind::DuplicatesAllowed
+            | EventKind::Health { .. }
             | EventKind::Healed
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,

@@ -15,6 +15,9 @@ pub(crate) fn name(operation: &Operation) -> &'static str {
         Operation::Purge { .. } => "PurgeQueue",
         Operation::StartMove { .. } => "StartMessageMoveTask",
         Operation::AdvanceClock { .. } => "AdvanceClock",
+        Operation::Spread { .. } => "Spread",
+        Operation::Change { .. } => "Change",
+        Operation::Probe { .. } => "Probe",
     }
 }
 
@@ -23,7 +26,10 @@ pub(crate) fn input(operation: &Operation) -> String {
     match operation {
         Operation::CreateQueue { queue, .. }
         | Operation::Receive { queue, .. }
+        | Operation::Spread { queue }
         | Operation::Purge { queue } => queue.clone(),
+        Operation::Change { queue, setting, on } => format!("{queue}: {setting} {}", state(*on)),
+        Operation::Probe { queue, setting } => format!("{queue}: {setting}"),
         Operation::Send { queue, messages } => {
             let bodies: Vec<String> = messages.iter().map(message).collect();
             format!("{queue}: {}", bodies.join(", "))
@@ -45,6 +51,10 @@ pub(crate) fn input(operation: &Operation) -> String {
     }
 }
 
+fn state(on: bool) -> &'static str {
+    if on { "on" } else { "off" }
+}
+
 fn message(message: &NewMessage) -> String {
     match &message.group {
         Some(group) => format!("{} in {group}", message.body),
@@ -56,6 +66,7 @@ fn message(message: &NewMessage) -> String {
 pub(crate) fn outcome(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Done => "done".to_owned(),
+        Outcome::Probed { on } => state(*on).to_owned(),
         Outcome::Sent { messages } => {
             let texts = messages.iter().map(|sent| match sent {
                 Ok(accepted) => accepted.message_id.chars().take(8).collect(),

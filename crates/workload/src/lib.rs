@@ -3,8 +3,10 @@
 //! The same clients run in the simulator and on real processes: network and random numbers come from `world`, time
 //! from tokio. A [`Worker`] is one client of a workload, and the [`ClientPool`] tells all of them when to drain their
 //! queues. Each request goes through a [`RecordedClient`] into a [`Recorder`], which creates the history for the judge.
-//! [`calls`] describes them for a report.
+//! [`calls`] describes them for a report. An [`ApplicationClient`] takes the place of a worker if the seed draws the
+//! application.
 
+mod application;
 mod calls;
 mod client;
 mod descriptions;
@@ -15,13 +17,15 @@ mod seeded;
 mod topic;
 mod worker;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use zonemq_history::event::EventKind;
-use zonemq_scenario::{Load, Workload};
+use zonemq_history::event::{EventKind, Operation};
+use zonemq_scenario::{Application, Load, Workload};
 use zonemq_world::{Network, Random};
 
+pub use application::{ApplicationClient, GUEST_ACCOUNT, Job};
 pub use calls::calls;
 pub use client::{CallError, Client, Credentials, Nodes};
 pub use lesson_client::{Contacts, LessonClient, deduplication_id};
@@ -73,6 +77,8 @@ pub struct ClientPool {
     pub recorder: Recorder,
     load: Load,
     phase: watch::Sender<Phase>,
+    /// Whether the queues and topics of a drawn application exist.
+    is_set_up: watch::Sender<bool>,
 }
 
 impl ClientPool {
@@ -82,6 +88,7 @@ impl ClientPool {
             recorder,
             load: load.clone(),
             phase: watch::Sender::new(Phase::Work),
+            is_set_up: watch::Sender::new(false),
         }
     }
 
@@ -91,8 +98,27 @@ impl ClientPool {
         workload: Workload,
         config: ClientConfig<N, C>,
     ) -> Worker<N, C> {
-        let phases = self.phase.subscribe();
-        let client = RecordedClient {
+        let client = self.recorded(config);
+        Worker::new(client, workload, self.phase.subscribe(), &self.load)
+    }
+
+    /// Creates a client of a drawn application. It starts working in [`ApplicationClient::run`].
+    pub fn application_client<N: Network>(
+        &self,
+        application: &Application,
+        config: ClientConfig<N, Seeded>,
+    ) -> ApplicationClient<N> {
+        ApplicationClient {
+            client: self.recorded(config),
+            application: application.clone(),
+            phases: self.phase.subscribe(),
+            is_set_up: self.is_set_up.clone(),
+            number: 0,
+        }
+    }
+
+    fn recorded<N: Network, C>(&self, config: ClientConfig<N, C>) -> RecordedClient<N, C> {
+        RecordedClient {
             client: Client::new(
                 config.network,
                 config.nodes,
@@ -103,10 +129,10 @@ impl ClientPool {
             recorder: self.recorder.clone(),
             random: config.random,
             names: config.names,
-            permits: Permits::new(config.kept, phases.clone()),
+            permits: Permits::new(config.kept, self.phase.subscribe()),
             body_bytes: self.load.message_bytes,
-        };
-        Worker::new(client, workload, phases, &self.load)
+            refusal: String::new(),
+        }
     }
 
     /// Stops senders. Receivers that received nothing for as long as `quiet` declare their queues empty.
@@ -117,13 +143,15 @@ impl ClientPool {
 
     /// Records that all queues are empty.
     pub fn note_drained(&self) {
-        for (queue, _) in self
-            .load
-            .workloads
-            .iter()
-            .flat_map(|workload| workload.queues())
-        {
-            let queue = queue.to_owned();
+        let events = self.recorder.events().into_iter();
+        let created = events.filter_map(|event| match event.kind {
+            EventKind::Invoke {
+                operation: Operation::CreateQueue { queue, .. },
+                ..
+            } => Some(queue),
+            _ => None,
+        });
+        for queue in created.collect::<BTreeSet<String>>() {
             self.recorder.note(EventKind::Drained { queue });
         }
     }

@@ -34,6 +34,8 @@ pub struct RecordedClient<N: Network, C> {
     pub permits: Permits,
     /// Shorter bodies are filled up to this size in requests. The history has them without the padding.
     pub body_bytes: usize,
+    /// The response to the last call that was refused.
+    pub refusal: String,
 }
 
 /// Translates names of queues from the history to requests.
@@ -84,6 +86,33 @@ impl Names {
         format!("arn:aws:sns:{region}:{account}:{}", self.name(topic))
     }
 
+    /// The input of `CreateQueue`.
+    pub fn creation_of(&self, queue: &str, settings: &Settings) -> Value {
+        let seconds = |millis: u64| (millis / 1000).to_string();
+        let mut attributes = json!({
+            "VisibilityTimeout": seconds(settings.visibility_millis),
+            "DelaySeconds": seconds(settings.delay_millis),
+        });
+        if settings.fifo {
+            attributes["FifoQueue"] = json!("true");
+        }
+        if settings.deduplicates_by_group {
+            attributes["DeduplicationScope"] = json!("messageGroup");
+            attributes["FifoThroughputLimit"] = json!("perMessageGroupId");
+        }
+        if let Some(retention) = settings.retention_millis {
+            attributes["MessageRetentionPeriod"] = json!(seconds(retention));
+        }
+        if let Some(dead_letters) = &settings.dead_letters {
+            let policy = json!({
+                "deadLetterTargetArn": self.arn(&dead_letters.queue),
+                "maxReceiveCount": dead_letters.max_receives,
+            });
+            attributes["RedrivePolicy"] = json!(policy.to_string());
+        }
+        json!({ "QueueName": self.name(queue), "Attributes": attributes })
+    }
+
     /// The queue's name in the history, from its ARN.
     fn queue_of(&self, arn: &str) -> String {
         let name = arn.rsplit(':').next().unwrap_or_default();
@@ -130,6 +159,13 @@ impl Permits {
     }
 }
 
+/// The options of a receive.
+pub(crate) struct Poll {
+    pub(crate) most: usize,
+    pub(crate) wait_seconds: u64,
+    pub(crate) attempt: Option<String>,
+}
+
 /// The result of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallResult {
@@ -143,13 +179,14 @@ pub enum CallResult {
 
 impl<N: Network, C> RecordedClient<N, C> {
     /// Makes a call and records it. `read` extracts the outcome from the response.
-    async fn call(
+    pub(crate) async fn call(
         &mut self,
         operation: Operation,
         name: &str,
         input: Value,
         read: impl FnOnce(&Value) -> Outcome,
     ) -> (CallResult, Option<Outcome>) {
+        self.refusal.clear();
         if !self.permits.next(&operation, &self.recorder).await {
             return (CallResult::Refused, None);
         }
@@ -162,6 +199,7 @@ impl<N: Network, C> RecordedClient<N, C> {
             }
             Err(CallError::Failed(why)) => {
                 tracing::debug!(client = self.name, name, why, "failed");
+                self.refusal.clone_from(&why);
                 self.recorder.failed(call, why);
                 (CallResult::Refused, None)
             }
@@ -175,33 +213,11 @@ impl<N: Network, C> RecordedClient<N, C> {
 
     /// Creates a queue, if it does not exist.
     pub async fn create_queue(&mut self, queue: &str, settings: &Settings) -> CallResult {
-        let seconds = |millis: u64| (millis / 1000).to_string();
-        let mut attributes = json!({
-            "VisibilityTimeout": seconds(settings.visibility_millis),
-            "DelaySeconds": seconds(settings.delay_millis),
-        });
-        if settings.fifo {
-            attributes["FifoQueue"] = json!("true");
-        }
-        if settings.deduplicates_by_group {
-            attributes["DeduplicationScope"] = json!("messageGroup");
-            attributes["FifoThroughputLimit"] = json!("perMessageGroupId");
-        }
-        if let Some(retention) = settings.retention_millis {
-            attributes["MessageRetentionPeriod"] = json!(seconds(retention));
-        }
-        if let Some(dead_letters) = &settings.dead_letters {
-            let policy = json!({
-                "deadLetterTargetArn": self.names.arn(&dead_letters.queue),
-                "maxReceiveCount": dead_letters.max_receives,
-            });
-            attributes["RedrivePolicy"] = json!(policy.to_string());
-        }
         let operation = Operation::CreateQueue {
             queue: queue.to_owned(),
             settings: settings.clone(),
         };
-        let input = json!({ "QueueName": self.names.name(queue), "Attributes": attributes });
+        let input = self.names.creation_of(queue, settings);
         self.call(operation, "CreateQueue", input, |_| Outcome::Done)
             .await
             .0
@@ -246,19 +262,38 @@ impl<N: Network, C> RecordedClient<N, C> {
 
     /// Receives at most so many messages. Returns none if the call fails.
     pub async fn receive(&mut self, queue: &str, most: usize) -> (CallResult, Vec<Delivery>) {
+        let poll = Poll {
+            most,
+            wait_seconds: RECEIVE_WAIT_SECONDS,
+            attempt: None,
+        };
+        self.poll(queue, &poll, |it| opened(queue, it)).await
+    }
+
+    /// The same with more options. `open` turns a delivery into what the history has.
+    pub(crate) async fn poll(
+        &mut self,
+        queue: &str,
+        poll: &Poll,
+        open: impl Fn(Delivery) -> Delivery,
+    ) -> (CallResult, Vec<Delivery>) {
         let operation = Operation::Receive {
             queue: queue.to_owned(),
             visibility_millis: None,
-            attempt: None,
+            attempt: poll.attempt.clone(),
+            wait_millis: Some(1000 * poll.wait_seconds),
         };
-        let input = json!({
+        let mut input = json!({
             "QueueUrl": self.names.url(queue),
-            "MaxNumberOfMessages": most,
-            "WaitTimeSeconds": RECEIVE_WAIT_SECONDS,
+            "MaxNumberOfMessages": poll.most,
+            "WaitTimeSeconds": poll.wait_seconds,
             "AttributeNames": ["All"],
         });
+        if let Some(id) = &poll.attempt {
+            input["ReceiveRequestAttemptId"] = json!(id);
+        }
         let names = self.names.clone();
-        let delivery = |message: &Value| opened(queue, delivery(message, &names));
+        let delivery = |message: &Value| open(delivery(message, &names));
         let read = |answer: &Value| Outcome::Received {
             messages: answer["Messages"]
                 .as_array()

@@ -55,7 +55,12 @@ impl Recorder {
 
     /// Records an event that is not part of a call.
     pub fn note(&self, kind: EventKind) {
-        let now = u64::try_from(self.elapsed().as_micros()).unwrap_or(u64::MAX);
+        self.note_at(self.elapsed(), kind);
+    }
+
+    /// The same for a caller that knows the time better than the stopwatch.
+    pub fn note_at(&self, now: Duration, kind: EventKind) {
+        let now = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
         let mut recorded = self.locked();
         // Between two steps of a simulation, no host has a clock.
         let last = recorded.events.last().map_or(0, |event| event.at);
@@ -92,6 +97,11 @@ impl Recorder {
     /// Records a call with an unknown result.
     pub fn unknown(&self, call: u64, why: String) {
         self.note(EventKind::Unknown { call, why });
+    }
+
+    /// The number of calls that have begun.
+    pub fn calls(&self) -> u64 {
+        self.locked().calls
     }
 
     /// All events until now.

@@ -6,13 +6,14 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 use zonemq_history::event::{Accepted, Delivery, NewMessage, Operation, Outcome};
+use zonemq_scenario::DrawnQueue;
 use zonemq_world::Network;
 
 use crate::client::CallError;
-use crate::recorded_client::{CALL_TIMEOUT, CallResult, RecordedClient, padded, unpadded};
+use crate::recorded_client::{CALL_TIMEOUT, CallResult, Names, RecordedClient, padded, unpadded};
 
 /// The message text as recorded for one of the queues.
-fn copy_in(queue: &str, text: &str) -> String {
+pub(crate) fn copy_in(queue: &str, text: &str) -> String {
     format!("{text} in {queue}")
 }
 
@@ -38,6 +39,57 @@ fn element<'a>(answer: &'a str, name: &str) -> Option<&'a str> {
     words.nth(1)
 }
 
+impl Names {
+    /// The form of `CreateTopic`.
+    pub fn topic_creation(&self, topic: &str) -> String {
+        let mut form = format!("Action=CreateTopic&Name={}", self.name(topic));
+        if topic.strip_suffix(".fifo").is_some() {
+            form += "&Attributes.entry.1.key=FifoTopic&Attributes.entry.1.value=true";
+        }
+        form
+    }
+
+    /// The form of `Subscribe`, with the name and the encoded value of an attribute.
+    pub fn subscription(
+        &self,
+        topic: &str,
+        queue: &str,
+        attribute: Option<(&str, &str)>,
+    ) -> String {
+        let (topic, queue) = (self.topic_arn(topic), self.arn(queue));
+        let mut form = format!("Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={queue}");
+        if let Some((name, value)) = attribute {
+            let _ = write!(
+                form,
+                "&Attributes.entry.1.key={name}&Attributes.entry.1.value={value}"
+            );
+        }
+        form
+    }
+
+    /// The forms that create the topic of a drawn queue, if it has one, and subscribe it.
+    pub fn subscribing(&self, queue: &DrawnQueue) -> Vec<String> {
+        let forms = queue.topic.iter().flat_map(|(topic, is_raw)| {
+            let raw = is_raw.then_some(("RawMessageDelivery", "true"));
+            [
+                self.topic_creation(topic),
+                self.subscription(topic, &queue.name, raw),
+            ]
+        });
+        forms.collect()
+    }
+
+    /// The form of `Publish`.
+    pub fn publication(&self, topic: &str, message: &NewMessage, body_bytes: usize) -> String {
+        let (topic, body) = (self.topic_arn(topic), padded(&message.body, body_bytes));
+        let mut form = format!("Action=Publish&TopicArn={topic}&Message={body}");
+        if let (Some(group), Some(id)) = (&message.group, &message.deduplication_id) {
+            let _ = write!(form, "&MessageGroupId={group}&MessageDeduplicationId={id}");
+        }
+        form
+    }
+}
+
 impl<N: Network, C> RecordedClient<N, C> {
     /// Creates a topic, if it does not exist, and subscribes these queues. With a `missing` queue, subscribes that
     /// instead, with each of the others as its dead-letter queue.
@@ -47,25 +99,15 @@ impl<N: Network, C> RecordedClient<N, C> {
         queues: &[&str],
         missing: Option<&str>,
     ) -> CallResult {
-        let mut create = format!("Action=CreateTopic&Name={}", self.names.name(topic));
-        if topic.strip_suffix(".fifo").is_some() {
-            create += "&Attributes.entry.1.key=FifoTopic&Attributes.entry.1.value=true";
-        }
-        let arn = self.names.topic_arn(topic);
         let subscribe = queues.iter().map(|queue| {
-            let (endpoint, queue) = (
-                self.names.arn(missing.unwrap_or(queue)),
-                self.names.arn(queue),
+            let policy = format!(
+                "%7B%22deadLetterTargetArn%22:%22{}%22%7D",
+                self.names.arn(queue)
             );
-            let mut call =
-                format!("Action=Subscribe&TopicArn={arn}&Protocol=sqs&Endpoint={endpoint}");
-            if missing.is_some() {
-                let policy = format!("%7B%22deadLetterTargetArn%22:%22{queue}%22%7D");
-                call += "&Attributes.entry.1.key=RedrivePolicy&Attributes.entry.1.value=";
-                call += &policy;
-            }
-            call
+            let attribute = missing.map(|_| ("RedrivePolicy", policy.as_str()));
+            (self.names).subscription(topic, missing.unwrap_or(queue), attribute)
         });
+        let create = self.names.topic_creation(topic);
         let calls: Vec<String> = [create].into_iter().chain(subscribe).collect();
         for call in calls {
             if self.client.ask_topics(&call, CALL_TIMEOUT).await.is_err() {
@@ -82,43 +124,52 @@ impl<N: Network, C> RecordedClient<N, C> {
         queues: &[&str],
         message: &NewMessage,
     ) -> CallResult {
-        let sends = queues.iter().map(|queue| Operation::Send {
+        let copies: Vec<(&str, &str)> = queues.iter().map(|it| (*it, *it)).collect();
+        self.publish_copies(topic, &copies, message).await
+    }
+
+    /// The same for subscribers whose copies are named after something else.
+    pub(crate) async fn publish_copies(
+        &mut self,
+        topic: &str,
+        queues: &[(&str, &str)],
+        message: &NewMessage,
+    ) -> CallResult {
+        let sends = queues.iter().map(|(queue, name)| Operation::Send {
             queue: (*queue).to_owned(),
             messages: vec![NewMessage {
-                body: copy_in(queue, &message.body),
+                body: copy_in(name, &message.body),
                 ..message.clone()
             }],
         });
         let sends: Vec<Operation> = sends.collect();
-        match sends.first() {
-            Some(first) if self.permits.next(first, &self.recorder).await => {}
-            _ => return CallResult::Refused,
+        let mut is_permitted = false;
+        for send in &sends {
+            is_permitted |= self.permits.next(send, &self.recorder).await;
+        }
+        if !is_permitted {
+            return CallResult::Refused;
         }
         let calls = sends
             .into_iter()
             .map(|send| self.recorder.invoke(&self.name, send));
         let calls: Vec<u64> = calls.collect();
-        let arn = self.names.topic_arn(topic);
-        let mut call = format!(
-            "Action=Publish&TopicArn={arn}&Message={}",
-            padded(&message.body, self.body_bytes)
-        );
-        if let (Some(group), Some(id)) = (&message.group, &message.deduplication_id) {
-            let _ = write!(call, "&MessageGroupId={group}&MessageDeduplicationId={id}");
-        }
+        let call = self.names.publication(topic, message, self.body_bytes);
         let answer = self.client.ask_topics(&call, CALL_TIMEOUT).await;
         let result = match &answer {
             Ok(_) => CallResult::Done,
             Err(CallError::Failed(_)) => CallResult::Refused,
             Err(CallError::Unknown(_)) => CallResult::Unknown,
         };
-        for (call, queue) in calls.into_iter().zip(queues) {
+        for (call, (_, queue)) in calls.into_iter().zip(queues) {
             match &answer {
                 Ok(answer) => {
                     let id = element(answer, "MessageId").unwrap_or_default();
                     let accepted = Accepted {
                         message_id: copy_in(queue, id),
-                        sequence_number: element(answer, "SequenceNumber").map(str::to_owned),
+                        sequence_number: element(answer, "SequenceNumber")
+                            .filter(|_| !message.published)
+                            .map(str::to_owned),
                     };
                     let messages = vec![Ok(accepted)];
                     self.recorder.ok(call, Outcome::Sent { messages });

@@ -194,6 +194,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             deduplication_id: groups.map(|_| body.clone()),
             delay_millis: (self.workload == Workload::Delays).then(delay).flatten(),
             body,
+            published: false,
         }
     }
 

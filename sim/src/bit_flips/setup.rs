@@ -61,6 +61,7 @@ impl SetupHandle {
                     names: Names::default(),
                     permits: Permits::new(None, phases),
                     body_bytes: 0,
+                    refusal: String::new(),
                 },
                 number: 0,
             };
@@ -200,7 +201,7 @@ impl SetupClient {
                 group: is_ordered.then(|| format!("g{}", self.number % 3)),
                 deduplication_id: is_ordered.then(|| format!("d{}", self.number)),
                 body,
-                delay_millis: None,
+                ..NewMessage::default()
             }
         });
         let messages: Vec<NewMessage> = messages.collect();

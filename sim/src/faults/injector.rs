@@ -33,7 +33,7 @@ pub(crate) struct LogLine {
 #[derive(Debug)]
 pub(super) struct Active {
     number: usize,
-    kind: Kind,
+    pub(super) kind: Kind,
     pub(super) hosts: Vec<HostIndex>,
     until: Duration,
     pub(super) links: Vec<LinkFault>,

@@ -1,6 +1,7 @@
 //! Fault injection in the simulator.
 
 mod effects;
+mod health;
 mod injector;
 mod members;
 mod recovery;

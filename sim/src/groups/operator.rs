@@ -15,7 +15,7 @@ use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
 use zonemq_scenario::{Size, Store};
 use zonemq_sim_determinism as determinism;
-use zonemq_workload::{Client, Credentials};
+use zonemq_workload::{CallError, Client, Credentials, Names};
 use zonemq_world::faulty::LinkRule;
 
 use crate::builds::Builds;
@@ -103,8 +103,8 @@ impl Operator {
                 ..Size::default()
             },
             Layout {
-                store,
                 queue_groups,
+                ..store.into()
             },
         )
     }
@@ -258,6 +258,19 @@ impl Operator {
             .context(action)
     }
 
+    /// Repeats a request after server errors, as an SDK does. It must succeed.
+    pub(super) fn until_served(&mut self, request: impl Fn() -> Request) -> anyhow::Result<Value> {
+        let end = self.now() + TIMEOUT;
+        loop {
+            match self.ask(self.contact, request())? {
+                Err(error)
+                    if self.now() < end
+                        && matches!(error.downcast_ref(), Some(CallError::Unknown(_))) => {}
+                response => return response,
+            }
+        }
+    }
+
     /// Gives a queue a partition in each group. It must succeed.
     pub(super) fn spread(&mut self, queue: &str) -> anyhow::Result<()> {
         let response = self.ask(self.contact, Request::Spread(queue.to_owned()))?;
@@ -295,19 +308,10 @@ impl Operator {
 
     /// Creates a topic, and subscribes a queue with raw delivery. Returns the beginning of a publish.
     pub(super) fn subscribe(&mut self, topic: &str, queue: &str) -> anyhow::Result<String> {
-        let is_fifo = topic.rsplit('.').next() == Some("fifo");
-        let fifo = if is_fifo {
-            "&Attributes.entry.1.key=FifoTopic&Attributes.entry.1.value=true"
-        } else {
-            ""
-        };
-        self.sns(&format!("Action=CreateTopic&Name={topic}{fifo}"))?;
-        let (topic, queue) = (arn("sns", topic), arn("sqs", queue));
-        self.sns(&format!(
-            "Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={queue}\
-             &Attributes.entry.1.key=RawMessageDelivery&Attributes.entry.1.value=true"
-        ))?;
-        Ok(format!("Action=Publish&TopicArn={topic}"))
+        let names = Names::default();
+        self.sns(&names.topic_creation(topic))?;
+        self.sns(&names.subscription(topic, queue, Some(("RawMessageDelivery", "true"))))?;
+        Ok(format!("Action=Publish&TopicArn={}", arn("sns", topic)))
     }
 
     /// Repeats a request of the operator until the node accepts it.

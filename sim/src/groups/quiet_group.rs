@@ -28,8 +28,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         ..Store::default()
     };
     let layout = Layout {
-        store,
         queue_groups: 3,
+        ..store.into()
     };
     let mut operator = Operator::start(seed, Size::default(), layout)?;
     let random = SimRandom::new(seed, "quiet group");

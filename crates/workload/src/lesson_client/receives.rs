@@ -123,6 +123,7 @@ impl<N: Network> LessonClient<N> {
             queue: queue.name().to_owned(),
             visibility_millis: None,
             attempt: None,
+            wait_millis: None,
         };
         let read = |answer: &Value| Outcome::Received {
             messages: messages(answer).map(labelled).collect(),

@@ -64,14 +64,20 @@ impl Outage {
                 silent,
                 without_data,
             } => {
-                silent
-                    .iter()
-                    .try_for_each(|node| self.ensure_destroyed(*node))?;
-                self.recover(&RecoveryRequest {
+                let mut request = RecoveryRequest {
                     destroyed: silent,
                     abandon_groups: without_data,
                     execute: false,
-                })?;
+                };
+                while let Err(refusal) = self.recover(&request) {
+                    // The log of a survivor can name further nodes, which it learns of during the recovery.
+                    let named = destroyed_in(&refusal.to_string());
+                    if named.is_subset(&request.destroyed) {
+                        return Err(refusal);
+                    }
+                    self.note(&format!("refused: {refusal}"));
+                    request.destroyed = named;
+                }
             }
             NextStep::FreeSpace | NextStep::Restore => bail!("the advice does not fit: {step}"),
         }
@@ -99,6 +105,7 @@ impl Outage {
     }
 
     fn recover(&mut self, request: &RecoveryRequest) -> anyhow::Result<()> {
+        (request.destroyed.iter()).try_for_each(|node| self.ensure_destroyed(*node))?;
         let (node, end) = (self.best_node()?, self.operator.now() + RECOVERED_WITHIN);
         let mut plan = self.plan(node, request)?;
         self.check_plan(&plan)?;
@@ -129,6 +136,7 @@ impl Outage {
         }
         self.take_invariants();
         self.note("the recovery has ended");
+        self.application.restart(&self.operator, node);
         Ok(())
     }
 
@@ -140,4 +148,14 @@ impl Outage {
             response.as_str().context("a response is text")?,
         )?)
     }
+}
+
+/// The nodes in the command that a refusal advises.
+fn destroyed_in(refusal: &str) -> BTreeSet<u64> {
+    let (_, rest) = refusal.split_once("--destroyed ").unwrap_or_default();
+    let list = rest.split([' ', '`']).next().unwrap_or_default();
+    let ids = list
+        .split(',')
+        .filter_map(|it| it.strip_prefix('n')?.parse().ok());
+    ids.collect()
 }

@@ -1,16 +1,14 @@
 //! The clients of an outage, and the messages that must survive it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use rand::Rng;
-use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
 use zonemq_queue::ids::MessageId;
 use zonemq_raft::GroupId;
 
+use crate::cluster::HostIndex;
 use crate::groups::operator::{Operator, Pending, Request, sqs};
-use crate::script::Scripted;
 use crate::world::SimRandom;
 
 const SPREAD_QUEUE: &str = "spread";
@@ -88,38 +86,15 @@ impl Ledger {
         })
     }
 
-    /// Sends to any group through any node. Requests are still under way when the time is over.
-    pub(super) fn send_for(
-        &mut self,
-        operator: &mut Operator,
-        random: &SimRandom,
-        time: Duration,
-    ) -> anyhow::Result<()> {
-        let (end, groups) = (operator.now() + time, operator.groups());
-        while operator.now() < end {
-            let cluster = &operator.cluster;
-            let hosts = cluster
-                .indexes()
-                .filter(|host| cluster.host(*host).is_up)
-                .collect::<Vec<_>>();
-            let (host, at, pause) = random.draw(|rng| {
-                (
-                    hosts.choose(rng).copied(),
-                    rng.random_range(0..=groups.len()),
-                    rng.random_range(1..100),
-                )
-            });
-            let mut message = self.next_message(groups[at % groups.len()], at == groups.len());
-            message.is_spread =
-                self.has_spread_queue && !message.is_published && self.sent.is_multiple_of(3);
-            let pending = operator.begin(host.unwrap_or(operator.contact), self.request(&message));
-            self.pending.push((message, pending));
-            for _ in 0..pause {
-                operator.step()?;
-                self.collect(operator);
-            }
-        }
-        Ok(())
+    /// Begins a send to any group.
+    pub(super) fn send(&mut self, operator: &Operator, host: HostIndex, random: &SimRandom) {
+        let groups = operator.groups();
+        let at = random.draw(|rng| rng.random_range(0..=groups.len()));
+        let mut message = self.next_message(groups[at % groups.len()], at == groups.len());
+        message.is_spread =
+            self.has_spread_queue && !message.is_published && self.sent.is_multiple_of(3);
+        let pending = operator.begin(host, self.request(&message));
+        self.pending.push((message, pending));
     }
 
     /// Fails if a group does not acknowledge a send.
@@ -159,7 +134,8 @@ impl Ledger {
         sqs("SendMessage", queue, json!({"MessageBody": message.body}))
     }
 
-    fn collect(&mut self, operator: &Operator) {
+    /// To be called after each step.
+    pub(super) fn collect(&mut self, operator: &Operator) {
         for (message, mut pending) in std::mem::take(&mut self.pending) {
             match pending.try_recv() {
                 Ok(Ok(sent)) if message.is_spread => {
@@ -208,7 +184,7 @@ impl Ledger {
         let (mut received, mut violations) = (BTreeSet::new(), Vec::new());
         if self.has_spread_queue {
             // If its home has forgotten it, this may come before the repair. Its other partitions must be kept either way.
-            operator.sqs("CreateQueue", SPREAD_QUEUE, json!({}))?;
+            operator.until_served(|| sqs("CreateQueue", SPREAD_QUEUE, json!({})))?;
             operator.wait_for("all groups agree on the spread queue", |it| {
                 let views = it.views_of(SPREAD_QUEUE);
                 views.iter().all(|view| *view == views[0])

@@ -3,6 +3,7 @@
 //! which a committed copy has survived.
 
 mod advice;
+mod application;
 mod claims;
 mod ledger;
 
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use rand::Rng;
-use rand::seq::SliceRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use zonemq_node::diagnosis::NextStep;
 use zonemq_raft::GroupId;
 use zonemq_world::World;
@@ -21,6 +22,7 @@ use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};
 use crate::script::Scripted;
 use crate::world::SimRandom;
+use application::Application;
 use ledger::Ledger;
 
 const ZONES: [&str; 3] = ["a", "b", "c"];
@@ -32,6 +34,7 @@ struct Outage {
     operator: Operator,
     random: SimRandom,
     ledger: Ledger,
+    application: Application,
     /// Nodes that run, but that neither the others nor the operator can reach.
     cut_off: Vec<HostIndex>,
     /// What has happened, for the report of a violation.
@@ -51,6 +54,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, per_zone, queue_groups)?;
     let mut outage = Outage {
         ledger: Ledger::begin(&mut operator, queue_groups > 1 && seed % 2 == 1)?,
+        application: Application::begin(&mut operator, seed)?,
         operator,
         random,
         cut_off: Vec::new(),
@@ -92,6 +96,8 @@ impl Outage {
             self.destroy_some(2)?;
         }
         self.follow_until_whole()?;
+        let lost = self.application.check(&mut self.operator)?;
+        self.violations.extend(lost);
         let lost = self.ledger.check(&mut self.operator)?;
         self.violations.extend(lost);
         Ok(())
@@ -100,7 +106,31 @@ impl Outage {
     /// Lets clients send for a random time, up to this many milliseconds.
     fn send_for(&mut self, millis: u64) -> anyhow::Result<()> {
         let time = Duration::from_millis(self.random.draw(|rng| rng.random_range(0..=millis)));
-        self.ledger.send_for(&mut self.operator, &self.random, time)
+        self.work_for(time, true)
+    }
+
+    /// The application, and perhaps the ledger, use any node. Requests are still under way when the time is over.
+    fn work_for(&mut self, time: Duration, with_ledger: bool) -> anyhow::Result<()> {
+        let end = self.operator.now() + time;
+        while self.operator.now() < end {
+            let cluster = &self.operator.cluster;
+            let hosts = cluster.indexes().filter(|host| cluster.host(*host).is_up);
+            let hosts: Vec<HostIndex> = hosts.collect();
+            let (host, pause) =
+                (self.random).draw(|rng| (hosts.choose(rng).copied(), rng.random_range(1..100)));
+            let host = host.unwrap_or(self.operator.contact);
+            self.application.act(&self.operator, host);
+            if with_ledger {
+                self.ledger.send(&self.operator, host, &self.random);
+            }
+            for _ in 0..pause {
+                self.operator.step()?;
+                if with_ledger {
+                    self.ledger.collect(&self.operator);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// At least one of the running nodes and at most `most`, but never all that have data.
@@ -162,7 +192,8 @@ impl Outage {
     }
 
     fn take_stock(&mut self) -> anyhow::Result<()> {
-        self.operator.pass(NOTICED_WITHIN)?;
+        // Messages for the groups that have failed wait in channels.
+        self.work_for(NOTICED_WITHIN, false)?;
         // The logs and tools of a second cluster say nothing about the first.
         if let Some(step @ NextStep::Stop { nodes }) = self.diagnose()?.next_steps.first() {
             self.note(&step.to_string());
@@ -170,6 +201,7 @@ impl Outage {
             self.operator.pass(NOTICED_WITHIN)?;
         }
         self.ledger.forget_lost(&self.operator);
+        self.application.take_stock(&self.operator);
         self.check_tools()
     }
 
@@ -252,11 +284,11 @@ impl Outage {
             .check_states(&self.operator.cluster);
         let violations = std::mem::take(&mut self.operator.invariants).violations;
         // After a recovery, partitions differ until their home has copied its settings again. The ledger waits for that.
-        self.violations.extend(
-            violations
-                .into_iter()
-                .filter(|it| !it.starts_with("members:") && !it.starts_with("partitions:")),
-        );
+        // A home that was set back can also have messages of a message group that has left it since.
+        let excused = ["members:", "partitions:", "group order:"];
+        let is_excused = |it: &String| excused.iter().any(|kind| it.starts_with(kind));
+        self.violations
+            .extend(violations.into_iter().filter(|it| !is_excused(it)));
     }
 
     /// The running node with the most data, as an operator would choose it.

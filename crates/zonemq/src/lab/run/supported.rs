@@ -41,6 +41,11 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
             names.join(", ")
         )));
     }
+    if scenario.workload.drawn {
+        return Err(Failure::Usage(
+            "only the simulator draws applications: use --engine sim".to_owned(),
+        ));
+    }
     let tables = [
         ("store", scenario.store != Store::default()),
         ("disk", scenario.disk != DiskSettings::default()),

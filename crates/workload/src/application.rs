@@ -1,0 +1,281 @@
+//! The clients of a [drawn application](Application). Like SDKs, they repeat a request whose result is unknown.
+
+mod changes;
+
+use std::time::Duration;
+
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use serde_json::Value;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use zonemq_history::event::{Delivery, NewMessage};
+use zonemq_scenario::{Application, DrawnQueue, Feature};
+use zonemq_world::Network;
+
+use crate::Phase;
+use crate::recorded_client::{CALL_TIMEOUT, CallResult, Poll, RecordedClient};
+use crate::seeded::Seeded;
+use crate::topic::copy_in;
+
+/// The account that gets and loses permissions.
+pub const GUEST_ACCOUNT: &str = "111111111111";
+/// SDKs make so many attempts by default.
+const ATTEMPTS: u32 = 3;
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// The ending of the bodies of published messages.
+const PUBLISHED: &str = "-published";
+/// A little more than the five minutes of deduplication and of a hand-over.
+const JUMP_MILLIS: u64 = 301_000;
+
+/// What a client of an application does.
+#[derive(Clone, Debug)]
+pub enum Job {
+    /// Creates the queues and topics, and then advances the clock from time to time.
+    SetUp,
+    /// Sends to all queues, and publishes to all topics.
+    Send,
+    /// Receives and deletes messages.
+    Receive(DrawnQueue),
+    /// Receives with the credentials of [`GUEST_ACCOUNT`], whenever that is allowed.
+    ReceiveAsGuest(DrawnQueue),
+    /// Does what this feature of a queue needs: purges, move tasks, or changes of settings or policies.
+    Administrate(DrawnQueue, Feature),
+}
+
+impl Job {
+    /// The clients of an application.
+    pub fn all_of(application: &Application) -> Vec<Job> {
+        let mut jobs = vec![Job::SetUp, Job::Send, Job::Send];
+        for queue in &application.queues {
+            // A second receiver shows what is in flight at the first.
+            let receivers = if queue.has(Feature::DeadLettersIn) {
+                1
+            } else {
+                2
+            };
+            jobs.extend(vec![Job::Receive(queue.clone()); receivers]);
+            jobs.extend((queue.has(Feature::Policies)).then(|| Job::ReceiveAsGuest(queue.clone())));
+            let features = changes::ADMINISTRATED
+                .into_iter()
+                .filter(|it| queue.has(*it));
+            jobs.extend(features.map(|it| Job::Administrate(queue.clone(), it)));
+        }
+        jobs
+    }
+}
+
+/// One client of an application.
+pub struct ApplicationClient<N: Network> {
+    pub(crate) client: RecordedClient<N, Seeded>,
+    pub(crate) application: Application,
+    pub(crate) phases: watch::Receiver<Phase>,
+    pub(crate) is_set_up: watch::Sender<bool>,
+    /// Counts its messages and attempt ids.
+    pub(crate) number: u64,
+}
+
+impl<N: Network> ApplicationClient<N> {
+    /// Works until the queues are empty. Only receivers go on when draining begins.
+    pub async fn run(mut self, job: Job) {
+        if !matches!(job, Job::SetUp) {
+            // The sender lives as long as `self`.
+            let _ = self.is_set_up.subscribe().wait_for(|is_so| *is_so).await;
+        }
+        match job {
+            Job::SetUp => self.set_up().await,
+            Job::Send => self.send().await,
+            Job::Receive(queue) => self.receive(&queue).await,
+            Job::ReceiveAsGuest(queue) => self.receive_as_guest(&queue).await,
+            Job::Administrate(queue, feature) => self.administrate(&queue, feature).await,
+        }
+    }
+
+    fn happens(&self, share: f64) -> bool {
+        self.client.random.draw(|rng| rng.random_bool(share))
+    }
+
+    fn pick<T: Clone>(&self, all: &[T]) -> Option<T> {
+        self.client.random.draw(|rng| all.choose(rng).cloned())
+    }
+
+    /// Waits for a random time, up to this one. Returns `false` as soon as draining has begun.
+    async fn pause(&mut self, longest: Duration) -> bool {
+        let random = &self.client.random;
+        let pause = random.draw(|rng| rng.random_range(Duration::ZERO..=longest));
+        let over = self.phases.wait_for(|phase| *phase != Phase::Work);
+        timeout(pause, over).await.is_err()
+    }
+
+    fn next_name(&mut self) -> String {
+        self.number += 1;
+        format!("{}-{}", self.client.name, self.number)
+    }
+
+    async fn set_up(&mut self) {
+        let queues = self.application.queues.clone();
+        for queue in &queues {
+            while self.client.create_queue(&queue.name, &queue.settings).await != CallResult::Done {
+                sleep(RETRY_PAUSE).await;
+            }
+            for form in self.client.names.subscribing(queue) {
+                while (self.client.client.ask_topics(&form, CALL_TIMEOUT).await).is_err() {
+                    sleep(RETRY_PAUSE).await;
+                }
+            }
+        }
+        self.is_set_up.send_replace(true);
+        let jumps = queues.iter().any(|it| it.has(Feature::TimeJumps));
+        while jumps && self.pause(Duration::from_secs(6)).await {
+            self.client.advance_clock(JUMP_MILLIS).await;
+        }
+    }
+
+    fn message(&mut self, queue: &DrawnQueue, group: u32, published: bool) -> NewMessage {
+        let body = self.next_name() + if published { PUBLISHED } else { "" };
+        NewMessage {
+            group: queue.settings.fifo.then(|| format!("g{group}")),
+            deduplication_id: queue.settings.fifo.then(|| body.clone()),
+            delay_millis: None,
+            published,
+            body,
+        }
+    }
+
+    fn any_group(&self) -> u32 {
+        let groups = self.application.message_groups;
+        self.client.random.draw(|rng| rng.random_range(0..groups))
+    }
+
+    /// Successive requests often use the same message group, so that they can overtake each other.
+    async fn send(&mut self) {
+        let queues = self.application.queues.clone();
+        let mut ways = Vec::new();
+        for queue in &queues {
+            let weight = if queue.has(Feature::DeadLettersIn) {
+                1
+            } else {
+                3
+            };
+            for (feature, published) in [(Feature::Direct, false), (Feature::Published, true)] {
+                ways.extend(vec![
+                    (queue, published);
+                    weight * usize::from(queue.has(feature))
+                ]);
+            }
+        }
+        while self.pause(2 * self.application.longest_pause).await {
+            let group = self.any_group();
+            for _ in 0..2 {
+                let Some((queue, published)) = self.pick(&ways) else {
+                    return;
+                };
+                let mut messages = vec![self.message(queue, group, published)];
+                if !published && queue.has(Feature::Batches) && self.happens(0.3) {
+                    for group in [self.any_group(), group] {
+                        messages.push(self.message(queue, group, false));
+                    }
+                }
+                self.deliver(queue, &messages).await;
+                if queue.settings.fifo && self.happens(0.15) {
+                    // The same again, as if the sender had forgotten the first request.
+                    self.deliver(queue, &messages).await;
+                }
+            }
+        }
+    }
+
+    /// Sends messages to a queue, or publishes one to its topic.
+    async fn deliver(&mut self, queue: &DrawnQueue, messages: &[NewMessage]) {
+        for _ in 0..ATTEMPTS {
+            let result = match (&queue.topic, messages) {
+                (Some((topic, _)), [message]) if message.published => {
+                    let subscribers = self.application.subscribers(topic);
+                    let copies: Vec<_> = subscribers.map(|it| (&*it.name, &*it.chain)).collect();
+                    self.client.publish_copies(topic, &copies, message).await
+                }
+                _ => self.client.send(&queue.name, messages.to_vec()).await,
+            };
+            if result != CallResult::Unknown {
+                return;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn poll(&mut self, queue: &DrawnQueue, poll: &Poll) -> (CallResult, Vec<Delivery>) {
+        let open = |delivery: Delivery| {
+            let envelope: Value = serde_json::from_str(&delivery.body).unwrap_or_default();
+            let body = envelope["Message"].as_str().unwrap_or(&delivery.body);
+            if !body.ends_with(PUBLISHED) {
+                return delivery;
+            }
+            let body = copy_in(&queue.chain, body);
+            Delivery { body, ..delivery }
+        };
+        self.client.poll(&queue.name, poll, open).await
+    }
+
+    async fn receive(&mut self, queue: &DrawnQueue) {
+        let wait_seconds = self.pick(&[0, 0, 1, 2]).unwrap_or(0);
+        // Move tasks need messages that wait.
+        let pause = if queue.has(Feature::MovesOut) {
+            3_000
+        } else {
+            300
+        };
+        let pause = Duration::from_millis(self.pick(&[pause / 3, pause]).unwrap_or(0));
+        let mut quiet_since = Instant::now();
+        loop {
+            let is_working = self.pause(pause).await;
+            let poll = Poll {
+                most: self.pick(&[1, 10, 10]).filter(|_| is_working).unwrap_or(10),
+                wait_seconds: if is_working { wait_seconds } else { 1 },
+                attempt: queue.has(Feature::AttemptIds).then(|| self.next_name()),
+            };
+            let (mut result, mut messages) = self.poll(queue, &poll).await;
+            let is_lost = result == CallResult::Unknown || self.happens(0.3);
+            if poll.attempt.is_some() && is_working && is_lost {
+                (result, messages) = self.poll(queue, &poll).await;
+            }
+            if result != CallResult::Done {
+                sleep(RETRY_PAUSE).await;
+            }
+            // Only an empty response after the faults shows that the queue is empty.
+            if is_working || result != CallResult::Done || !messages.is_empty() {
+                quiet_since = Instant::now();
+            }
+            self.settle(queue, messages, is_working).await;
+            if matches!(*self.phases.borrow(), Phase::Drain { quiet } if quiet_since.elapsed() >= quiet)
+            {
+                return;
+            }
+        }
+    }
+
+    /// Deletes the received messages, or fails at one of them before draining.
+    async fn settle(&mut self, queue: &DrawnQueue, messages: Vec<Delivery>, is_working: bool) {
+        let failures = if queue.has(Feature::DeadLettersOut) {
+            0.3
+        } else {
+            0.05
+        };
+        let mut handles = messages.into_iter().map(|it| it.handle);
+        let mut done = Vec::new();
+        while let Some(handle) = handles.next() {
+            if !(is_working && self.happens(failures)) {
+                done.push(handle);
+            } else if self.happens(0.6) {
+                // The later messages of its group must not be processed before it.
+                for handle in [handle].into_iter().chain(&mut handles) {
+                    self.client.change_visibility(&queue.name, &handle, 0).await;
+                }
+            } else {
+                break;
+            }
+        }
+        if !done.is_empty() {
+            self.client.delete(&queue.name, done).await;
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Purges, move tasks and changes of settings and policies, and the requests that show whether a change holds.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::sleep;
+use zonemq_history::event::{Operation, Outcome};
+use zonemq_scenario::{DrawnQueue, Feature};
+use zonemq_world::Network;
+
+use super::{ATTEMPTS, ApplicationClient, GUEST_ACCOUNT, RETRY_PAUSE};
+use crate::client::CallError;
+use crate::recorded_client::{CALL_TIMEOUT, CallResult, Poll};
+
+/// The features that have a client of their own.
+pub(super) const ADMINISTRATED: [Feature; 4] = [
+    Feature::Purges,
+    Feature::MovesOut,
+    Feature::Settings,
+    Feature::Policies,
+];
+
+/// The names of the settings in the history.
+const SIZE_LIMIT: &str = "the small size limit";
+const PERMISSION: &str = "the guest's permission";
+/// The smallest limit that SQS allows.
+const SMALL_BYTES: usize = 1_024;
+
+/// A request that changes a whole queue.
+struct Change {
+    operation: Operation,
+    action: &'static str,
+    input: Value,
+    /// Part of the error that a user reads as "already done".
+    already_done: Option<&'static str>,
+}
+
+impl<N: Network> ApplicationClient<N> {
+    pub(super) async fn administrate(&mut self, queue: &DrawnQueue, feature: Feature) {
+        let is_once = feature == Feature::Purges && self.application.has_cooldowns;
+        let pause = Duration::from_secs(if feature == Feature::Purges { 12 } else { 4 });
+        let mut on = false;
+        while self.pause(pause).await {
+            on = !on;
+            if let (Feature::MovesOut, Some(to)) = (feature, &queue.moves_to) {
+                self.client.start_move(&queue.name, to).await;
+                continue;
+            }
+            self.change(queue, change_of(queue, feature, on)).await;
+            if is_once {
+                // The next one would meet the cooldown of this one.
+                return;
+            }
+            for _ in 0..3 * u32::from(feature == Feature::Settings) {
+                self.probe_size_limit(queue).await;
+            }
+        }
+    }
+
+    /// Records all attempts as one call, since a user sees only the last response.
+    async fn change(&mut self, queue: &DrawnQueue, mut change: Change) {
+        let client = &mut self.client;
+        let recorder = client.recorder.clone();
+        if !client.permits.next(&change.operation, &recorder).await {
+            return;
+        }
+        change.input["QueueUrl"] = json!(client.names.url(&queue.name));
+        let call = recorder.invoke(&client.name, change.operation.clone());
+        let mut is_unknown = false;
+        for _ in 0..ATTEMPTS {
+            match (client
+                .client
+                .call(change.action, &change.input, CALL_TIMEOUT))
+            .await
+            {
+                Ok(_) => return recorder.ok(call, Outcome::Done),
+                Err(CallError::Failed(why))
+                    if change.already_done.is_some_and(|it| why.contains(it)) =>
+                {
+                    return recorder.ok(call, Outcome::Done);
+                }
+                Err(CallError::Failed(why)) if !is_unknown => return recorder.failed(call, why),
+                Err(CallError::Failed(_)) => {}
+                Err(CallError::Unknown(why)) => {
+                    // This attempt may take effect even after a later one.
+                    let attempt = recorder
+                        .invoke(&format!("{} again", client.name), change.operation.clone());
+                    recorder.unknown(attempt, why);
+                    is_unknown = true;
+                }
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        recorder.unknown(call, "all attempts have failed".to_owned());
+    }
+
+    /// Records the beginning of a probe. It is a part of the next request, and so has a client name of its own.
+    fn begin_probe(&self, queue: &DrawnQueue, setting: &str) -> u64 {
+        let (queue, setting) = (queue.name.clone(), setting.to_owned());
+        let client = format!("{} probing", self.client.name);
+        (self.client.recorder).invoke(&client, Operation::Probe { queue, setting })
+    }
+
+    /// The request succeeds if the setting is `on_if_done`, and otherwise fails with this text.
+    fn end_probe(&self, call: u64, result: CallResult, on_if_done: bool, refusal: &str) {
+        let recorder = &self.client.recorder;
+        let is_refused = self.client.refusal.contains(refusal);
+        if result == CallResult::Done || is_refused {
+            let on = on_if_done != is_refused;
+            recorder.ok(call, Outcome::Probed { on });
+        } else {
+            recorder.failed(call, "the request has shown nothing".to_owned());
+        }
+    }
+
+    async fn probe_size_limit(&mut self, queue: &DrawnQueue) {
+        let message = self.message(queue, self.any_group(), false);
+        let probe = self.begin_probe(queue, SIZE_LIMIT);
+        let usual = std::mem::replace(&mut self.client.body_bytes, SMALL_BYTES + 1);
+        let result = self.client.send(&queue.name, vec![message]).await;
+        self.client.body_bytes = usual;
+        self.end_probe(probe, result, false, "must be shorter");
+    }
+
+    /// The guest may not delete, so its messages return to the other receivers.
+    pub(super) async fn receive_as_guest(&mut self, queue: &DrawnQueue) {
+        let poll = Poll {
+            most: 1,
+            wait_seconds: 0,
+            attempt: None,
+        };
+        while self.pause(Duration::from_millis(800)).await {
+            let probe = self.begin_probe(queue, PERMISSION);
+            let (result, _) = self.poll(queue, &poll).await;
+            self.end_probe(probe, result, true, "AccessDenied");
+        }
+    }
+}
+
+fn change_of(queue: &DrawnQueue, feature: Feature, on: bool) -> Change {
+    let queue = queue.name.clone();
+    let of_setting = |setting: &str| Operation::Change {
+        queue: queue.clone(),
+        setting: setting.to_owned(),
+        on,
+    };
+    let (operation, action, input, already_done) = match feature {
+        Feature::Settings => {
+            let limit = if on { SMALL_BYTES } else { 1 << 20 };
+            let input = json!({"Attributes": {"MaximumMessageSize": limit.to_string()}});
+            (of_setting(SIZE_LIMIT), "SetQueueAttributes", input, None)
+        }
+        Feature::Policies if on => {
+            let input = json!({"Label": "guest", "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["ReceiveMessage"]});
+            (
+                of_setting(PERMISSION),
+                "AddPermission",
+                input,
+                Some("Already exists"),
+            )
+        }
+        Feature::Policies => {
+            let input = json!({"Label": "guest"});
+            (
+                of_setting(PERMISSION),
+                "RemovePermission",
+                input,
+                Some("find label"),
+            )
+        }
+        _ => (
+            Operation::Purge { queue },
+            "PurgeQueue",
+            json!({}),
+            Some("PurgeQueueInProgress"),
+        ),
+    };
+    Change {
+        operation,
+        action,
+        input,
+        already_done,
+    }
+}

@@ -1,0 +1,133 @@
+//! Tells the judge when the cluster must make progress, and checks that its logs grow only with the work.
+
+use std::time::Duration;
+
+use zonemq_history::event::{EventKind, Health};
+use zonemq_raft::GroupId;
+use zonemq_workload::Recorder;
+
+use crate::cluster::Cluster;
+use crate::faults::Injector;
+
+/// After this time, no node goes by a report from before the last change.
+const SETTLING: Duration = Duration::from_secs(4);
+/// A new cluster has no such reports.
+const FIRST_SETTLING: Duration = Duration::from_secs(1);
+/// Comparing the positions of all replicas costs more than a step.
+const MILLIS_BETWEEN_LOOKS: u128 = 10;
+/// Logs and work are compared over periods of this length.
+const PERIOD: Duration = Duration::from_secs(2);
+/// The work of a period that no client asks for counts as so many calls: move tasks, expirations, upgrades.
+const OWN_CALLS: u64 = 10;
+
+/// The entries in all logs and the calls of all clients, until some time.
+#[derive(Clone, Copy, Debug)]
+struct Totals {
+    at: Duration,
+    entries: u64,
+    calls: u64,
+}
+
+/// Follows the health of a cluster.
+#[derive(Debug)]
+pub(crate) struct Progress {
+    groups: Vec<GroupId>,
+    /// The faults that have begun and ended so far.
+    changes: usize,
+    /// The terms of the leaders of all groups, while only links are cut.
+    terms: Vec<u64>,
+    /// The state that the cluster is in from this time on, unless something changes.
+    next: Option<(Health, Duration)>,
+    told: Health,
+    period: Option<Totals>,
+    pub(crate) violations: Vec<String>,
+}
+
+impl Progress {
+    pub(crate) fn new(queue_groups: u32) -> Progress {
+        Progress {
+            groups: (0..=queue_groups).map(GroupId).collect(),
+            changes: 0,
+            terms: Vec::new(),
+            next: None,
+            told: Health::Faulty,
+            period: None,
+            violations: Vec::new(),
+        }
+    }
+
+    /// To be called after each step.
+    pub(crate) fn look(&mut self, cluster: &Cluster, injector: &Injector, recorder: &Recorder) {
+        let (now, best) = (cluster.now(), injector.best_health(cluster));
+        let changes = std::mem::replace(&mut self.changes, injector.changes());
+        if best == Health::Faulty || changes != self.changes {
+            self.next = None;
+        } else if now.as_millis().is_multiple_of(MILLIS_BETWEEN_LOOKS) {
+            self.settle(cluster, injector, best);
+        }
+        let due = self.next.filter(|(_, from)| *from <= now);
+        let state = due.map_or(Health::Faulty, |(state, _)| state);
+        if std::mem::replace(&mut self.told, state) != state {
+            recorder.note_at(now, EventKind::Health { state });
+            cluster.coverage.add(
+                &format!("progress: periods that are {state:?}").to_lowercase(),
+                1,
+            );
+            self.period = None;
+        }
+        if state == Health::Healthy && self.period.is_none_or(|it| now >= it.at + PERIOD) {
+            self.compare_with_work(cluster, recorder);
+        }
+    }
+
+    fn settle(&mut self, cluster: &Cluster, injector: &Injector, best: Health) {
+        let has_settled = if best == Health::Connected {
+            let term = |group: &GroupId| {
+                let leader = cluster.replica(cluster.leader_of(*group)?, *group)?;
+                leader
+                    .led_term()
+                    .filter(|_| leader.status().hears_majority == Some(true))
+            };
+            let terms: Vec<u64> = self.groups.iter().filter_map(term).collect();
+            let is_stable = terms.len() == self.groups.len() && terms == self.terms;
+            self.terms = terms;
+            is_stable
+        } else {
+            let gone = injector.gone();
+            self.next.is_some()
+                || (cluster.is_settled(&gone) && cluster.unsettled_queue_group(&gone).is_none())
+        };
+        let settling = if self.changes == 0 {
+            FIRST_SETTLING
+        } else {
+            SETTLING
+        };
+        let next = self.next.unwrap_or((best, cluster.now() + settling));
+        self.next = has_settled.then_some(next);
+    }
+
+    /// A call needs a few entries in its own group, and one each for a delivery to every other and its acknowledgement.
+    fn compare_with_work(&mut self, cluster: &Cluster, recorder: &Recorder) {
+        let replicas = cluster.replicas();
+        let last_of = |group: &GroupId| {
+            let own = replicas.iter().filter(|(_, it)| it.id() == *group);
+            own.map(|(_, it)| it.applied_index()).max()
+        };
+        let now = Totals {
+            at: cluster.now(),
+            entries: self.groups.iter().filter_map(last_of).sum(),
+            calls: recorder.calls(),
+        };
+        let Some(before) = self.period.replace(now) else {
+            return;
+        };
+        let (entries, calls) = (now.entries - before.entries, now.calls - before.calls);
+        if entries > (calls + OWN_CALLS) * (1 + 2 * self.groups.len() as u64) {
+            self.violations.push(format!(
+                "log growth: {entries} entries were written for {calls} calls between {:.3} s and {:.3} s",
+                before.at.as_secs_f64(),
+                now.at.as_secs_f64()
+            ));
+        }
+    }
+}
