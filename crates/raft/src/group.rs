@@ -2,13 +2,12 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::Instant;
 use zonemq_queue::command::{Event, Reply, Request};
 use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_queue::state::State;
@@ -49,8 +48,6 @@ use crate::storage::recent_entries::RecentEntries;
 use crate::transport::exclusion::ExclusionReason;
 use crate::transport::peers::Peers;
 use crate::types::NodeId;
-
-const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a group does not start.
 #[derive(Debug, thiserror::Error)]
@@ -104,6 +101,8 @@ pub struct Group {
     consistency_check: ConsistencyCheck,
     /// Locked while the group is [restarted from this replica](Group::continue_alone).
     pub(crate) recovering: tokio::sync::Mutex<()>,
+    /// The term in which this node has last begun to transfer its leadership, and when.
+    pub(crate) transfer: watch::Sender<Option<(u64, Instant)>>,
     stopped_by: Arc<OnceLock<UnsupportedRules>>,
     scrubbed: Arc<ScrubStats>,
     recent_entries: RecentEntries,
@@ -231,6 +230,7 @@ impl Group {
             },
             consistency_check: store.consistency_check,
             recovering: tokio::sync::Mutex::default(),
+            transfer: watch::Sender::default(),
             stopped_by: store.stopped_by,
             scrubbed,
             recent_entries: RecentEntries::default(),
@@ -384,56 +384,6 @@ impl Group {
         nodes
             .map(|(node, matching)| (*node, matching.map_or(0, |id| id.index)))
             .collect()
-    }
-
-    /// If this node leads, transfers leadership to the voter with the most complete log: see [`Group::hand_over_to`].
-    /// If that fails, the others elect a leader once this node is gone.
-    pub async fn hand_over_leadership(&self) {
-        self.hand_over_to(|_| true).await;
-    }
-
-    /// If this node leads, transfers leadership to one of the voters that may lead, the one with the most complete log.
-    /// Returns whether it has taken over.
-    ///
-    /// Meanwhile this node accepts no writes and sends no heartbeats. The successor waits up to 0.6 s until it has all
-    /// of this node's log. The transfer is given up after two seconds, or if the successor has stopped, as when a whole
-    /// cluster is shut down. Then any of the other voters may be elected.
-    pub async fn hand_over_to(&self, may_lead: impl Fn(NodeId) -> bool) -> bool {
-        let metrics = self.raft.metrics().borrow_watched().clone();
-        let members = self.members();
-        let is_successor =
-            |node: NodeId| node != self.config.me && members.is_voter(node) && may_lead(node);
-        let best = metrics
-            .replication
-            .iter()
-            .flatten()
-            .filter(|(node, _)| is_successor(**node))
-            .max_by_key(|(_, matching)| matching.map(|id| id.index));
-        let Some((&successor, _)) = best else {
-            return false;
-        };
-        let me = self.config.me;
-        let mut leadership = self.leadership();
-        let asked = self.raft.trigger().transfer_leader(successor).await;
-        if asked.is_err() {
-            return false;
-        }
-        tokio::select! {
-            now = leadership.wait_for(|now| now.leader.is_some_and(|leader| leader != me)) => {
-                if now.is_ok() {
-                    tracing::info!(successor, "transferred leadership");
-                }
-                now.is_ok()
-            }
-            () = self.peers().gone(successor, self.config.group) => {
-                tracing::info!(successor, "the transfer of leadership was given up: the successor has stopped");
-                false
-            }
-            () = sleep(HAND_OVER_TIMEOUT) => {
-                tracing::warn!(successor, "the transfer of leadership timed out");
-                false
-            }
-        }
     }
 
     /// Takes a snapshot now. The space of deleted messages is freed only after a snapshot.

@@ -74,8 +74,9 @@ impl Group {
             let voters = members.all_voters().len();
             let is_refused =
                 !members.is_majority(|node| !self.service().heartbeat_replies.is_refused_by(node));
-            (hears_majority(voters, last_answer) && !is_refused)
-                || self.is_answered_by_majority(&members)
+            !self.has_failed_to_hand_over(metrics.current_term)
+                && ((hears_majority(voters, last_answer) && !is_refused)
+                    || self.is_answered_by_majority(&members))
         };
         let leader = metrics.current_leader.filter(|leader| *leader != NO_NODE);
         let follows = role != Role::Leader && leader.is_some();

@@ -14,6 +14,7 @@ mod leader_contact;
 pub(crate) mod leadership;
 pub(crate) mod node_heartbeats;
 pub mod timing;
+mod transfer;
 pub(crate) mod vote_guard;
 pub(crate) mod voter;
 
