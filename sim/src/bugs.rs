@@ -101,7 +101,8 @@ fn print_results(detections: &[Detection]) -> ExitCode {
     println!("{caught} of {} bugs caught", detections.len());
     println!(
         "`cargo sim run SCENARIO --plant BUG --seed N` shows how, where N is the number of seeds. \
-         Bugs of queue groups need `--queue-groups 3` as well, and those of partitions also `--spread`"
+         Except in `applications`, bugs of queue groups need `--queue-groups 3` as well, and those of partitions also \
+         `--spread`"
     );
     if caught == detections.len() {
         ExitCode::SUCCESS
@@ -141,14 +142,23 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => "groups recovery",
         Bug::IdleGroupKeepsTheLog => "groups quiet-group",
-        Bug::RecoveredFromShorterLog | Bug::RefusalCountsAsAnswer => "groups outage",
+        Bug::RecoveredFromShorterLog
+        | Bug::RefusalCountsAsAnswer
+        | Bug::MissingPartitionRefuses
+        | Bug::RecoveredHomePrevails => "groups outage",
         Bug::OutdatedKeysServe => "groups deleted-key",
         Bug::ReplayLosesTime | Bug::RestartIgnoresLag => "groups queue-time",
         Bug::CopyStartsOver => "groups interrupted-copy",
         Bug::DeduplicatedByArrival => "groups stalled-publish",
         Bug::LateReplyConfirmsLeader => "groups deposed-leader",
         Bug::GoneReceiverWaitsOn | Bug::LongPollUnderANewId => "groups waiting-receivers",
-        Bug::EmptyReplyRepeated => "groups dead-letter-poll",
+        Bug::EmptyReplyRepeated
+        | Bug::HomeForwardsLetters
+        | Bug::OwnerNotAwaited
+        | Bug::ChannelsOvertaken
+        | Bug::HalfDoneLooksDone
+        | Bug::UnheardPartitionSkipped
+        | Bug::AcknowledgementRepeated => "applications",
         Bug::DelayedGroupPassedOn
         | Bug::HandOverEndsWithMessages
         | Bug::HandOverForgetsDuplicates

@@ -193,6 +193,22 @@ bugs! {
     NameReusedEarly = "name-reused-early",
     /// A partition takes requests that were routed for an earlier queue of the same name.
     QueueIdIgnored = "queue-id-ignored",
+    /// The home of a spread FIFO queue passes on a dead letter itself, and takes it for one of its own that may return.
+    HomeForwardsLetters = "home-forwards-letters",
+    /// A publish is answered when the home of a spread FIFO queue has seen it, although it has not reached its partition.
+    OwnerNotAwaited = "owner-not-awaited",
+    /// A purge or a FIFO send does not wait for earlier messages in channels.
+    ChannelsOvertaken = "channels-overtaken",
+    /// A group refuses the messages for a partition that it has not got yet.
+    MissingPartitionRefuses = "missing-partition-refuses",
+    /// A home that a recovery has set back imposes its old settings on the partitions.
+    RecoveredHomePrevails = "recovered-home-prevails",
+    /// The retry of a change that has not reached all partitions fails as if it had.
+    HalfDoneLooksDone = "half-done-looks-done",
+    /// A node skips a working partition whose leader it cannot reach directly.
+    UnheardPartitionSkipped = "unheard-partition-skipped",
+    /// The acknowledgement of a delivery is written again and again.
+    AcknowledgementRepeated = "acknowledgement-repeated",
 }
 
 /// Whether the process has this bug.

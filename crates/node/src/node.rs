@@ -185,6 +185,7 @@ impl Node {
         let (inspect, inspections) = mpsc::channel(WAITING_INSPECTIONS);
         background.spawn(forwarding::serve(
             groups.clone(),
+            peers.clone(),
             reports.clone(),
             forwarded,
         ));

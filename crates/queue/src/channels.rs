@@ -12,6 +12,9 @@
 //!
 //! Both messages are commands, and may be lost, repeated or late. The receiving group never waits for a channel of its
 //! own, so two full channels cannot block each other.
+//!
+//! A message stays in the group of its origin until a queue has taken it. If the home of a spread FIFO queue passes it
+//! on, the origin moves it to the channel to the owner of its message group (`routes.rs`), which may be its own.
 
 mod inspect;
 pub(crate) mod item;
@@ -19,6 +22,7 @@ mod protocol;
 mod receiving;
 mod references;
 mod requests;
+mod routes;
 mod sending;
 pub(crate) mod snapshot;
 
@@ -29,6 +33,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
+use crate::cluster::rules::RulesVersion;
 use crate::collections::counts::Counts;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
@@ -67,6 +72,8 @@ pub(crate) struct Channels {
     leaving: Counts<(QueueId, Arc<str>)>,
     /// The number of copies of each spread queue for queue groups. Nobody waits for those to the cluster's own group.
     copies: Counts<QueueKey>,
+    /// The number of messages for each message group of a FIFO queue, in each channel.
+    ordered: Counts<(GroupId, Arc<QueueKey>, Arc<str>)>,
     /// The number of items that are messages.
     messages: u64,
 }
@@ -79,6 +86,8 @@ struct Outgoing {
     /// The number of the next item.
     next: u64,
     bytes: usize,
+    /// The part of these that copies of spread queues take.
+    copy_bytes: usize,
 }
 
 impl Outgoing {
@@ -142,6 +151,7 @@ impl Channels {
         self.count(to, &item, 1);
         let channel = self.outgoing.entry(to).or_default();
         channel.bytes += item.size_bytes();
+        channel.copy_bytes += item.content().map_or(item.size_bytes(), |_| 0);
         channel.items.insert(channel.next, item);
         channel.next += 1;
         channel.next
@@ -156,6 +166,7 @@ impl Channels {
         }
         let item = channel.items.remove(&number)?;
         channel.bytes -= item.size_bytes();
+        channel.copy_bytes -= item.content().map_or(item.size_bytes(), |_| 0);
         self.count(to, &item, -1);
         Some((number, item))
     }
@@ -163,6 +174,10 @@ impl Channels {
     fn count(&mut self, to: GroupId, item: &Item, change: i64) {
         self.moving.change(item.move_task(), change);
         self.leaving.change(item.message_group(), change);
+        for queue in item.destinations().filter(|it| it.is_fifo()) {
+            let key = (to, Arc::clone(queue), item.group().into());
+            self.ordered.change(Some(key), change);
+        }
         match &item.kind {
             Kind::Copy(_) if to == GroupId::CLUSTER => {}
             Kind::Copy(copy) => self.copies.change(Some(copy.0.clone()), change),
@@ -201,6 +216,14 @@ impl Channels {
 
     pub(crate) fn is_any_full(&self) -> bool {
         self.outgoing.values().any(Outgoing::is_full)
+    }
+
+    /// Whether a copy of settings would grow a full channel. Messages leave them room of their own.
+    pub(crate) fn lack_room_for_copies(&self, rules: RulesVersion) -> bool {
+        if !rules.deliver_to_owners() {
+            return self.is_any_full();
+        }
+        (self.outgoing.values()).any(|it| it.copy_bytes >= CHANNEL_BYTES)
     }
 
     /// Whether letters may leave for this dead-letter queue of another group.

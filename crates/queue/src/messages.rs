@@ -49,7 +49,7 @@ pub(crate) use stored_message::StoredMessage;
 use stored_message::{DeadLetterHistory, Visibility};
 
 /// The limit of SQS for messages in flight.
-const IN_FLIGHT_LIMIT: usize = 120_000;
+pub(crate) const IN_FLIGHT_LIMIT: usize = 120_000;
 /// The maximum total visibility timeout of one delivery.
 const LONGEST_VISIBILITY: Seconds = Seconds(43_200);
 /// The messages of one queue.

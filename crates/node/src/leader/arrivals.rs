@@ -3,12 +3,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::command::Event;
 use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 use zonemq_queue::ids::GroupId;
+
+/// For each channel, the number after the last item of interest.
+type Ends = BTreeMap<GroupId, u64>;
 
 /// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
@@ -16,9 +22,14 @@ pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
 /// A change of a spread queue waits this long for its partitions, which is enough for an election.
 const LONGEST_WAIT_FOR_COPIES: Duration = Duration::from_secs(3);
 
-/// The channels from one group, by receiving group. Clones share them.
+/// The channels from one group. Clones share them.
 #[derive(Clone, Debug)]
-pub(crate) struct Arrivals(Arc<BTreeMap<GroupId, Channel>>);
+pub(crate) struct Arrivals {
+    /// By receiving group.
+    channels: Arc<BTreeMap<GroupId, Channel>>,
+    /// The refused messages that no queue has taken while this node led, until the metrics take the number.
+    dropped: Arc<AtomicU64>,
+}
 
 #[derive(Debug, Default)]
 struct Channel {
@@ -27,11 +38,15 @@ struct Channel {
     appended: Notify,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Progress {
-    /// All items before this number have arrived.
+    /// All items before this number have arrived, or were passed on.
     end: u64,
+    /// Those that were passed on are before these numbers in their new channels.
+    passed_on: Ends,
     is_stalled: bool,
+    /// Whether the receiving group has had no disk space for the last delivery.
+    is_refused: bool,
 }
 
 impl Default for Arrivals {
@@ -44,23 +59,43 @@ impl Default for Arrivals {
 impl Arrivals {
     fn new(receivers: impl Iterator<Item = GroupId>) -> Arrivals {
         let channels = receivers.map(|group| (group, Channel::default()));
-        Arrivals(Arc::new(channels.collect()))
+        Arrivals {
+            channels: Arc::new(channels.collect()),
+            dropped: Arc::default(),
+        }
     }
 
-    /// Waits until the items before these numbers have arrived, except in channels that are stalled.
-    pub(super) async fn wait_for(&self, ends: &BTreeMap<GroupId, u64>) {
+    /// Waits until the items before these numbers have left their channels, or it is `in_vain`. Returns where those are
+    /// that were passed on.
+    async fn until_left(&self, ends: &Ends, in_vain: impl Fn(GroupId, &Progress) -> bool) -> Ends {
         let channels = ends
             .iter()
-            .filter_map(|(to, end)| Some((self.0.get(to)?, *end)));
+            .filter_map(|(to, end)| Some((*to, self.channels.get(to)?, *end)));
         // For a retry: an earlier leader may have delivered the items, and the task has not looked since.
         channels
             .clone()
-            .for_each(|(it, _)| it.appended.notify_one());
+            .for_each(|(_, it, _)| it.appended.notify_one());
+        let mut passed_on = Ends::new();
+        for (to, channel, end) in channels {
+            let is_over = |now: &Progress| now.end >= end || in_vain(to, now);
+            // The sender lives as long as `self`.
+            if let Ok(now) = channel.progress.subscribe().wait_for(is_over).await {
+                for (to, end) in &now.passed_on {
+                    let known = passed_on.entry(*to).or_default();
+                    *known = (*known).max(*end);
+                }
+            }
+        }
+        passed_on
+    }
+
+    /// Waits until the items before these numbers have arrived, except in channels that are stalled.
+    pub(super) async fn wait_for(&self, ends: &Ends) {
         let all = async {
-            for (channel, end) in channels {
-                let is_over = |now: &Progress| now.end >= end || now.is_stalled;
-                // The sender lives as long as `self`.
-                let _ = channel.progress.subscribe().wait_for(is_over).await;
+            let is_stalled = |_, now: &Progress| now.is_stalled;
+            let passed_on = self.until_left(ends, is_stalled).await;
+            if !is_injected(Bug::OwnerNotAwaited) {
+                self.until_left(&passed_on, is_stalled).await;
             }
         };
         // The items are durable, and arrive later.
@@ -68,25 +103,21 @@ impl Arrivals {
     }
 
     /// Whether all queue groups acknowledge the items before these numbers in time.
-    pub(super) async fn wait_for_copies(&self, ends: &BTreeMap<GroupId, u64>) -> bool {
+    pub(super) async fn wait_for_copies(&self, ends: &Ends) -> bool {
         let all = async {
             self.wait_for(ends).await;
-            for (to, end) in ends.iter().filter(|(to, _)| **to != GroupId::CLUSTER) {
-                if let Some(channel) = self.0.get(to) {
-                    // The sender lives as long as `self`.
-                    let _ = channel
-                        .progress
-                        .subscribe()
-                        .wait_for(|now| now.end >= *end)
-                        .await;
-                }
-            }
+            self.until_left(ends, |to, _| to == GroupId::CLUSTER).await;
         };
         timeout(LONGEST_WAIT_FOR_COPIES, all).await.is_ok()
     }
 
+    /// Waits without a limit, but not for a group whose disks are full: the purge that waits is what frees them.
+    pub(super) async fn wait_unless_refused(&self, ends: &Ends) {
+        self.until_left(ends, |_, now| now.is_refused).await;
+    }
+
     pub(super) fn note_appended(&self, to: GroupId) {
-        if let Some(channel) = self.0.get(&to) {
+        if let Some(channel) = self.channels.get(&to) {
             channel.appended.notify_one();
         }
     }
@@ -94,28 +125,70 @@ impl Arrivals {
     /// For an empty channel, which is not stalled. Returns at once if something was appended since the last call.
     pub(super) async fn until_appended(&self, to: GroupId) {
         self.change(to, |now| now.is_stalled = false);
-        match self.0.get(&to) {
+        match self.channels.get(&to) {
             Some(channel) => channel.appended.notified().await,
             None => std::future::pending().await,
         }
     }
 
-    /// A channel that gets further is not stalled any more.
-    pub(super) fn note_arrived(&self, to: GroupId, end: u64) {
+    /// A channel that gets further is not stalled any more. `passed_on` tells where its items may have gone instead.
+    pub(super) fn note_left(
+        &self,
+        to: GroupId,
+        end: u64,
+        passed_on: impl FnOnce() -> Option<Ends>,
+    ) {
         self.change(to, |now| {
             if end > now.end {
-                let is_stalled = false;
-                *now = Progress { end, is_stalled };
+                let before = std::mem::take(&mut now.passed_on);
+                *now = Progress {
+                    end,
+                    passed_on: passed_on().unwrap_or(before),
+                    ..Progress::default()
+                };
             }
         });
+    }
+
+    /// The same if the receiving group has taken all items.
+    pub(super) fn note_arrived(&self, to: GroupId, end: u64) {
+        self.note_left(to, end, || None);
     }
 
     pub(super) fn note_stalled(&self, to: GroupId) {
         self.change(to, |now| now.is_stalled = true);
     }
 
+    pub(super) fn note_refused(&self, to: GroupId, is_refused: bool) {
+        self.change(to, |now| now.is_refused = is_refused);
+    }
+
+    /// Counts and logs the messages that the events of an entry tell of as dropped.
+    pub(super) fn count_dropped(&self, events: &[Event]) {
+        let mut by_queue: BTreeMap<&str, u64> = BTreeMap::new();
+        for event in events {
+            if let Event::Dropped { queue } = event {
+                *by_queue.entry(&queue.name).or_default() += 1;
+            }
+        }
+        for (queue, messages) in by_queue {
+            self.dropped.fetch_add(messages, Relaxed);
+            tracing::warn!(
+                queue,
+                messages,
+                "messages are dropped: their queue in another group is gone or rejects them, and they have no source \
+                 or dead-letter queue to go to"
+            );
+        }
+    }
+
+    /// The number of dropped messages since the last call.
+    pub(crate) fn take_dropped(&self) -> u64 {
+        self.dropped.swap(0, Relaxed)
+    }
+
     fn change(&self, to: GroupId, change: impl FnOnce(&mut Progress)) {
-        if let Some(channel) = self.0.get(&to) {
+        if let Some(channel) = self.channels.get(&to) {
             channel.progress.send_modify(change);
         }
     }
@@ -148,6 +221,19 @@ mod tests {
         };
         let (waited, ()) = tokio::join!(wait_time(&arrivals, &[(ONE, 5), (TWO, 1)]), deliveries);
         assert_eq!(waited, 3 * step);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reply_follows_a_message_that_the_home_has_passed_on() {
+        let arrivals = Arrivals::new([ONE, TWO].into_iter());
+        let step = Duration::from_millis(10);
+        let deliveries = async {
+            arrivals.note_left(ONE, 1, || Some([(TWO, 7)].into()));
+            sleep(step).await;
+            arrivals.note_arrived(TWO, 7);
+        };
+        let (waited, ()) = tokio::join!(wait_time(&arrivals, &[(ONE, 1)]), deliveries);
+        assert_eq!(waited, step);
     }
 
     #[tokio::test(start_paused = true)]

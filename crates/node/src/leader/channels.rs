@@ -3,15 +3,18 @@
 //! The channels are served side by side, so a group without a majority holds up no other. The state machines recognise
 //! what comes twice, so a delivery may end at any step, and a former leader does no harm.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::message::ContentLocation;
+use zonemq_queue::state::State;
 use zonemq_raft::ProposeError;
 use zonemq_world::World;
 
@@ -46,10 +49,11 @@ enum Stalled {
 pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, from: Arc<LeaderService>) {
     let (router, from) = (&node.router, &*from);
     let directory = node.groups.until_directory().await;
-    let others = directory
+    // Also to itself, for what a home passes on to the partition here.
+    let channels = directory
         .all_groups()
-        .filter(|to| to.0 != from.group.id().0);
-    let channels: Vec<Channel<'_>> = others.map(|to| Channel { router, from, to }).collect();
+        .map(|to| Channel { router, from, to });
+    let channels: Vec<Channel<'_>> = channels.collect();
     let lead = || async {
         let all = join_all(channels.iter().map(Channel::run));
         tokio::join!(all, find_missing_queues(router, from));
@@ -96,14 +100,20 @@ impl Channel<'_> {
         let mut last_progress = Instant::now();
         let mut taken: Option<Taken> = None;
         loop {
-            if let Some(Taken { answer, .. }) = taken.take_if(|it| it.due <= Instant::now()) {
+            if let Some(Taken { answer, due }) = taken.take_if(|it| it.due <= Instant::now()) {
+                if is_injected(Bug::AcknowledgementRepeated) {
+                    taken = Some(Taken {
+                        answer: answer.clone(),
+                        due,
+                    });
+                }
                 // If this fails, the items are delivered again.
                 let _ = self.acknowledge(answer).await;
             }
             let end = taken.as_ref().map_or(0, |it| it.answer.end);
             let (acknowledged, next) =
                 group.read(|state| (state.acknowledged_by(to), state.next_delivery(to, end)));
-            arrivals.note_arrived(to, acknowledged);
+            arrivals.note_left(to, acknowledged, || Some(group.read(State::channel_ends)));
             let Some(next) = next else {
                 match &taken {
                     Some(it) => drop(timeout_at(it.due, arrivals.until_appended(to)).await),
@@ -112,12 +122,10 @@ impl Channel<'_> {
                 last_progress = Instant::now();
                 continue;
             };
-            let mut attempt = std::pin::pin!(self.deliver(next, last_progress));
-            let result = if let Ok(result) = timeout(LONGEST_WAIT, &mut attempt).await {
-                result
-            } else {
-                arrivals.note_stalled(to);
-                attempt.await
+            let result = tokio::select! {
+                biased;
+                result = self.deliver(next, last_progress) => result,
+                never = self.tell_of_delay(last_progress) => match never {},
             };
             match result {
                 Ok(answer) => {
@@ -127,11 +135,24 @@ impl Channel<'_> {
                 }
                 Err(why) => {
                     tracing::debug!(from = group.id().0, to = to.0, %why, "a channel is stalled");
-                    arrivals.note_stalled(to);
-                    sleep(RETRY_PAUSE).await;
+                    arrivals.note_refused(
+                        to,
+                        matches!(why, Stalled::Refused(CommandError::StorageFull)),
+                    );
+                    let _ = timeout(RETRY_PAUSE, self.tell_of_delay(last_progress)).await;
                 }
             }
         }
+    }
+
+    /// All nodes learn that this group's channels lag, before a reply stops waiting for them.
+    async fn tell_of_delay(&self, last_progress: Instant) -> Infallible {
+        self.router.groups.announce_lag(self.from);
+        sleep_until(last_progress + LONGEST_WAIT / 2).await;
+        self.router.groups.announce_lag(self.from);
+        sleep_until(last_progress + LONGEST_WAIT).await;
+        self.from.arrivals.note_stalled(self.to);
+        std::future::pending().await
     }
 
     /// Returns the answer if its acknowledgement can wait.
@@ -153,15 +174,14 @@ impl Channel<'_> {
             );
         }
         let has_copies = delivery.has_copies();
-        let command = Command::Deliver(Box::new(delivery));
-        let Outcome::Delivered(answer) = self.router.execute(command, None).await?? else {
+        let Outcome::Delivered(answer) = self.router.deliver(delivery).await?? else {
             return Err(Stalled::NoAcknowledgement);
         };
         if answer.refused.is_empty() && !has_copies {
             self.from.arrivals.note_arrived(self.to, answer.end);
             return Ok(Some(*answer));
         }
-        // Only the acknowledgement returns what was refused, and frees the name of a deleted queue.
+        // Only the acknowledgement returns or sends on what was refused, and frees the name of a deleted queue.
         self.acknowledge(*answer).await?;
         Ok(None)
     }

@@ -12,7 +12,8 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_raft::{Group, Leadership};
 
-use crate::leader::request_ids::Session;
+use super::request_ids::Session;
+use super::service::LeaderService;
 
 /// Pause between two checks of all queues.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -22,17 +23,20 @@ const PAUSE_FACTOR: u32 = 100;
 const MAX_QUEUES_PER_CHECK: usize = 1_000;
 
 /// Runs until the group ends.
-pub(crate) async fn run(me: u64, group: Arc<Group>, session: Arc<Session>) {
+pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
+    let LeaderService { group, session, .. } = &*service;
     let mut leadership = group.leadership();
     let leads = |now: &Leadership| now.leader == Some(me);
     while leadership.wait_for(leads).await.is_ok() {
         let began = Instant::now();
-        let expired = expired(&group);
+        let mut expired = expired(group);
+        // Its retention period may have been raised since.
+        expired.retain(|queue| !service.is_set_back(queue));
         let pause = PAUSE.max(began.elapsed() * PAUSE_FACTOR);
         join_all(
             expired
                 .into_iter()
-                .map(|queue| refresh(&group, &session, queue)),
+                .map(|queue| refresh(group, session, queue)),
         )
         .await;
         sleep(pause).await;

@@ -138,7 +138,10 @@ impl WaitLists {
                 self.wake(&queue, u64::MAX);
             }
             Event::ClockAdvanced => self.wake_all(),
-            Event::Published { .. } | Event::Moved(_) | Event::Appended { .. } => {}
+            Event::Published { .. }
+            | Event::Moved(_)
+            | Event::Appended { .. }
+            | Event::Dropped { .. } => {}
         }
     }
 

@@ -1,12 +1,14 @@
 //! Requests about [spread queues](zonemq_queue::spread) at the leader of a partition.
 
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::channels::GroupCommand;
+use zonemq_queue::channels::{Delivery, GroupCommand};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::spread::Spread;
+use zonemq_queue::state::State;
 use zonemq_raft::ProposeError;
 
+use super::protocol::LeaderReply;
 use super::service::LeaderService;
 
 impl LeaderService {
@@ -90,6 +92,81 @@ impl LeaderService {
         // If it was refused, the queue stays as it is.
         let _ = self.after_arrival(reply).await;
         Ok(())
+    }
+
+    /// Executes a command that the partitions of a spread queue get a copy of. While an earlier change has not reached
+    /// all of them, this may be its retry, whose error would read as "already done".
+    pub(super) async fn change_queue(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
+        let queue = request.command.queue().cloned();
+        let is_move = matches!(request.command, Command::StartMessageMoveTask { .. });
+        let reply = self.group.propose(request).await;
+        if is_move {
+            self.move_task_started.notify_one();
+        }
+        let reply = self.after_copies(reply?).await;
+        if reply.is_ok() {
+            self.spread_if_all_are(queue).await?;
+        } else if let Some(queue) = queue
+            && reply != Err(CommandError::CopiesPending)
+            && self.group.read(|state| state.has_pending_copies(&queue))
+            && !is_injected(Bug::HalfDoneLooksDone)
+        {
+            let ends = self.group.read(State::clone).channel_ends_of_copies(&queue);
+            if !self.arrivals.wait_for_copies(&ends).await {
+                return Ok(Err(CommandError::CopiesPending));
+            }
+        }
+        Ok(reply)
+    }
+
+    /// Whether this is the home of a spread queue, and a recovery has set it back. The cluster's own group then knows more.
+    pub(super) fn is_set_back(&self, queue: &QueueKey) -> bool {
+        let cluster = self.cluster_group.as_ref();
+        let known = cluster.and_then(|it| it.read(|state| state.spread_of(queue)));
+        known.is_some_and(|known| self.group.read(|state| state.is_behind(queue, known)))
+    }
+
+    /// Such a home serves nothing until it is repaired: it would go by old settings, and copy them. The router retries.
+    pub(super) fn refuse_if_set_back<'q>(
+        &self,
+        queues: impl IntoIterator<Item = &'q QueueKey>,
+    ) -> Result<(), ProposeError> {
+        if queues.into_iter().any(|it| self.is_set_back(it)) {
+            return Err(ProposeError::NotLeader { leader: None });
+        }
+        Ok(())
+    }
+
+    /// Whether the sender must find out first if a queue was deleted, or if its partition here is yet to come.
+    pub(super) fn lacks_partition_for(&self, delivery: &Delivery) -> bool {
+        self.group.read(|state| {
+            state.cluster().rules.deliver_to_owners()
+                && delivery
+                    .destinations()
+                    .any(|it| state.lacks_partition_of(it))
+                && !is_injected(Bug::MissingPartitionRefuses)
+        })
+    }
+
+    /// Waits until the messages for a queue, or for some of its message groups, have left the channels of this group.
+    pub(super) async fn await_channels(
+        &self,
+        queue: &QueueKey,
+        groups: Option<Vec<String>>,
+    ) -> Result<LeaderReply, ProposeError> {
+        self.confirm_leadership().await?;
+        // Twice, because the home can pass a message on.
+        for _ in 0..2 {
+            let ends = match &groups {
+                Some(groups) => self
+                    .group
+                    .read(|state| state.channel_ends_of_groups(queue, groups)),
+                // A clone, so that no entry waits for the scan.
+                None => self.group.read(State::clone).channel_ends_of_queue(queue),
+            };
+            self.arrivals.wait_unless_refused(&ends).await;
+        }
+        Ok(LeaderReply::Done(Ok(Outcome::Done)))
     }
 
     /// The reply to a change of a spread queue, once all its partitions go by it.

@@ -28,6 +28,25 @@ pub(crate) enum LeaderRequest {
     LongPoll(Box<LongPoll>),
     /// Execute a command in one partition of a spread queue, for a router that knows this much of it. Since rules 12.
     ToPartition(Box<Spread>, Option<Box<Requester>>, Box<Request>),
+    /// Wait until the messages for a queue that are in the channels of this group have arrived: those of some message
+    /// groups, or all. Since rules 13.
+    AwaitChannels(Box<QueueKey>, Option<Vec<String>>),
+}
+
+impl LeaderRequest {
+    /// The queue of this group that it is about.
+    pub(super) fn queue(&self) -> Option<&QueueKey> {
+        match self {
+            LeaderRequest::Execute(request)
+            | LeaderRequest::ExecuteFor(_, request)
+            | LeaderRequest::ExecutePart(_, request)
+            | LeaderRequest::ToPartition(_, _, request) => request.command.queue(),
+            LeaderRequest::LongPoll(poll) => poll.request.command.queue(),
+            LeaderRequest::Check(_, command) => command.queue(),
+            LeaderRequest::Wait(wait) => Some(&wait.queue),
+            LeaderRequest::CatchUp(_) | LeaderRequest::AwaitChannels(..) => None,
+        }
+    }
 }
 
 /// A receive that the leader proposes whenever there may be a message, until it finds one. It takes effect once: the

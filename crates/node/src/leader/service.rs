@@ -68,6 +68,7 @@ impl LeaderService {
                 Box::pin(cluster.until_applied(index)).await;
             }
             Box::pin(self.prepare_queue_group(cluster)).await?;
+            self.refuse_if_set_back(request.queue())?;
         }
         let is_part = matches!(request, LeaderRequest::ExecutePart(..));
         let mut known = None;
@@ -83,6 +84,9 @@ impl LeaderService {
             LeaderRequest::Wait(wait) => return Box::pin(self.wait(*wait)).await,
             LeaderRequest::LongPoll(poll) => return Box::pin(self.long_poll(*poll)).await,
             LeaderRequest::Check(by, command) => return Box::pin(self.check(by, command)).await,
+            LeaderRequest::AwaitChannels(queue, groups) => {
+                return Box::pin(self.await_channels(&queue, groups)).await;
+            }
             LeaderRequest::CatchUp(_) => {
                 self.confirm_leadership().await?;
                 return Ok(LeaderReply::Applied(self.group.applied_index()));
@@ -91,12 +95,22 @@ impl LeaderService {
         if !is_part && request.command.spans_groups() && self.has_directory().await? {
             return Ok(LeaderReply::Done(Err(CommandError::NeedsDirectory)));
         }
+        if let Command::Deliver(delivery) = &request.command {
+            self.refuse_if_set_back(delivery.destinations())?;
+            if !is_part && self.lacks_partition_for(delivery) {
+                return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
+            }
+        }
         let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
         if policies_apply {
             self.ensure_current().await?;
         }
         if let Some(by) = by {
             if let Some(refusal) = self.refusal(&by, &request.command) {
+                if policies_apply {
+                    // A deposed leader does not know of a permission that its successor has added.
+                    self.confirm_leadership().await?;
+                }
                 return Ok(LeaderReply::Done(Err(refusal)));
             }
             let changes = request.command.changes_queues();
@@ -181,6 +195,7 @@ impl LeaderService {
                 }
             }
             if leadership.borrow().leader == Some(me) {
+                self.arrivals.count_dropped(events);
                 let now = self.group.time().now();
                 self.message_counters.count_applied(events, now);
             }
@@ -234,7 +249,11 @@ impl LeaderService {
     ) -> Result<LeaderReply, ProposeError> {
         self.confirm_leadership().await?;
         let allowed = by.map_or(Ok(()), |by| self.allows(&by, &command));
-        let checked = || self.group.read(|state| state.check_references(&command));
+        let now = self.group.time().now();
+        let checked = || {
+            self.group
+                .read(|state| state.check_references(&command, now))
+        };
         Ok(LeaderReply::Done(allowed.and_then(|()| checked())))
     }
 
@@ -274,7 +293,10 @@ impl LeaderService {
             Command::ReceiveMessages { .. } => Box::pin(self.receive(request, is_partition)).await,
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
-                self.group.propose(request).await.map(LeaderReply::Done)
+                let queue = request.command.queue().cloned();
+                let reply = self.group.propose(request).await?;
+                Box::pin(self.spread_if_all_are(queue)).await?;
+                Ok(LeaderReply::Done(reply))
             }
             Command::AccessKey(command) if let AccessKeyCommand::Get { id } = &**command => {
                 // Without a log entry, since anybody may send unknown keys.
@@ -290,11 +312,9 @@ impl LeaderService {
                 let reply = self.group.propose(request).await?;
                 Ok(LeaderReply::Done(self.encryption.decrypt_reply(reply)))
             }
-            Command::StartMessageMoveTask { .. } => {
-                let reply = self.group.propose(request).await;
-                self.move_task_started.notify_one();
-                Ok(LeaderReply::Done(Box::pin(self.after_copies(reply?)).await))
-            }
+            command if command.is_copied() => Box::pin(self.change_queue(request))
+                .await
+                .map(LeaderReply::Done),
             Command::ReturnDeadLetters { .. } => {
                 let reply = self.group.propose(request).await?;
                 Ok(LeaderReply::Done(Box::pin(self.after_arrival(reply)).await))

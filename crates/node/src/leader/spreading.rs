@@ -21,6 +21,8 @@ use crate::node_state::NodeState;
 
 /// A FIFO queue forgets a deduplication id after this time.
 const DEDUPLICATION_INTERVAL: Seconds = Seconds(300);
+/// So many idle queues are spread at once.
+const QUEUES_PER_PERIOD: usize = 100;
 
 impl LeaderService {
     fn spreading(&self) -> Spreading {
@@ -38,17 +40,35 @@ impl LeaderService {
         is_wanted && self.group.read(|state| is_spreadable(state, queue))
     }
 
+    /// Spreads a queue that was just created or changed, if all queues are to be spread. Messages of topics and of other
+    /// queues come without a send.
+    pub(super) async fn spread_if_all_are(
+        &self,
+        queue: Option<QueueKey>,
+    ) -> Result<(), ProposeError> {
+        let is_wanted =
+            |it: &QueueKey| self.spreading() == Spreading::All && self.spreads_before_send(it);
+        match queue.filter(is_wanted) {
+            Some(queue) => self.spread(queue).await,
+            None => Ok(()),
+        }
+    }
+
     /// Ends the hand-overs whose homes have forgotten all messages of other partitions. `empty_since` has the times at
     /// which this leader found the last of them gone.
     async fn end_hand_overs(
         &self,
         empty_since: &mut BTreeMap<(QueueKey, QueueId), Millis>,
     ) -> Result<(), ProposeError> {
-        let open: BTreeSet<(QueueKey, QueueId)> = self.group.read(|state| {
+        let open: Vec<(QueueKey, QueueId)> = self.group.read(|state| {
             let all = state.spread_queues();
             let open = all.filter(|(queue, it)| it.is_handing_over && state.is_home_of(queue));
             open.map(|(queue, it)| (queue.clone(), it.id)).collect()
         });
+        let open: BTreeSet<_> = open
+            .into_iter()
+            .filter(|(it, _)| !self.is_set_back(it))
+            .collect();
         empty_since.retain(|queue, _| open.contains(queue));
         if open.is_empty() {
             return Ok(());
@@ -95,7 +115,15 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderSe
             sleep(PERIOD).await;
             let mut waited = load.take();
             waited.retain(|queue, _| service.group.read(|state| is_spreadable(state, queue)));
-            let busy = streaks.judge(waited, service.cluster_group.is_none());
+            let mut busy = Vec::from_iter(streaks.judge(waited, service.cluster_group.is_none()));
+            if service.spreading() == Spreading::All {
+                // Those from before this was chosen.
+                busy.extend(service.group.read(|state| {
+                    let all = state.queue_keys().filter(|it| is_spreadable(state, it));
+                    all.take(QUEUES_PER_PERIOD).cloned().collect::<Vec<_>>()
+                }));
+            }
+            busy.retain(|queue| !service.is_set_back(queue));
             // What fails is tried again after the next period.
             join_all(busy.into_iter().map(|queue| service.spread(queue))).await;
             let _ = service.end_hand_overs(&mut empty_since).await;

@@ -31,7 +31,7 @@ pub(crate) fn start<W: World>(
         session.clone(),
         started,
     ));
-    tasks.spawn(expirations::run(me, group.clone(), session.clone()));
+    tasks.spawn(expirations::run(me, service.clone()));
     tasks.spawn(channels::run(node.clone(), service.clone()));
     tasks.spawn(spreading::run(node.clone(), service.clone()));
 }

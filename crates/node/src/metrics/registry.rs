@@ -76,6 +76,7 @@ pub(crate) struct Metrics {
     silent_members: Family<GroupLabels, Gauge>,
     channel_messages: Family<GroupLabels, Gauge>,
     channel_age: Family<GroupLabels, Gauge>,
+    channel_dropped: Counter,
     group_state: Family<StateLabels, Gauge>,
     waiting_receivers: Gauge,
     disk_free: Gauge,
@@ -96,6 +97,13 @@ fn group_gauge(registry: &mut Registry, name: &str, help: &str) -> Family<GroupL
     let family = Family::default();
     registry.register(name, help, Family::clone(&family));
     family
+}
+
+fn dropped_counter(registry: &mut Registry) -> Counter {
+    let counter = Counter::default();
+    let help = "Messages that another group has refused, and that no other queue has taken";
+    registry.register("channel_dropped_messages", help, counter.clone());
+    counter
 }
 
 fn state_gauge(registry: &mut Registry) -> Family<StateLabels, Gauge> {
@@ -171,6 +179,7 @@ impl Metrics {
                 "channel_messages",
                 "Messages that wait for another group",
             ),
+            channel_dropped: dropped_counter(registry),
             channel_age: group_gauge(
                 registry,
                 "channel_oldest_message_seconds",
@@ -265,7 +274,10 @@ impl Metrics {
         usage: Option<&Usage>,
     ) -> String {
         self.clear_groups();
-        groups.replicas().for_each(|it| self.read_group(&it.group));
+        for replica in groups.replicas() {
+            self.read_group(&replica.group);
+            self.channel_dropped.inc_by(replica.arrivals.take_dropped());
+        }
         self.group_state.clear();
         for group in diagnosis.iter().flat_map(|it| &it.groups) {
             for state in GroupState::ALL {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::sleep;
-use zonemq_raft::codec;
 use zonemq_world::World;
 
 use super::reports::REPORTS;
@@ -22,9 +21,8 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
     loop {
         news.mark_unchanged();
         placed.mark_unchanged();
-        let own = node.reports.own();
-        let encoded = Bytes::from(codec::encode(&own));
-        node.reports.hear(own);
+        let encoded = node.reports.encoded();
+        node.reports.hear(&encoded, false);
         let mut others = node.member_list.replicas(&node.cluster().members());
         others.remove(&node.config.id);
         let send_to_all = async {
@@ -49,8 +47,7 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
 }
 
 async fn send_report<W: World>(node: &NodeState<W>, other: u64, report: Bytes) {
-    let answer = node.router.peers.forward(other, REPORTS, report).await;
-    if let Some(report) = answer.ok().and_then(|it| codec::decode(&it).ok()) {
-        node.reports.hear(report);
+    if let Ok(answer) = node.router.peers.forward(other, REPORTS, report).await {
+        node.reports.hear(&answer, true);
     }
 }

@@ -4,18 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::state::State;
-use zonemq_raft::{CopyState, GroupId, GroupMembers};
+use zonemq_raft::{CopyState, GroupId, GroupMembers, codec};
 
 use crate::disk_space::decision::FreeSpace;
 use crate::disk_space::monitor::{DiskMonitor, DiskSpace};
 use crate::leader::service::LeaderService;
 use crate::routing::groups::Groups;
 use crate::routing::route::{GroupReport, REPORT_TTL};
+use crate::routing::ways::Way;
 
 /// Reports are forwarded to this group id, which no group has. The answer is the report of the other node.
 pub(crate) const REPORTS: GroupId = GroupId(u32::MAX);
@@ -25,7 +27,7 @@ const MAX_LAG: Duration = Duration::from_secs(1);
 
 /// The report of a node. It is part of the format on the link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NodeReport {
+struct NodeReport {
     node: u64,
     disk: DiskSpace,
     /// Whether it knows the placement, and is not about to stop.
@@ -62,7 +64,29 @@ impl Reports {
         }
     }
 
-    pub(crate) fn own(&self) -> NodeReport {
+    /// The report of this node, as it is sent. Since rules 13, its ways follow.
+    pub(crate) fn encoded(&self) -> Bytes {
+        let rules = self.groups.cluster().read(|state| state.cluster().rules);
+        if rules.deliver_to_owners() {
+            codec::encode(&(self.own(), self.groups.own_ways())).into()
+        } else {
+            codec::encode(&self.own()).into()
+        }
+    }
+
+    /// Takes note of the report of any node. One of a later release may not be understood, and then counts as silence.
+    pub(crate) fn hear(&self, encoded: &[u8], is_answer: bool) {
+        let without_ways = |_| codec::decode(encoded).map(|report| (report, Vec::new()));
+        if let Ok((report, ways)) =
+            codec::decode::<(NodeReport, Vec<Way>)>(encoded).or_else(without_ways)
+        {
+            let node = report.node;
+            self.take(report);
+            self.groups.hear_ways(node, &ways, is_answer);
+        }
+    }
+
+    fn own(&self) -> NodeReport {
         let members = self.groups.placed.borrow().clone();
         let (mut complete, mut led) = (BTreeSet::new(), Vec::new());
         for replica in self.groups.replicas().skip(1) {
@@ -120,8 +144,7 @@ impl Reports {
         }
     }
 
-    /// Takes note of the report of any node.
-    pub(crate) fn hear(&self, mut report: NodeReport) {
+    fn take(&self, mut report: NodeReport) {
         for group in std::mem::take(&mut report.led) {
             if let Some(route) = self.groups.get(GroupId(group.group)) {
                 route.hear(group);

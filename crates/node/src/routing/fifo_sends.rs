@@ -13,7 +13,8 @@ use super::router::Unavailable;
 type Sent = Result<SentMessage, CommandError>;
 
 impl Partitions<'_> {
-    /// A batch fails as a whole if a partition is unavailable: clients repeat it, and what was accepted is deduplicated.
+    /// A batch fails as a whole if a partition is unavailable, since SDKs do not repeat single entries. What other
+    /// partitions have accepted is deduplicated for five minutes only, so they get nothing while that is known.
     pub(super) async fn send_to_owners(
         self,
         command: &Command,
@@ -46,6 +47,13 @@ impl Partitions<'_> {
             }
         }
         let parts = split(open(&each).into_iter(), owner_of);
+        let mut needed: Vec<&Route> = parts.keys().map(|it| groups.route(*it)).collect();
+        needed.extend(self.spread.is_handing_over.then(|| self.home()));
+        if parts.len() > 1
+            && let Err(error) = self.until_all_take_sends(&needed).await?
+        {
+            return Ok(Err(error));
+        }
         let sends = parts.iter().map(|(owner, positions)| {
             self.send_to_owner(groups.route(*owner), pick(messages, positions))
         });

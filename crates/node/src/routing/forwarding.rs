@@ -24,26 +24,67 @@ enum ForwardReply {
     },
 }
 
-/// Sends a request to the leading node. After an error, the router retries.
-pub(crate) async fn to_leader(
-    peers: &Peers,
-    node: u64,
-    group: GroupId,
-    request: &LeaderRequest,
+/// Requests that a node passes on to a leader are sent to this group id, which no group has.
+const RELAYS: GroupId = GroupId(u32::MAX - 2);
+
+/// Makes one attempt to have a request served by the `leader` of a group, as far as this node knows it, or by way of so
+/// many other nodes. After an error, the router retries.
+pub(super) async fn to_leader(
+    (groups, peers): (&Groups, &Peers),
+    route: &Route,
+    leader: Option<u64>,
+    request: LeaderRequest,
+    relays: u8,
 ) -> Result<LeaderReply, String> {
-    let reply = peers
-        .forward(node, group, codec::encode(request).into())
-        .await
-        .map_err(|error| error.to_string())?;
-    match codec::decode(&reply).map_err(|error| error.to_string())? {
+    let relay = groups.relay_to(route).zip(relays.checked_sub(1));
+    let (node, to, encoded) = match (relay, leader) {
+        (Some((via, relays)), _) => (via, RELAYS, codec::encode(&(route.id.0, relays, request))),
+        // There is no leader to try. The caller waits for a change.
+        (None, None) => return std::future::pending().await,
+        (None, Some(node)) if node == groups.cluster().me() => {
+            let replica = route.replica().ok_or("this node has no replica any more")?;
+            return replica
+                .serve(request)
+                .await
+                .map_err(|error| error.to_string());
+        }
+        (None, Some(node)) => (node, route.id, codec::encode(&request)),
+    };
+    let reply = Box::pin(peers.forward(node, to, encoded.into())).await;
+    match codec::decode(&reply.map_err(|error| error.to_string())?)
+        .map_err(|error| error.to_string())?
+    {
         ForwardReply::Served(reply) => Ok(reply),
         ForwardReply::TryAgain { reason } => Err(reason),
+    }
+}
+
+/// Passes on a request of a node that does not reach the leader. That node retries if the way changes.
+async fn relay(groups: &Groups, peers: &Peers, encoded: &[u8]) -> Result<LeaderReply, String> {
+    let (group, relays, mut request): (u32, u8, LeaderRequest) =
+        codec::decode(encoded).map_err(|error| error.to_string())?;
+    let route = groups.get(GroupId(group)).ok_or("there is no such group")?;
+    if let LeaderRequest::LongPoll(poll) = &mut request {
+        // The leader hands messages only to nodes that it reaches.
+        poll.node = groups.cluster().me();
+    }
+    let mut leadership = route.leadership.clone();
+    let (leader, via) = (
+        leadership.borrow_and_update().leader,
+        route.detour.borrow().map(|it| it.via),
+    );
+    tokio::select! {
+        biased;
+        reply = to_leader((groups, peers), route, leader, request, relays) => reply,
+        Ok(()) = leadership.changed() => Err("the leader has changed".to_owned()),
+        () = route.until_detour_is_not(via) => Err("the way to the leader has changed".to_owned()),
     }
 }
 
 /// Serves forwarded requests until `forwarded` closes.
 pub(crate) async fn serve(
     groups: Arc<Groups>,
+    peers: Peers,
     reports: Arc<Reports>,
     mut forwarded: mpsc::Receiver<ForwardedRequest>,
 ) {
@@ -54,11 +95,8 @@ pub(crate) async fn serve(
     }) = forwarded.recv().await
     {
         if group == REPORTS {
-            // A report of a later release may not be understood. The peer then counts as silent.
-            if let Ok(report) = codec::decode(&request) {
-                reports.hear(report);
-            }
-            tokio::spawn(reply.send(codec::encode(&reports.own()).into()));
+            reports.hear(&request, false);
+            tokio::spawn(reply.send(reports.encoded()));
             continue;
         }
         let groups = groups.clone();
@@ -69,9 +107,16 @@ pub(crate) async fn serve(
             });
             continue;
         }
+        let relaying = (group == RELAYS).then(|| peers.clone());
         tokio::spawn(async move {
+            let answer = async {
+                match &relaying {
+                    Some(peers) => Box::pin(relay(&groups, peers, &request)).await,
+                    None => answer(&groups, group, &request).await,
+                }
+            };
             let answer = tokio::select! {
-                answer = answer(&groups, group, &request) => answer,
+                answer = answer => answer.map_or_else(|reason| ForwardReply::TryAgain { reason }, ForwardReply::Served),
                 // The other node does not wait any more: a receiver leaves the queue of waiting receivers.
                 () = reply.closed(), if !is_injected(Bug::GoneReceiverWaitsOn) => return,
             };
@@ -80,27 +125,16 @@ pub(crate) async fn serve(
     }
 }
 
-async fn answer(groups: &Groups, group: GroupId, request: &[u8]) -> ForwardReply {
-    let Some(leader) = groups.get(group).and_then(Route::replica) else {
-        let reason = format!("the node has no replica of group {}", group.0);
-        return ForwardReply::TryAgain { reason };
-    };
-    let request: LeaderRequest = match codec::decode(request) {
-        Ok(request) => request,
-        Err(error) => {
-            return ForwardReply::TryAgain {
-                reason: format!(
-                    "the leader runs another release, and cannot decode the request: {error}"
-                ),
-            };
-        }
-    };
-    match leader.serve(request).await {
-        Ok(reply) => ForwardReply::Served(reply),
-        Err(error) => ForwardReply::TryAgain {
-            reason: error.to_string(),
-        },
-    }
+async fn answer(groups: &Groups, group: GroupId, request: &[u8]) -> Result<LeaderReply, String> {
+    let leader = groups.get(group).and_then(Route::replica);
+    let leader = leader.ok_or_else(|| format!("the node has no replica of group {}", group.0))?;
+    let request = codec::decode(request).map_err(|error| {
+        format!("the leader runs another release, and cannot decode the request: {error}")
+    })?;
+    leader
+        .serve(request)
+        .await
+        .map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! The Raft groups of the cluster: which of them holds what, and which have a replica on this node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use tokio::sync::watch;
+use tokio::time::Instant;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::directory::{Directory, MAX_QUEUE_GROUPS};
 use zonemq_queue::ids::{self, QueueKey, TopicKey};
@@ -13,6 +14,7 @@ use zonemq_raft::{Group, GroupId, Leadership};
 
 use super::lines::Lines;
 use super::route::Route;
+use super::ways::Ways;
 use crate::leader::service::LeaderService;
 
 #[derive(Debug)]
@@ -31,6 +33,11 @@ pub(crate) struct Groups {
     pub(crate) news: watch::Sender<()>,
     /// The receivers of spread queues.
     pub(super) polls: Lines,
+    /// What other nodes reach.
+    pub(super) ways: Mutex<Ways>,
+    /// Until when the channels of each group count as lagging.
+    pub(super) lagging: watch::Sender<BTreeMap<u32, Instant>>,
+    pub(super) started: Instant,
 }
 
 impl Groups {
@@ -62,6 +69,9 @@ impl Groups {
             placed: watch::Sender::default(),
             news: watch::Sender::default(),
             polls: Lines::default(),
+            ways: Mutex::default(),
+            lagging: watch::Sender::default(),
+            started: Instant::now(),
         };
         (groups, leaders)
     }

@@ -1,16 +1,20 @@
 //! Routes requests to the leader of their group, on this node or on another one.
 
 mod all_groups;
+mod channel_requests;
 mod fifo_sends;
 pub(crate) mod forwarding;
 pub(crate) mod groups;
 mod lines;
 mod partitions;
 mod polls;
+mod reach;
 mod recovery_orders;
 mod references;
+mod retries;
 pub(crate) mod route;
 mod routed_request;
 pub(crate) mod router;
 mod rules;
 mod spread_requests;
+pub(crate) mod ways;

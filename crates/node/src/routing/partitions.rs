@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
 use zonemq_queue::cluster::requester::Requester;
-use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::spread::Spread;
 
+use super::reach::REACH_CHECK_PAUSE;
 use super::route::{REPORT_TTL, Route};
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
@@ -18,8 +18,6 @@ use crate::leader::protocol::LeaderReply;
 
 /// The golden ratio of 2^32. Every nth choice then visits all partitions as well, as a consumer of n queues needs it.
 const TURN_STEP: u32 = 0x9e37_79b9;
-/// How often a request that another partition could serve checks whether its group still has a leader.
-const LEADER_CHECK_PAUSE: Duration = Duration::from_millis(250);
 
 /// A spread queue as this node knows it, and the caller of a request to it.
 #[derive(Clone, Copy)]
@@ -44,7 +42,7 @@ impl<'r> Partitions<'r> {
 
     /// The partitions that have a leader, or all if none has. They take turns at being the first.
     pub(super) fn in_turn(self) -> Vec<&'r Route> {
-        let serving = self.all().filter(|it| self.router.groups.serves(it));
+        let serving = self.all().filter(|it| self.router.groups.reaches(it));
         let mut routes: Vec<&Route> = serving.collect();
         if routes.is_empty() {
             routes.extend(self.all());
@@ -95,18 +93,18 @@ impl<'r> Partitions<'r> {
         command: &Command,
     ) -> Result<LeaderReply, Unavailable> {
         let groups = &self.router.groups;
-        let is_avoidable = || !groups.serves(route) && self.all().any(|it| groups.serves(it));
+        let is_avoidable = || !groups.reaches(route) && self.all().any(|it| groups.reaches(it));
         let lost = async {
             // An election takes a moment, and has failed when the last report has expired. The cluster's own group does
             // not report.
             sleep(if route.id.0 == 0 {
                 REPORT_TTL
             } else {
-                LEADER_CHECK_PAUSE
+                REACH_CHECK_PAUSE
             })
             .await;
             while !is_avoidable() || route.current_report().is_some() {
-                sleep(LEADER_CHECK_PAUSE).await;
+                sleep(REACH_CHECK_PAUSE).await;
             }
         };
         tokio::select! {
@@ -118,6 +116,37 @@ impl<'r> Partitions<'r> {
                 route.id.0
             ))),
         }
+    }
+
+    /// Waits until this node reaches all of these partitions, and fails if one of them has no disk space. So a request
+    /// that needs several changes none while one is known to be down.
+    pub(super) async fn until_all_take_sends(
+        self,
+        routes: &[&Route],
+    ) -> Result<Reply, Unavailable> {
+        let deadline = Instant::now() + self.router.request_timeout;
+        while let Some(lost) = routes.iter().find(|it| !self.router.groups.reaches(it)) {
+            if Instant::now() >= deadline {
+                return Err(Unavailable::because(&format!(
+                    "The partition of the queue in group {} has no leader. No message of the batch was stored.",
+                    lost.id.0
+                )));
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        let is_full = routes
+            .iter()
+            .any(|it| it.last_report().is_some_and(|it| it.refuses_sends));
+        Ok(if is_full {
+            Err(CommandError::StorageFull)
+        } else {
+            Ok(Outcome::Done)
+        })
+    }
+
+    /// Whether a partition was at its limit of messages in flight a moment ago.
+    pub(super) fn is_at_in_flight_limit(self, route: &Route) -> bool {
+        route.at_in_flight_limit.borrow().contains(self.queue)
     }
 
     /// Executes a command that is not a receive in one partition.

@@ -10,7 +10,7 @@ use futures_util::stream::FuturesUnordered;
 
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use zonemq_queue::command::{Command, Outcome, Reply};
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::time::Seconds;
 
@@ -67,7 +67,7 @@ impl Partitions<'_> {
                 ..
             }
         ) {
-            self.put_earlier_attempt_first(command, &mut routes).await;
+            self.put_earlier_attempt_first(command, &mut routes).await?;
         }
         match self.attempt_while_served(routes[0], command).await? {
             LeaderReply::NothingWithin(wait_time) => {
@@ -77,23 +77,38 @@ impl Partitions<'_> {
             reply if reply == LeaderReply::nothing() => {
                 self.short_poll(command, &routes[1..]).await
             }
+            LeaderReply::Done(Err(CommandError::OverLimit))
+                if !routes[1..].iter().all(|it| self.is_at_in_flight_limit(it)) =>
+            {
+                self.short_poll(command, &routes[1..]).await
+            }
             reply => done(reply),
         }
     }
 
-    /// A receive with an attempt id must go to the partition that has answered it before, if any has.
-    async fn put_earlier_attempt_first(self, command: &Command, routes: &mut [&Route]) {
-        let (all, deadline) = (routes.to_vec(), Instant::now() + SLOWEST_PARTITION);
+    /// A receive with an attempt id must go to the partition that has answered it before, if any has. Only one that has
+    /// lost its majority need not tell.
+    async fn put_earlier_attempt_first(
+        self,
+        command: &Command,
+        routes: &mut [&Route],
+    ) -> Result<(), Unavailable> {
+        let all = routes.to_vec();
         let checks = all.iter().enumerate().map(|(at, route)| async move {
-            let known = self.router.check(route, command, None).await;
-            matches!(known, Ok(Ok(Outcome::Exists))).then_some(at)
+            tokio::select! {
+                biased;
+                known = self.router.check(route, command, None) => Ok((known? == Ok(Outcome::Exists)).then_some(at)),
+                () = self.router.groups.until_lost(route) => Ok(None),
+            }
         });
         let mut checks: FuturesUnordered<_> = checks.collect();
-        while let Ok(Some(known)) = timeout_at(deadline, checks.next()).await {
-            if let Some(at) = known {
-                return routes.swap(0, at);
+        while let Some(known) = checks.next().await {
+            if let Some(at) = known? {
+                routes.swap(0, at);
+                break;
             }
         }
+        Ok(())
     }
 
     async fn short_poll(self, command: &Command, others: &[&Route]) -> Result<Reply, Unavailable> {
@@ -140,7 +155,7 @@ impl Partitions<'_> {
             tried?;
             attempts.after_empty_attempt().await;
         }
-        if !self.all().any(|it| router.groups.serves(it)) {
+        if !self.all().any(|it| router.groups.reaches(it)) {
             return Err(Unavailable::because(
                 "This node hears no leader of any partition of the queue. Try again.",
             ));
@@ -155,7 +170,9 @@ impl Partitions<'_> {
         command: &Command,
     ) -> Result<Option<Reply>, Unavailable> {
         match self.attempt_while_served(route, command).await? {
-            LeaderReply::NothingWithin(_) => Ok(None),
+            LeaderReply::NothingWithin(_) | LeaderReply::Done(Err(CommandError::OverLimit)) => {
+                Ok(None)
+            }
             reply if reply == LeaderReply::nothing() => Ok(None),
             reply => done(reply).map(Some),
         }

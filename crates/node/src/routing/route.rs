@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
+use zonemq_queue::ids::QueueKey;
 use zonemq_raft::{GroupId, GroupMembers, Leadership, is_replica};
 use zonemq_wal::RecoveredGroup;
 
@@ -53,6 +54,16 @@ impl Absence {
     }
 }
 
+/// The way to a leader that this node does not reach directly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Detour {
+    /// The next node.
+    pub(super) via: u64,
+    pub(super) links: u8,
+    /// When the leader was last known to have a majority.
+    pub(super) since: Instant,
+}
+
 /// The way to a group.
 #[derive(Debug)]
 pub(crate) struct Route {
@@ -68,6 +79,10 @@ pub(crate) struct Route {
     pub(crate) absence: watch::Sender<Absence>,
     /// Starts an empty replica here, for a group that was abandoned.
     pub(crate) start_empty: Notify,
+    /// Notifies when it leads through another node.
+    pub(super) detour: watch::Sender<Option<Detour>>,
+    /// The spread queues whose partitions there were at their limit of messages in flight a moment ago.
+    pub(crate) at_in_flight_limit: watch::Sender<BTreeSet<QueueKey>>,
 }
 
 impl Route {
@@ -84,6 +99,8 @@ impl Route {
             replica: RwLock::default(),
             absence: watch::Sender::default(),
             start_empty: Notify::new(),
+            detour: watch::Sender::default(),
+            at_in_flight_limit: watch::Sender::default(),
         }
     }
 
@@ -98,6 +115,17 @@ impl Route {
 
     pub(crate) fn leader(&self) -> Option<u64> {
         self.leadership.borrow().leader
+    }
+
+    pub(super) fn current_detour(&self) -> Option<Detour> {
+        (self.detour.borrow()).filter(|it| it.since.elapsed() < REPORT_TTL)
+    }
+
+    /// Resolves when the next node of the detour is another one than `via`.
+    pub(super) async fn until_detour_is_not(&self, via: Option<u64>) {
+        let has_changed = |now: &Option<Detour>| now.map(|it| it.via) != via;
+        // The sender lives as long as `self`.
+        let _ = self.detour.subscribe().wait_for(has_changed).await;
     }
 
     /// The latest report, however old.

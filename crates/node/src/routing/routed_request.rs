@@ -22,6 +22,7 @@ pub(super) enum RoutedRequest<'c> {
     ToPartition(Spread, &'c Command, Option<&'c Requester>, Ticket),
     Check(&'c Command, Option<&'c Requester>),
     CatchUp(u64),
+    AwaitChannels(&'c QueueKey, Option<&'c [String]>),
     Wait {
         queue: &'c QueueKey,
         wait_time: Option<Seconds>,
@@ -62,6 +63,9 @@ impl RoutedRequest<'_> {
                 )
             }
             RoutedRequest::CatchUp(index) => LeaderRequest::CatchUp(*index),
+            RoutedRequest::AwaitChannels(queue, groups) => {
+                LeaderRequest::AwaitChannels(Box::new((*queue).clone()), groups.map(<[_]>::to_vec))
+            }
             RoutedRequest::Check(command, requester) => LeaderRequest::Check(
                 requester.cloned().map(Box::new),
                 Box::new((*command).clone()),

@@ -1,13 +1,11 @@
-//! Routes requests to the leader of their group, on this node or one hop away, and retries with the same request id
-//! until the deadline.
+//! Routes requests to the leader of their group, on this node or on another one.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
-use zonemq_bug_injection::{Bug, is_injected};
+use tokio::time::{Instant, sleep_until, timeout};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
@@ -21,10 +19,10 @@ use super::groups::Groups;
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
 
-use super::{forwarding, recovery_orders};
+use super::recovery_orders;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::pace::Pace;
-use crate::leader::protocol::{LeaderReply, LeaderRequest};
+use crate::leader::protocol::LeaderReply;
 
 /// How long a node that shuts down asks for the messages that its waiting receivers may have been given.
 const LAST_ATTEMPT: Duration = Duration::from_millis(500);
@@ -140,6 +138,9 @@ impl Router {
             let directory = self.groups.directory();
             let home = command.group(directory);
             let home = self.groups.route(home.unwrap_or(GroupId::CLUSTER));
+            if directory.is_in_force() && self.may_overtake(command) {
+                Box::pin(self.await_channels(command)).await?;
+            }
             let reply = if !directory.is_in_force() {
                 self.execute_single_group(home, command, requester).await?
             } else if command.spans_groups() {
@@ -287,7 +288,8 @@ impl Router {
             .await
     }
 
-    async fn until_done(
+    /// Retries a request that does not wait for messages until there is a reply.
+    pub(super) async fn until_done(
         &self,
         route: &Route,
         routed: &RoutedRequest<'_>,
@@ -298,7 +300,7 @@ impl Router {
         }
     }
 
-    /// Has the leader of a group [catch up](LeaderRequest::CatchUp) with an entry of the cluster's own group. Returns
+    /// Has the leader of a group [catch up](crate::leader::protocol::LeaderRequest::CatchUp) with an entry of the cluster's own group. Returns
     /// the last entry that it has applied in its group.
     pub(super) async fn catch_up(&self, route: &Route, index: u64) -> Result<u64, Unavailable> {
         match self
@@ -319,151 +321,6 @@ impl Router {
     ) -> Result<(), String> {
         let peers = (node != self.me).then_some(&self.peers);
         recovery_orders::give(&self.groups, peers, node, (group, how)).await
-    }
-
-    /// Retries until there is a reply.
-    pub(super) async fn retry_until_reply(
-        &self,
-        route: &Route,
-        routed: &RoutedRequest<'_>,
-    ) -> Result<LeaderReply, Unavailable> {
-        let deadline = Instant::now() + self.request_timeout + routed.extra_time();
-        let mut leadership = route.leadership.clone();
-        let mut last_error = None;
-        loop {
-            let leader = leadership.borrow_and_update().leader;
-            tokio::select! {
-                // A request is nearly always woken by its reply, and then polls nothing else.
-                biased;
-                result = self.attempt(route, leader, routed) => match result {
-                    Ok(reply) => return Ok(reply),
-                    Err(reason) => {
-                        tracing::debug!(%reason, "an attempt failed");
-                        last_error = Some(reason);
-                    }
-                },
-                // The attempt may hang on a failed leader; the next one has the same id. If the group has ended,
-                // leadership does not change any more, and only the deadline ends the loop.
-                Ok(()) = leadership.changed() => continue,
-                reply = self.stopped(routed), if routed.waits() => return Ok(reply),
-                () = sleep_until(deadline) => return Err(self.unavailable(route, leader, last_error)),
-            }
-            tokio::select! {
-                Ok(()) = leadership.changed() => {}
-                () = sleep(RETRY_PAUSE) => {}
-                () = sleep_until(deadline) => return Err(self.unavailable(route, leader, last_error)),
-            }
-        }
-    }
-
-    /// Ends the wait of a receiver when the node shuts down.
-    async fn stopped(&self, routed: &RoutedRequest<'_>) -> LeaderReply {
-        // An error means that the node is gone.
-        let is_gone = self
-            .stopping
-            .clone()
-            .wait_for(|stopping| *stopping)
-            .await
-            .is_err();
-        match routed {
-            RoutedRequest::LongPoll {
-                last_until: None, ..
-            } if !is_gone => return LeaderReply::Ready,
-            RoutedRequest::LongPoll {
-                last_until: Some(end),
-                ..
-            } => sleep_until(*end).await,
-            _ => {}
-        }
-        LeaderReply::nothing()
-    }
-
-    async fn attempt(
-        &self,
-        route: &Route,
-        leader: Option<u64>,
-        routed: &RoutedRequest<'_>,
-    ) -> Result<LeaderReply, String> {
-        let with_new_id = match routed {
-            RoutedRequest::Execute(command, by, _) if is_injected(Bug::RetryUnderANewId) => {
-                Some(RoutedRequest::Execute(command, *by, route.session.begin()))
-            }
-            _ => None,
-        };
-        let request = || match with_new_id.as_ref().unwrap_or(routed).request() {
-            LeaderRequest::LongPoll(mut poll) if is_injected(Bug::LongPollUnderANewId) => {
-                poll.request = route.session.begin_alone().request(poll.request.command);
-                LeaderRequest::LongPoll(poll)
-            }
-            request => request,
-        };
-        match leader {
-            // There is no leader to try. The caller waits for a change of leadership.
-            None => std::future::pending().await,
-            Some(node) if node == self.me => {
-                let replica = route.replica().ok_or("this node has no replica any more")?;
-                let served = replica.serve(request()).await;
-                served.map_err(|error| error.to_string())
-            }
-            Some(node) => {
-                Box::pin(forwarding::to_leader(
-                    &self.peers,
-                    node,
-                    route.id,
-                    &request(),
-                ))
-                .await
-            }
-        }
-    }
-
-    fn unavailable(
-        &self,
-        route: &Route,
-        leader: Option<u64>,
-        last_error: Option<String>,
-    ) -> Unavailable {
-        let (voters, nodes) = match route.id.0.checked_sub(1) {
-            None => (
-                self.groups.cluster().members().all_voters().len(),
-                "the cluster's nodes".to_owned(),
-            ),
-            Some(at) => {
-                let placed = self.groups.placed.borrow();
-                let voters = placed.placement().get(at as usize).map_or(0, Vec::len);
-                (voters, format!("the nodes of queue group {}", route.id.0))
-            }
-        };
-        let majority = voters / 2 + 1;
-        let seconds = self.request_timeout.as_secs_f64();
-        // The last leader that this node has heard of may be long gone.
-        let is_current =
-            route.id.0 == 0 || route.current_report().is_some() || leader == Some(self.me);
-        let late = if leader.is_some() {
-            " It may still take effect."
-        } else {
-            ""
-        };
-        let reason = match leader.filter(|_| is_current) {
-            None => format!(
-                "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of {voters}) of {nodes}. The request was not acknowledged; it may be sent again.{late}",
-                self.me
-            ),
-            Some(leader) => {
-                let why =
-                    last_error.map_or_else(String::new, |why| format!(" The last try: {why}."));
-                format!(
-                    "The leader (n{leader}) could not make the request durable on a majority ({majority} of {voters}) of {nodes} within {seconds} s.{why} The request was not acknowledged, but may still take effect."
-                )
-            }
-        };
-        if self.failures.admits(&reason) {
-            tracing::warn!(
-                reason,
-                "requests fail: /health shows which nodes can serve them, and the logs of the others show why"
-            );
-        }
-        Unavailable { reason }
     }
 }
 

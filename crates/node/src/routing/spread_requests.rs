@@ -53,6 +53,11 @@ impl Router {
             | Command::CancelMessageMoveTask { source: queue, .. } => {
                 self.groups.of_cluster().spread_of(queue)
             }
+            Command::GetQueueUrl { queue }
+                if !self.groups.reaches(self.groups.route_to_queue(queue)) =>
+            {
+                self.groups.of_cluster().spread_of(queue)
+            }
             _ => None,
         }
     }
@@ -198,6 +203,7 @@ impl Partitions<'_> {
             }
             Command::SendMessages { .. } => self.send(command).await,
             Command::ReceiveMessages { .. } => self.receive(command, since).await,
+            Command::GetQueueUrl { .. } => self.execute(self.in_turn()[0], command).await,
             Command::PurgeQueue { .. } => self.purge(command).await,
             Command::DeleteQueue { .. } => self.delete(command).await,
             Command::CancelMessageMoveTask { .. } => self.cancel_move_task(command).await,
@@ -214,7 +220,12 @@ impl Partitions<'_> {
     async fn send(self, command: &Command) -> Result<Reply, Unavailable> {
         let cost = |route: &&Route| {
             let is_full = route.last_report().is_some_and(|it| it.refuses_sends);
-            (is_full, route.id.0 == 0, route.session.open_requests())
+            (
+                is_full,
+                self.is_at_in_flight_limit(route),
+                route.id.0 == 0,
+                route.session.open_requests(),
+            )
         };
         let choose = || {
             self.in_turn()
@@ -230,17 +241,34 @@ impl Partitions<'_> {
         done(self.attempt_while_served(choose(), command).await?)
     }
 
-    /// The home checks the cooldown. A purge that fails is not resumed, which would remove newer messages.
+    /// The home is purged last, and only then does the cooldown begin. So the retry of a purge that has failed repeats all
+    /// of it.
     async fn purge(self, command: &Command) -> Result<Reply, Unavailable> {
-        let at_home = self.execute(self.home(), command).await?;
-        if at_home.is_err() {
-            return Ok(at_home);
+        let router = self.router;
+        // Under earlier rules, the home may not be able to check the cooldown without purging.
+        let is_home_last =
+            router.rules().deliver_to_owners() && !is_injected(Bug::HalfDoneLooksDone);
+        let allowed = if is_home_last {
+            router.check(self.home(), command, self.by).await?
+        } else {
+            self.execute(self.home(), command).await?
+        };
+        if allowed.is_err() {
+            return Ok(allowed);
         }
+        let origins = router.groups.routes_to_queues().map(|origin| {
+            let is_partition = self.all().any(|it| it.id == origin.id);
+            router.await_channels_of(origin, self.queue, None, is_partition)
+        });
+        try_join_all(origins).await?;
         let others = self
             .all()
             .skip(1 + usize::from(is_injected(Bug::PurgeSkipsAPartition)));
-        let purged = self.execute_in(others, &self.purge_of_part()).await?;
-        Ok(purged.unwrap_or(at_home))
+        match self.execute_in(others, &self.purge_of_part()).await? {
+            Some(Err(error)) => Ok(Err(error)),
+            _ if is_home_last => self.execute(self.home(), command).await,
+            _ => Ok(allowed),
+        }
     }
 
     fn purge_of_part(self) -> Command {

@@ -29,7 +29,15 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
                 asked.await.into_iter().flatten().flatten().collect();
             for route in groups.routes_to_queues() {
                 let (known, group) = (&groups.of_cluster().partition_readings, route.id.0);
-                known.update(group, answers.remove(&group), groups.serves(route));
+                let readings = answers.remove(&group);
+                let at_limit = readings
+                    .iter()
+                    .flatten()
+                    .filter(|(_, it)| it.holds.is_at_in_flight_limit());
+                route
+                    .at_in_flight_limit
+                    .send_replace(at_limit.map(|(queue, _)| queue.clone()).collect());
+                known.update(group, readings, groups.serves(route));
             }
         }
         sleep(PAUSE * u32::try_from(1 + queues / QUEUES_PER_PAUSE).unwrap_or(u32::MAX)).await;

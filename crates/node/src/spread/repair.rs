@@ -32,7 +32,8 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
         // A new leader compares once even if its node knows no spread queue: it may be the one that has forgotten.
         let (mut is_due, mut before, mut pauses) = (true, BTreeMap::new(), 1);
         loop {
-            sleep(PAUSE * pauses).await;
+            // A home that was set back serves nothing until it is repaired.
+            sleep(if before.is_empty() { PAUSE } else { PAUSE / 4 } * pauses).await;
             let rules = node.cluster().read(|state| state.cluster().rules);
             is_due |= node.groups.spread_queues() > 0;
             if !is_due || !rules.supports_spread_queues() || !node.groups.have_leaders() {
@@ -98,7 +99,8 @@ pub(crate) async fn known_in<W: World>(
 async fn restore<W: World>(node: &NodeState<W>, queue: &QueueKey, views: &Views) {
     let of_partitions = (0..).map(GroupId).zip(views).skip(1);
     let latest = of_partitions
-        .filter_map(|(group, view)| Some((view.as_ref()?.revision, group)))
+        .clone()
+        .filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group)))
         .max();
     let mut settings: Option<Settings> = None;
     if let Some((_, group)) = latest {
@@ -115,7 +117,7 @@ async fn restore<W: World>(node: &NodeState<W>, queue: &QueueKey, views: &Views)
     }
     tracing::warn!(
         queue = queue.name,
-        "the groups disagree on a spread queue, as they can after a recovery: its home copies it again"
+        "the groups disagree on a spread queue, as they can after a recovery: all get its newest settings"
     );
     let command = Command::Group(Box::new(GroupCommand::RestoreSpread(
         queue.clone(),
@@ -123,4 +125,12 @@ async fn restore<W: World>(node: &NodeState<W>, queue: &QueueKey, views: &Views)
     )));
     let home = node.groups.route_to_queue(queue);
     let _ = node.router.execute_single_group(home, &command, None).await;
+    let rules = node.cluster().read(|state| state.cluster().rules);
+    // A queue that its home does not know may have been deleted.
+    if rules.deliver_to_owners() && matches!(views.get(home.id.0 as usize), Some(Some(_))) {
+        for (group, _) in of_partitions.filter(|(_, view)| view.is_none()) {
+            let (router, route) = (&node.router, node.groups.route(group));
+            let _ = router.execute_single_group(route, &command, None).await;
+        }
+    }
 }

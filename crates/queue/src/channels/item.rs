@@ -57,7 +57,7 @@ impl Item {
     pub(super) fn message_group(&self) -> Option<(QueueId, Arc<str>)> {
         match &self.kind {
             Kind::DeadLetter(it) | Kind::Moved(it, _) if it.from.is_fifo() => {
-                Some((it.from_id, it.message.group().unwrap_or_default().into()))
+                Some((it.from_id, self.group().into()))
             }
             _ => None,
         }
@@ -78,13 +78,24 @@ impl Item {
         }
     }
 
-    /// The number of queues that it is for.
-    pub(super) fn recipients(&self) -> usize {
-        match &self.kind {
-            Kind::DeadLetter(_) | Kind::Moved(..) => 1,
-            Kind::Published(_, recipients) => recipients.len(),
-            Kind::Copy(_) => 0,
-        }
+    /// The queues that it is for.
+    pub(super) fn destinations(&self) -> impl Iterator<Item = &Arc<QueueKey>> {
+        let (one, many) = match &self.kind {
+            Kind::DeadLetter(it) | Kind::Moved(it, _) => (Some(&it.to), &[][..]),
+            Kind::Published(_, recipients) => (None, &recipients[..]),
+            Kind::Copy(_) => (None, &[][..]),
+        };
+        one.into_iter().chain(many.iter().map(|it| &it.queue))
+    }
+
+    /// The message group of its message, as a FIFO queue sees it.
+    pub(super) fn group(&self) -> &str {
+        let group = match &self.kind {
+            Kind::DeadLetter(it) | Kind::Moved(it, _) => it.message.group(),
+            Kind::Published(published, _) => published.message_group.as_deref(),
+            Kind::Copy(_) => None,
+        };
+        group.unwrap_or_default()
     }
 
     /// An upper estimate of the encoded size, without the content.

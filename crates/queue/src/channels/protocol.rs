@@ -47,7 +47,8 @@ pub enum GroupCommand {
     Spread(QueueKey),
     /// At the home of a spread FIFO queue: no message of other partitions has been here for five minutes.
     EndHandOver(QueueKey, QueueId),
-    /// At the home of a queue on which the groups disagree after a recovery, with the settings of a partition.
+    /// At the home of a queue on which the groups disagree after a recovery, with the settings of a partition. Since
+    /// rules 13 also in a group that lacks its partition.
     RestoreSpread(QueueKey, Option<Settings>),
 }
 
@@ -109,6 +110,12 @@ impl<C> Delivery<C> {
         self.items.iter().map(|(item, _)| item.size_bytes()).sum()
     }
 
+    /// The queues that its messages are for, some of them repeatedly.
+    pub fn destinations(&self) -> impl Iterator<Item = &QueueKey> {
+        let items = self.items.iter();
+        items.flat_map(|(item, _)| item.destinations().map(Arc::as_ref))
+    }
+
     /// Whether an item is the copy of a spread queue, for whose acknowledgement a client may wait.
     pub fn has_copies(&self) -> bool {
         self.items.iter().any(|(item, _)| item.content().is_none())
@@ -133,10 +140,33 @@ pub struct Acknowledgement {
     pub refused: Vec<Refusal>,
 }
 
-/// A queue did not take an item: it does not exist, or rejects the message.
+/// A queue did not take an item: it does not exist, rejects the message, or passes it on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(from = "(u64, u64)", into = "(u64, u64)")]
 pub struct Refusal {
     pub(super) item: u64,
     /// The position of the queue in the item. Only a message of a topic has several.
-    pub(super) recipient: usize,
+    pub(super) recipient: u32,
+    /// Whether the home of a spread FIFO queue has left the message to the owner of its message group. Since rules 13.
+    pub(super) is_passed_on: bool,
+}
+
+/// Shares a number with the recipient, so that other refusals have the encoding of earlier formats.
+const PASSED_ON: u64 = 1 << u32::BITS;
+
+impl From<(u64, u64)> for Refusal {
+    fn from((item, recipient): (u64, u64)) -> Refusal {
+        Refusal {
+            item,
+            recipient: u32::try_from(recipient & !PASSED_ON).unwrap_or(u32::MAX),
+            is_passed_on: recipient & PASSED_ON != 0,
+        }
+    }
+}
+
+impl From<Refusal> for (u64, u64) {
+    fn from(refusal: Refusal) -> (u64, u64) {
+        let flag = if refusal.is_passed_on { PASSED_ON } else { 0 };
+        (refusal.item, u64::from(refusal.recipient) | flag)
+    }
 }

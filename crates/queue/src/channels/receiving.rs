@@ -4,10 +4,10 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use super::item::{Item, Kind, Transfer};
 use super::protocol::{Acknowledgement, Delivery, Refusal};
-use crate::command::{CommandError, Outcome};
+use crate::command::Outcome;
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::state::{Context, State};
-use crate::topics::fan_out::FanOut;
+use crate::topics::fan_out::{FanOut, Offered};
 use crate::topics::published::Published;
 
 impl State {
@@ -38,12 +38,15 @@ impl State {
                 }
                 channel.next = end.saturating_add(1);
                 channel.latest = channel.latest.max(item.appended_at);
-                let refused = self.take_item(item, logged.copied(), &mut fan_out, context);
-                let refusal = |recipient| Refusal {
-                    item: end,
-                    recipient,
-                };
-                channel.refused.extend(refused.into_iter().map(refusal));
+                let offered = self.take_item(item, logged.copied(), &mut fan_out, context);
+                let refused = (0..).zip(offered).filter(|(_, it)| *it != Offered::Taken);
+                channel
+                    .refused
+                    .extend(refused.map(|(recipient, offered)| Refusal {
+                        item: end,
+                        recipient,
+                        is_passed_on: offered != Offered::Rejected,
+                    }));
             }
             end = end.saturating_add(1);
         }
@@ -57,67 +60,77 @@ impl State {
         }))
     }
 
-    /// Returns the positions of the recipients that refuse it.
+    /// Returns what each of its queues has done with it.
     fn take_item(
         &mut self,
         item: &Item,
         logged: Option<LoggedMessage>,
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
-    ) -> Vec<usize> {
-        let added = match (&item.kind, logged) {
+    ) -> Vec<Offered> {
+        // Under earlier rules, the home sends on what it does not keep.
+        let forwards =
+            !self.cluster.rules.deliver_to_owners() || is_injected(Bug::HomeForwardsLetters);
+        match (&item.kind, logged) {
             (Kind::Copy(copy), _) => {
                 self.take_copy(&copy.0, &copy.1, context);
-                Ok(())
+                Vec::new()
             }
-            (_, None) => return (0..item.recipients()).collect(),
+            (_, None) => item.destinations().map(|_| Offered::Rejected).collect(),
             (Kind::DeadLetter(transfer) | Kind::Moved(transfer, _), Some(logged)) => {
                 let transfer = Transfer {
                     message: transfer.message.clone().stored_at(logged.content),
                     ..transfer.clone()
                 };
-                self.take_transfer(&item.kind, transfer, logged, context)
+                vec![self.take_transfer(&item.kind, transfer, logged, forwards, context)]
             }
             (Kind::Published(published, recipients), Some(logged)) => {
                 let published = Published {
                     content: logged.content,
                     ..published.clone()
                 };
-                let positions = 0..recipients.len();
-                let refused = positions.filter(|at| {
-                    let (to, ordinal) = (&recipients[*at], fan_out.next_ordinal());
-                    self.add_copy(&published, to, ordinal, fan_out, context)
-                        .is_none()
+                let offered = recipients.iter().map(|to| {
+                    match self.add_copy(&published, to, fan_out.next_ordinal(), context) {
+                        Offered::PassedOn(owner) if forwards => {
+                            fan_out.add_remote(owner, &published, to.clone());
+                            Offered::Taken
+                        }
+                        offered => offered,
+                    }
                 });
-                let refused = refused.collect();
+                let offered = offered.collect();
                 self.send_copies(fan_out, context);
-                return refused;
+                offered
             }
-        };
-        added.map_or_else(|_| vec![0], |()| Vec::new())
+        }
     }
 
-    /// Adds a dead letter or a moved message to its queue, or passes it on to the owner of its message group.
+    /// Adds a dead letter or a moved message to its queue, unless that passes it on.
     fn take_transfer(
         &mut self,
         kind: &Kind,
         transfer: Transfer,
         logged: LoggedMessage,
+        forwards: bool,
         context: &mut Context<'_>,
-    ) -> Result<(), CommandError> {
+    ) -> Offered {
         let is_dead_letter = matches!(kind, Kind::DeadLetter(_));
         let (from, to) = (&transfer.from, &transfer.to);
-        match self.passes_on(to, transfer.message.group()) {
-            Some(owner) if is_dead_letter => {
-                self.send_item(owner, Kind::DeadLetter(transfer), context);
+        let added = match self.passes_on(to, transfer.message.group()) {
+            Some(owner) if forwards => {
+                // A move task is one of the sending group, which counts the message as moved now.
+                let kind = if is_dead_letter {
+                    Kind::DeadLetter(transfer)
+                } else {
+                    Kind::Moved(transfer, None)
+                };
+                self.send_item(owner, kind, context);
+                Ok(())
             }
-            // Its move task is one of the sending group, which counts it as moved now.
-            Some(owner) => self.send_item(owner, Kind::Moved(transfer, None), context),
-            None if is_dead_letter => {
-                self.add_dead_letters(from, to, [transfer.message], context)?;
-            }
-            None => self.add_moved(from, to, transfer.message, logged.identity, context)?,
-        }
-        Ok(())
+            Some(owner) => return Offered::PassedOn(owner),
+            None if is_dead_letter => self.add_dead_letters(from, to, [transfer.message], context),
+            None => self.add_moved(from, to, transfer.message, logged.identity, context),
+        };
+        added.map_or(Offered::Rejected, |()| Offered::Taken)
     }
 }

@@ -7,6 +7,7 @@ use crate::command::{Command, CommandError, Outcome, Reply};
 use crate::ids::QueueKey;
 use crate::queues::attributes::Change;
 use crate::state::State;
+use crate::time::Millis;
 use crate::topics::command::{SubscriptionChange, TopicCommand, TopicError};
 use crate::topics::endpoint::{Endpoint, Token};
 
@@ -69,8 +70,8 @@ impl State {
     /// its token.
     ///
     /// For spread queues, `GetQueueUrl` fails with `IsSpread`, a send returns the duplicates that this partition knows,
-    /// and a receive returns `Exists` if its attempt id is known here.
-    pub fn check_references(&self, command: &Command) -> Reply {
+    /// and a receive returns `Exists` if its attempt id is known here. A purge must be past the cooldown at `stamp`.
+    pub fn check_references(&self, command: &Command, stamp: Millis) -> Reply {
         let token = command.confirmation_token();
         if token.is_some_and(|token| self.topics.topic_of_token(token).is_none()) {
             return Err(TopicError::TokenIsUnknown.into());
@@ -100,6 +101,11 @@ impl State {
                 Some(spread) => Err(CommandError::IsSpread(Box::new(spread))),
                 None => Ok(Outcome::Done),
             },
+            Command::PurgeQueue { queue, cooldown } => {
+                let entry = self.catalog.find(queue)?;
+                entry.check_purge(self.clock.at(stamp), *cooldown)?;
+                Ok(Outcome::Done)
+            }
             Command::SendMessages { queue, messages } => self.find_duplicates(queue, messages),
             Command::ReceiveMessages {
                 queue,

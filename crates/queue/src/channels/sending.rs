@@ -79,36 +79,64 @@ impl State {
     pub(super) fn acknowledge(&mut self, answer: &Acknowledgement, context: &mut Context<'_>) {
         let mut fan_out = FanOut::after(0);
         while let Some((number, item)) = self.channels.remove_before(answer.by, answer.end) {
-            let is_refused = |recipient| {
-                let item = number;
-                let found = answer.refused.binary_search(&Refusal { item, recipient });
-                found.is_ok()
-            };
-            match &item.kind {
-                Kind::DeadLetter(transfer) if is_refused(0) => {
-                    self.put_back(transfer, context);
-                    self.channels.missing.insert(QueueKey::clone(&transfer.to));
-                }
-                Kind::DeadLetter(_) | Kind::Copy(_) => {}
-                Kind::Moved(transfer, task) => {
-                    if is_refused(0) {
-                        self.put_back(transfer, context);
-                    }
-                    if let Some(task) = task {
-                        self.move_tasks.settle(&transfer.from, *task, is_refused(0));
-                    }
-                }
-                Kind::Published(published, recipients) => {
-                    for (_, it) in recipients.iter().enumerate().filter(|it| is_refused(it.0)) {
-                        let ordinal = fan_out.next_ordinal();
-                        self.redirect_copy(published, it, ordinal, &mut fan_out, context);
-                    }
-                    self.send_copies(&mut fan_out, context);
-                }
-            }
+            let refused = &answer.refused[answer.refused.partition_point(|it| it.item < number)..];
+            let refused = &refused[..refused.partition_point(|it| it.item == number)];
+            self.settle(&item, refused, &mut fan_out, context);
         }
         if self.channels.len() == 0 {
             self.channels.purged_below = PagedMap::default();
+        }
+    }
+
+    /// Sends on or returns what the queues of an acknowledged item have not taken.
+    fn settle(
+        &mut self,
+        item: &Item,
+        refused: &[Refusal],
+        fan_out: &mut FanOut,
+        context: &mut Context<'_>,
+    ) {
+        let owner = |state: &State| state.directory().owner_of(item.group());
+        match &item.kind {
+            Kind::Copy(_) => {}
+            Kind::DeadLetter(_) | Kind::Moved(..) if refused.iter().any(|it| it.is_passed_on) => {
+                self.send_item(owner(self), item.kind.clone(), context);
+            }
+            Kind::DeadLetter(transfer) => {
+                if !refused.is_empty() {
+                    self.put_back(transfer, context);
+                    self.channels.missing.insert(QueueKey::clone(&transfer.to));
+                }
+            }
+            Kind::Moved(transfer, task) => {
+                if !refused.is_empty() {
+                    self.put_back(transfer, context);
+                }
+                if let Some(task) = task {
+                    self.move_tasks
+                        .settle(&transfer.from, *task, !refused.is_empty());
+                }
+            }
+            Kind::Published(published, recipients) => {
+                for refusal in refused {
+                    let Some(to) = recipients.get(refusal.recipient as usize) else {
+                        continue;
+                    };
+                    if refusal.is_passed_on {
+                        fan_out.add_remote(owner(self), published, to.clone());
+                    } else if !self.redirect_copy(
+                        published,
+                        to,
+                        fan_out.next_ordinal(),
+                        fan_out,
+                        context,
+                    ) {
+                        let queue = Arc::clone(&to.queue);
+                        context.events.push(Event::Dropped { queue });
+                    }
+                }
+                self.send_copies(fan_out, context);
+            }
         }
     }
 
@@ -116,14 +144,15 @@ impl State {
     fn put_back(&mut self, transfer: &Transfer, context: &mut Context<'_>) {
         let now = self.clock.now();
         let purged_below = self.channels.purged_below.get(&transfer.from_id);
-        if purged_below.is_some_and(|first| transfer.message.key() < *first) {
-            return;
-        }
-        if let Ok(partition) = self.touch(&transfer.from, context)
+        if purged_below.is_none_or(|first| transfer.message.key() >= *first)
+            && let Ok(partition) = self.touch(&transfer.from, context)
             && partition.queue == transfer.from_id
         {
             partition.messages.put_back(now, transfer.message.clone());
             context.report_visible(&transfer.from, partition.messages.take_became_receivable());
+        } else {
+            let queue = Arc::clone(&transfer.to);
+            context.events.push(Event::Dropped { queue });
         }
     }
 }

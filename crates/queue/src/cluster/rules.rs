@@ -19,7 +19,8 @@
 //! | 10 | filter policies can have wildcards and nested match types; access policies can have all condition keys of AWS, default values of variables, and ARNs in the partition of their region, which AddPermission writes as well, and existing policies are marked, since they keep their decisions; ConfirmSubscription only checks the region of its topic | the release after that |
 //! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy; each long poll has a session of its own, so far more sessions are kept; operators can delete messages by their ids | the same |
 //! | 12 | queues can be spread over all queue groups | the same |
-//! | 13, only in the simulator's build | message keys have gaps | |
+//! | 13 | a message for a spread FIFO queue stays in the channels of its origin until its owner has it; messages in a channel leave room for copies of settings; a home that was set back takes the newer settings of a partition | the next release |
+//! | 14, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
 
@@ -29,7 +30,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules of the released build.
-const RELEASED: u16 = 12;
+const RELEASED: u16 = 13;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -170,6 +171,17 @@ impl RulesVersion {
     /// Whether queues can be [spread](crate::spread).
     pub fn supports_spread_queues(self) -> bool {
         self.0 >= 12
+    }
+
+    /// Whether the origin of a message carries it all the way to its partition, and nodes know the requests and reports
+    /// that came with that.
+    pub fn deliver_to_owners(self) -> bool {
+        self.0 >= 13
+    }
+
+    /// Whether a home that was set back takes the newer settings of a partition.
+    pub(crate) fn restore_newest_settings(self) -> bool {
+        self.0 >= 13
     }
 
     /// Whether message keys have gaps, which is only visible when states are compared.

@@ -33,6 +33,8 @@ pub enum Event {
     QueueSpread { queue: QueueKey },
     /// The clock was advanced, so any queue may have new visible messages.
     ClockAdvanced,
+    /// Another group has refused a message for this queue, and no other queue has taken it.
+    Dropped { queue: Arc<QueueKey> },
     /// An item was appended to the channel to another group.
     Appended {
         to: GroupId,

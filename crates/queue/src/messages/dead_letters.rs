@@ -69,7 +69,8 @@ impl State {
             Some(group) => self.channels.takes_dead_letters(group, target),
             None => self.partitions.find(target).is_ok(),
         };
-        (takes_letters && target != key).then(|| (target.clone(), policy.max_receive_count))
+        (takes_letters && target != key && !self.may_fill_owners(key, target))
+            .then(|| (target.clone(), policy.max_receive_count))
     }
 
     /// Moves letters that a receive has removed to their queue, or into the channel to its group.

@@ -215,7 +215,7 @@ impl State {
         let message_group = message.and_then(|it| it.group()).map(|it| &**it);
         let group = self.next_group_of(&to, message_group);
         match group {
-            Some(group) if self.channels.is_full(group) => return Ok(Step::ChannelFull),
+            Some(_) if self.needs_full_channel(&to, message_group) => return Ok(Step::ChannelFull),
             Some(_) => {}
             None => drop(self.touch(&to, context)?),
         }

@@ -374,11 +374,16 @@ impl CatalogEntry {
         now: Millis,
         cooldown: Cooldown,
     ) -> Result<(), CommandError> {
+        self.check_purge(now, cooldown)?;
+        self.purged_at = Some(now);
+        Ok(())
+    }
+
+    pub(crate) fn check_purge(&self, now: Millis, cooldown: Cooldown) -> Result<(), CommandError> {
         let is_too_early = self.purged_at.is_some_and(|at| at + COOLDOWN > now);
         if cooldown == Cooldown::Minute && is_too_early {
             return Err(CommandError::PurgeQueueInProgress);
         }
-        self.purged_at = Some(now);
         Ok(())
     }
 

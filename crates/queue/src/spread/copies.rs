@@ -68,7 +68,7 @@ impl State {
             return Ok(());
         } else if !self.can_be_spread(queue) {
             return Err(CommandError::CannotBeSpread);
-        } else if self.channels.is_any_full() {
+        } else if self.channels.lack_room_for_copies(self.cluster.rules) {
             return Err(CommandError::ChannelFull);
         }
         self.begin_spread(queue, id, self.needs_hand_over(queue), context);
@@ -88,6 +88,10 @@ impl State {
             is_handing_over,
             deduplicates_across_partitions: false,
         };
+        self.announce(queue, spread, context);
+    }
+
+    fn announce(&mut self, queue: &QueueKey, spread: Spread, context: &mut Context<'_>) {
         self.spread.by_queue.insert(queue.clone(), spread);
         self.copy_settings(queue, context);
         let queue = queue.clone();
@@ -101,7 +105,7 @@ impl State {
             && command.is_copied()
             && !matches!(command, Command::DeleteQueue { .. })
             && command.queue().is_some_and(is_spread)
-            && self.channels.is_any_full()
+            && self.channels.lack_room_for_copies(self.cluster.rules)
     }
 
     /// Tells the other groups what a successful command has changed, if its queue is spread.
@@ -210,17 +214,67 @@ impl State {
         self.policies_without_partitions.mark_queue(queue, marks[1]);
     }
 
+    /// Whether this is the home of a queue of which another group knows more, so that a recovery must have set it back.
+    pub fn is_behind(&self, queue: &QueueKey, known: Spread) -> bool {
+        let revision = self.spread_of(queue).map_or(0, |it| it.revision);
+        let knows_less = match self.catalog.find(queue) {
+            Ok(own) => (own.id, revision) < (known.id, known.revision),
+            // The other group may not have heard of a deletion yet.
+            Err(_) => {
+                self.is_home_of(queue)
+                    && !self.catalog.was_just_deleted(self.clock.now(), queue)
+                    && self.channel_ends_of_copies(queue).is_empty()
+            }
+        };
+        knows_less && self.is_home_of(queue) && !is_injected(Bug::RecoveredHomePrevails)
+    }
+
+    /// Continues from the settings of a partition. The messages at home stay.
+    fn catch_up_with(&mut self, queue: &QueueKey, newer: &Settings, context: &mut Context<'_>) {
+        self.catalog.reserve(newer.entry.id, &self.channels);
+        self.take_settings(queue, newer, MessageKey(0), context);
+        let spread = Spread {
+            is_handing_over: newer.spread.is_handing_over || self.needs_hand_over(queue),
+            ..newer.spread
+        };
+        self.announce(queue, spread, context);
+    }
+
+    /// Creates a missing partition without a channel: the copy of the home could be behind messages that wait for it.
+    fn restore_partition(
+        &mut self,
+        queue: &QueueKey,
+        known: Option<&Settings>,
+        context: &mut Context<'_>,
+    ) {
+        if let Some(known) = known
+            && self.cluster.rules.deliver_to_owners()
+            && self.spread_of(queue).is_none()
+            && !self.catalog.was_just_deleted(self.clock.now(), queue)
+        {
+            self.take_copy(queue, &QueueCopy::Settings(known.clone()), context);
+        }
+    }
+
     /// Makes all groups agree on a queue again, after a recovery has set back one of them. `known` is what a partition
-    /// has, if any exists: it restores a queue that the home has forgotten.
+    /// has, if any exists: it restores a queue or a change that the home has forgotten.
     pub(crate) fn restore_spread(
         &mut self,
         queue: &QueueKey,
         known: Option<&Settings>,
         context: &mut Context<'_>,
     ) {
-        if !self.is_home_of(queue) || self.has_pending_copies(queue) || self.channels.is_any_full()
+        if !self.is_home_of(queue) {
+            return self.restore_partition(queue, known, context);
+        } else if self.has_pending_copies(queue)
+            || self.channels.lack_room_for_copies(self.cluster.rules)
         {
             return;
+        }
+        if let Some(newer) = known.filter(|it| self.is_behind(queue, it.spread))
+            && self.cluster.rules.restore_newest_settings()
+        {
+            return self.catch_up_with(queue, newer, context);
         } else if self.spread_of(queue).is_some() {
             return self.copy_settings(queue, context);
         }

@@ -3,7 +3,7 @@
 //!
 //! 1. If it knows the deduplication id, this is a duplicate.
 //! 2. If it is the owner, or still has a message of that message group, it accepts the message.
-//! 3. Otherwise it *passes it on*: the router sends it to the owner, or a channel carries it there.
+//! 3. Otherwise it *passes it on*: the router or the group from which it came sends it to the owner.
 //!
 //! A message group that is empty at home therefore stays empty. So it has messages in one partition at a time, and the
 //! third case needs no log entry.
@@ -38,12 +38,6 @@ impl State {
             || partition.messages.has_group(group)
             || self.channels.is_leaving(partition.queue, group);
         (!stays).then_some(owner)
-    }
-
-    /// The group to which a message for this queue goes next, unless it stays in this one.
-    pub(crate) fn next_group_of(&self, queue: &QueueKey, group: Option<&str>) -> Option<GroupId> {
-        let home = self.channels.other_group_of(queue);
-        home.or_else(|| self.passes_on(queue, group))
     }
 
     /// For each message of a send, the error with which the home passes it on. Empty if the queue is not spread.

@@ -114,6 +114,11 @@ impl QueueStatistics {
         self.visible + self.in_flight + self.delayed
     }
 
+    /// Whether a partition with these counts hands out no more messages.
+    pub fn is_at_in_flight_limit(&self) -> bool {
+        self.in_flight >= crate::messages::IN_FLIGHT_LIMIT as u64
+    }
+
     /// Adds the counts of another queue.
     pub fn add(&mut self, other: &QueueStatistics) {
         self.visible += other.visible;

@@ -17,6 +17,17 @@ use crate::time::{Millis, Seconds};
 use crate::topics::published::{Published, Recipient};
 use crate::topics::subscription::Notification;
 
+/// What a queue has done with a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Offered {
+    /// It has added the message, or knows it as a duplicate.
+    Taken,
+    /// It does not exist, or does not accept the message.
+    Rejected,
+    /// The message belongs to the partition in that group.
+    PassedOn(GroupId),
+}
+
 /// The copies that one command makes.
 pub(crate) struct FanOut {
     copies: usize,
@@ -33,7 +44,8 @@ impl FanOut {
         }
     }
 
-    fn add_remote(&mut self, group: GroupId, published: &Published, to: Recipient) {
+    /// Notes a copy of the current message for the channel to a group.
+    pub(crate) fn add_remote(&mut self, group: GroupId, published: &Published, to: Recipient) {
         let copies = self.remote.entry((group, published.content));
         let (_, recipients) = copies.or_insert_with(|| (published.clone(), Vec::new()));
         recipients.push(to);
@@ -55,7 +67,7 @@ impl State {
     }
 
     /// Adds a copy to a queue, or notes it for the group of that queue. If the queue is deleted or rejects it, it is
-    /// redirected.
+    /// redirected. Returns `false` if no queue gets it.
     pub(crate) fn offer_copy(
         &mut self,
         published: &Published,
@@ -63,18 +75,25 @@ impl State {
         ordinal: usize,
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
-    ) {
-        if let Some(group) = self.channels.other_group_of(&to.queue) {
-            fan_out.add_remote(group, published, to);
-        } else if self
-            .add_copy(published, &to, ordinal, fan_out, context)
-            .is_none()
-        {
-            self.redirect_copy(published, &to, ordinal, fan_out, context);
+    ) -> bool {
+        // A home first looks for duplicates.
+        let next = (!self.is_home_of(&to.queue))
+            .then(|| self.next_group_of(&to.queue, published.message_group.as_deref()));
+        let offered = match next.flatten() {
+            Some(group) => Offered::PassedOn(group),
+            None => self.add_copy(published, &to, ordinal, context),
+        };
+        match offered {
+            Offered::Taken => {}
+            Offered::PassedOn(group) => fan_out.add_remote(group, published, to),
+            Offered::Rejected => {
+                return self.redirect_copy(published, &to, ordinal, fan_out, context);
+            }
         }
+        true
     }
 
-    /// Offers a refused copy to the dead-letter queue of its subscription, if there is one.
+    /// Offers a refused copy to the dead-letter queue of its subscription. Returns `false` if no queue gets it.
     pub(crate) fn redirect_copy(
         &mut self,
         published: &Published,
@@ -82,28 +101,41 @@ impl State {
         ordinal: usize,
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
-    ) {
+    ) -> bool {
         let (topic, subscription) = (&published.topic, refused_by.subscription);
         let queue = self.topics.dead_letter_queue(topic, subscription).cloned();
-        if let Some(queue) = queue.filter(|_| !refused_by.is_last_resort) {
-            let to = Recipient {
-                queue: Arc::new(queue),
-                is_last_resort: true,
-                ..*refused_by
-            };
-            self.offer_copy(published, to, ordinal, fan_out, context);
-        }
+        queue
+            .filter(|_| !refused_by.is_last_resort)
+            .is_some_and(|queue| {
+                let to = Recipient {
+                    queue: Arc::new(queue),
+                    is_last_resort: true,
+                    ..*refused_by
+                };
+                self.offer_copy(published, to, ordinal, fan_out, context)
+            })
     }
 
-    /// `None` if the queue does not exist or rejects the message. The home of a spread FIFO queue may pass it on.
+    /// Offers a copy to the partition in this group.
     pub(crate) fn add_copy(
         &mut self,
         published: &Published,
         to: &Recipient,
         ordinal: usize,
-        fan_out: &mut FanOut,
         context: &mut Context<'_>,
-    ) -> Option<()> {
+    ) -> Offered {
+        let offered = self.try_copy(published, to, ordinal, context);
+        offered.unwrap_or(Offered::Rejected)
+    }
+
+    /// `None` if the queue does not exist or rejects the message.
+    fn try_copy(
+        &mut self,
+        published: &Published,
+        to: &Recipient,
+        ordinal: usize,
+        context: &mut Context<'_>,
+    ) -> Option<Offered> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let now = clock.now();
         let owner = self.passes_on(&to.queue, published.message_group.as_deref());
@@ -112,10 +144,12 @@ impl State {
             return None;
         }
         if let Some(owner) = owner {
-            if !partition.has_seen(published)? {
-                fan_out.add_remote(owner, published, to.clone());
-            }
-            return Some(());
+            let is_duplicate = partition.has_seen(published)?;
+            return Some(if is_duplicate {
+                Offered::Taken
+            } else {
+                Offered::PassedOn(owner)
+            });
         }
         let copy = LoggedMessage {
             identity: Identity::derived(context.nonce, context.ordinal, ordinal),
@@ -137,7 +171,7 @@ impl State {
         if delay > Seconds(0) {
             context.report_visible_at(&to.queue, clock.stamp_of(now + delay));
         }
-        Some(())
+        Some(Offered::Taken)
     }
 }
 

@@ -120,21 +120,23 @@ impl State {
         if !self.channels.is_any_full() {
             return Ok(());
         }
-        let is_full = |queue: &QueueKey| {
-            let group = self.channels.other_group_of(queue);
-            group.is_some_and(|group| self.channels.is_full(group))
+        let is_full = |queue: &QueueKey, group: Option<&str>| {
+            // Under earlier rules, what a home passes on has no limit.
+            (self.cluster.rules.deliver_to_owners() || !self.is_home_of(queue))
+                && self.needs_full_channel(queue, group)
         };
-        let messages = publications.iter().filter(|it| it.is_message());
-        let views = messages.map(|it| View::of(&it.message.content, self.cluster.rules));
-        let views: Vec<View<'_>> = views.collect();
-        for (id, it) in subscriptions {
-            let dead_letter_queue = self.topics.dead_letter_queue(topic, *id);
-            if (is_full(&it.queue) || dead_letter_queue.is_some_and(is_full))
-                && views
-                    .iter()
-                    .any(|view| view.is_wanted_by(it.filter.as_ref()))
-            {
-                return Err(CommandError::ChannelFull);
+        for publication in publications.iter().filter(|it| it.is_message()) {
+            let view = View::of(&publication.message.content, self.cluster.rules);
+            let group = publication.message.message_group.as_deref();
+            for (id, it) in subscriptions {
+                let mut queues = [&*it.queue]
+                    .into_iter()
+                    .chain(self.topics.dead_letter_queue(topic, *id));
+                if queues.any(|queue| is_full(queue, group))
+                    && view.is_wanted_by(it.filter.as_ref())
+                {
+                    return Err(CommandError::ChannelFull);
+                }
             }
         }
         Ok(())

@@ -104,7 +104,8 @@ impl Script {
                     "spread" => GroupCommand::Spread(queue.clone()),
                     _ => GroupCommand::RestoreSpread(queue.clone(), known),
                 };
-                self.apply_in(self.group_of(&queue), Command::Group(Box::new(command)))
+                let group = number(step, "in").map_or(self.group_of(&queue), GroupId);
+                self.apply_in(group, Command::Group(Box::new(command)))
             }
             "flush" => format!("{} items", self.groups.flush(self.now)),
             "abandon" => {
@@ -123,8 +124,10 @@ impl Script {
             _ => {
                 let command = self.command(step);
                 match text(step, "checked-by") {
-                    Some(name) => self
-                        .print_reply(self.state_of(&queue_key(&name)).check_references(&command)),
+                    Some(name) => self.print_reply(
+                        self.state_of(&queue_key(&name))
+                            .check_references(&command, self.now),
+                    ),
                     None => match number(step, "in") {
                         Some(group) => self.apply_in(GroupId(group), command),
                         None => self.apply(command),
@@ -465,6 +468,7 @@ fn print_event(event: &Event) -> String {
             moved.from.name, moved.to.name
         ),
         Event::Appended { to, end } => format!("item {end} for group {}", to.0),
+        Event::Dropped { queue } => format!("a message for {} is dropped", queue.name),
         Event::ClockAdvanced => "the clock was advanced".to_owned(),
     }
 }

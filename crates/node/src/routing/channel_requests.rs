@@ -1,0 +1,111 @@
+//! Delivers the items of channels, and keeps later requests from overtaking them.
+//!
+//! A publish is answered after a second even if its messages have not arrived. A purge, or a FIFO send to the same message
+//! group, therefore waits for them.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::try_join_all;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::channels::Delivery;
+use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::ids::QueueKey;
+
+use super::route::Route;
+use super::routed_request::RoutedRequest;
+use super::router::{Router, Unavailable};
+
+impl Router {
+    /// Hands a delivery to its group. If that lacks the partition of a queue, the delivery waits for it, unless the queue
+    /// is gone.
+    pub(crate) async fn deliver(&self, delivery: Delivery) -> Result<Reply, Unavailable> {
+        let route = self.groups.route(delivery.to);
+        let command = Command::Deliver(Box::new(delivery));
+        let reply = self.execute_borrowed(&command, None).await?;
+        let (Err(CommandError::QueueDoesNotExist), Command::Deliver(delivery)) = (&reply, &command)
+        else {
+            return Ok(reply);
+        };
+        for queue in delivery.destinations().collect::<BTreeSet<_>>() {
+            let home = self.groups.route_to_queue(queue);
+            if !self.knows_as_spread(route, queue).await?
+                && self.knows_as_spread(home, queue).await?
+            {
+                return Ok(reply);
+            }
+        }
+        self.execute_group_part(route, &command, None).await
+    }
+
+    async fn knows_as_spread(&self, route: &Route, queue: &QueueKey) -> Result<bool, Unavailable> {
+        let queue = queue.clone();
+        let known = self
+            .check(route, &Command::GetQueueUrl { queue }, None)
+            .await?;
+        Ok(matches!(known, Err(CommandError::IsSpread(_))))
+    }
+
+    /// Whether a command must [wait for channels](Self::await_channels). The purge of a spread queue does that itself.
+    pub(super) fn may_overtake(&self, command: &Command) -> bool {
+        match command {
+            Command::SendMessages { queue, .. } => {
+                queue.is_fifo() && !self.groups.lagging_routes().is_empty()
+            }
+            Command::PurgeQueue { .. } => self.known_spread(command).is_none(),
+            _ => false,
+        }
+    }
+
+    /// Waits for the earlier messages in the groups that this node reaches. Others do not hold up a queue.
+    pub(super) async fn await_channels(&self, command: &Command) -> Result<(), Unavailable> {
+        let (queue, routes, groups) = match command {
+            Command::SendMessages { queue, messages } => {
+                let groups = messages.iter().filter_map(|it| it.message_group.clone());
+                (
+                    queue,
+                    self.groups.lagging_routes(),
+                    Some(groups.collect::<Vec<_>>()),
+                )
+            }
+            Command::PurgeQueue { queue, .. } => {
+                (queue, self.groups.routes_to_queues().collect(), None)
+            }
+            _ => return Ok(()),
+        };
+        let groups = groups.as_deref();
+        try_join_all(
+            routes
+                .into_iter()
+                .map(|it| self.await_channels_of(it, queue, groups, false)),
+        )
+        .await
+        .map(drop)
+    }
+
+    /// Waits until the messages for a queue, or for some of its message groups, have left one group. Unless that group
+    /// `is_needed`, the wait ends when this node does not reach it.
+    pub(super) async fn await_channels_of(
+        &self,
+        route: &Route,
+        queue: &QueueKey,
+        groups: Option<&[String]>,
+        is_needed: bool,
+    ) -> Result<(), Unavailable> {
+        if !self.rules().deliver_to_owners() || is_injected(Bug::ChannelsOvertaken) {
+            return Ok(());
+        }
+        let request = RoutedRequest::AwaitChannels(queue, groups);
+        tokio::select! {
+            biased;
+            reply = self.until_done(route, &request) => match reply {
+                Err(_) if self.groups.reaches(route) => Err(Unavailable::because(&format!(
+                    "Earlier messages for the queue still wait in queue group {}. Nothing was changed. Try again.",
+                    route.id.0
+                ))),
+                Err(unavailable) if is_needed => Err(unavailable),
+                _ => Ok(()),
+            },
+            () = self.groups.until_lost(route), if !is_needed => Ok(()),
+        }
+    }
+}

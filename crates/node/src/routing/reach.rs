@@ -1,0 +1,133 @@
+//! Which groups this node reaches, directly or by [a detour](super::ways), and which of them have channels that lag.
+
+use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::state::State;
+
+use super::groups::Groups;
+use super::route::Route;
+use super::ways::{Way, Ways};
+use crate::leader::service::LeaderService;
+
+/// A channel lags if its oldest item is older. One that keeps up holds an item for a tenth of a second.
+const LAG_MILLIS: u64 = 400;
+/// A group counts as lagging for so long after it has said so, which bridges the time until its next report.
+const LAG_TTL: Duration = Duration::from_secs(2);
+/// How often a request checks whether this node still reaches its group.
+pub(super) const REACH_CHECK_PAUSE: Duration = Duration::from_millis(250);
+
+impl LeaderService {
+    fn lags(&self) -> bool {
+        let oldest = self.group.read(State::oldest_in_channels);
+        oldest.is_some_and(|since| self.group.time().now().millis_since(since) > LAG_MILLIS)
+    }
+}
+
+impl Groups {
+    fn locked_ways(&self) -> MutexGuard<'_, Ways> {
+        self.ways.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether this node has a way to a leader with a majority.
+    pub(super) fn reaches(&self, route: &Route) -> bool {
+        self.serves(route) || route.current_detour().is_some()
+    }
+
+    /// Resolves when it has none. A node that has just started gets a moment to find one.
+    pub(super) async fn until_lost(&self, route: &Route) {
+        sleep(REACH_CHECK_PAUSE).await;
+        while self.reaches(route) {
+            sleep(REACH_CHECK_PAUSE).await;
+        }
+    }
+
+    fn is_direct(&self, route: &Route, ways: &Ways) -> bool {
+        let answers = |it| it == self.cluster().me() || ways.answers(it, Instant::now());
+        self.serves(route) && route.leader().is_some_and(answers)
+    }
+
+    /// The node that passes on the requests for a group, unless they go straight to its leader.
+    pub(super) fn relay_to(&self, route: &Route) -> Option<u64> {
+        let detour = route.current_detour()?;
+        (!self.is_direct(route, &self.locked_ways())).then_some(detour.via)
+    }
+
+    /// The groups that this node reaches, for its report.
+    pub(crate) fn own_ways(&self) -> Vec<Way> {
+        let (ways, me) = (self.locked_ways(), self.cluster().me());
+        let way_to = |route: &Route| {
+            let group = route.id.0;
+            let (next, links, since) = if self.is_direct(route, &ways) {
+                let (leader, report) = (route.leader()?, route.report.borrow());
+                // The cluster's own group does not report.
+                let since = report.as_ref().map_or_else(Instant::now, |(at, _)| *at);
+                (leader, u8::from(leader != me), since)
+            } else {
+                let detour = route.current_detour()?;
+                (detour.via, detour.links, detour.since)
+            };
+            let lags = match route.replica() {
+                Some(own) if next == me => own.lags(),
+                _ => ways.of(next, group).is_some_and(|it| it.lags),
+            };
+            let age_millis = u64::try_from(since.elapsed().as_millis()).ok()?;
+            Some(Way {
+                group,
+                age_millis,
+                links,
+                lags,
+            })
+        };
+        let all = self.directory().all_groups().map(|it| self.route(it));
+        all.filter_map(way_to).collect()
+    }
+
+    /// Takes note of the ways of any node, and chooses the detours anew.
+    pub(crate) fn hear_ways(&self, node: u64, heard: &[Way], is_answer: bool) {
+        let now = Instant::now();
+        for way in heard.iter().filter(|it| it.lags) {
+            self.lagging
+                .send_modify(|until| until.extend([(way.group, now + LAG_TTL)]));
+        }
+        let mut ways = self.locked_ways();
+        if node != self.cluster().me() && !is_injected(Bug::UnheardPartitionSkipped) {
+            ways.hear(node, heard, is_answer, now);
+        }
+        for route in self.directory().all_groups().map(|it| self.route(it)) {
+            let detour = (!self.is_direct(route, &ways))
+                .then(|| ways.detour(route.id.0, now))
+                .flatten();
+            route.detour.send_if_modified(|known| {
+                std::mem::replace(known, detour).map(|it| it.via) != detour.map(|it| it.via)
+            });
+        }
+    }
+
+    /// Sends a report at once if a group that this node leads has begun to lag.
+    pub(crate) fn announce_lag(&self, led: &LeaderService) {
+        let id = led.group.id().0;
+        let is_known = self
+            .lagging
+            .borrow()
+            .get(&id)
+            .is_some_and(|until| Instant::now() + LAG_TTL / 4 < *until);
+        if led.lags()
+            && !is_known
+            && self
+                .cluster()
+                .read(|it| it.cluster().rules.deliver_to_owners())
+        {
+            self.news.send_replace(());
+        }
+    }
+
+    /// The groups whose channels may lag. A node that has just started cannot know yet that they do not.
+    pub(super) fn lagging_routes(&self) -> Vec<&Route> {
+        let (now, known) = (Instant::now(), self.lagging.borrow());
+        let lags = |it: &&Route| now < *known.get(&it.id.0).unwrap_or(&(self.started + LAG_TTL));
+        self.routes_to_queues().filter(lags).collect()
+    }
+}

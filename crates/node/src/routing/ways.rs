@@ -1,0 +1,99 @@
+//! What other nodes tell of the groups that they reach. So a node whose link to a leader is cut finds a detour, and can
+//! tell such a group from one without a majority. Nodes also learn here which groups have channels that lag.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::route::{Detour, REPORT_TTL};
+
+/// A request passes through at most so many other nodes.
+pub(super) const MAX_RELAYS: u8 = 3;
+/// Nodes exchange reports once a second. One that has not answered for so long is not reached.
+const ANSWER_TTL: Duration = Duration::from_secs(2);
+
+/// A node reaches a group that has a majority. It is part of the format on the link, since rules 13.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Way {
+    pub(super) group: u32,
+    /// Since its leader has said so. Ages add up, so a lost group is soon forgotten, however nodes repeat each other.
+    pub(super) age_millis: u64,
+    /// The number of links to the leader.
+    pub(super) links: u8,
+    /// Whether its channels may have messages whose senders have got their responses.
+    pub(super) lags: bool,
+}
+
+#[derive(Debug, Default)]
+struct Neighbour {
+    answered_at: Option<Instant>,
+    /// By group, with the time when its leader had a majority.
+    ways: BTreeMap<u32, (Way, Instant)>,
+}
+
+/// The latest news from each node.
+#[derive(Debug, Default)]
+pub(super) struct Ways(BTreeMap<u64, Neighbour>);
+
+impl Ways {
+    /// A report that answers one of this node shows that the link works in both directions.
+    pub(super) fn hear(&mut self, node: u64, ways: &[Way], is_answer: bool, now: Instant) {
+        let neighbour = self.0.entry(node).or_default();
+        neighbour.answered_at = is_answer.then_some(now).or(neighbour.answered_at);
+        let dated = ways.iter().filter_map(|way| {
+            let since = now.checked_sub(Duration::from_millis(way.age_millis))?;
+            Some((way.group, (*way, since)))
+        });
+        neighbour.ways = dated.collect();
+    }
+
+    /// Whether a node has just answered this one.
+    pub(super) fn answers(&self, node: u64, now: Instant) -> bool {
+        let answered_at = self.0.get(&node).and_then(|it| it.answered_at);
+        answered_at.is_some_and(|at| now < at + ANSWER_TTL)
+    }
+
+    /// What a node has last told of a group.
+    pub(super) fn of(&self, node: u64, group: u32) -> Option<Way> {
+        Some(self.0.get(&node)?.ways.get(&group)?.0)
+    }
+
+    /// The shortest way to a group through a node that answers.
+    pub(super) fn detour(&self, group: u32, now: Instant) -> Option<Detour> {
+        let all = self.0.iter().filter_map(|(node, neighbour)| {
+            let (way, since) = *neighbour.ways.get(&group)?;
+            let is_usable = way.links <= MAX_RELAYS && now < since + REPORT_TTL;
+            (is_usable && self.answers(*node, now)).then_some(Detour {
+                via: *node,
+                links: way.links + 1,
+                since,
+            })
+        });
+        all.min_by_key(|it| it.links)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn detour_is_the_shortest_recent_way_through_a_node_that_answers() {
+        let (mut ways, start) = (Ways::default(), Instant::now() + REPORT_TTL);
+        for (node, links, age_millis, is_answer) in
+            [(1, 0, 0, false), (2, 1, 2_500, true), (3, 2, 0, true)]
+        {
+            let way = Way {
+                group: 7,
+                age_millis,
+                links,
+                lags: false,
+            };
+            ways.hear(node, &[way], is_answer, start);
+        }
+        let via = |millis| Some(ways.detour(7, start + Duration::from_millis(millis))?.via);
+        assert_eq!([0, 1_000, 2_000].map(via), [Some(2), Some(3), None]);
+    }
+}
