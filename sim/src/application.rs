@@ -69,8 +69,8 @@ pub(crate) fn tasks(
     }
     if let Some(Credentials { key, .. }) = guest {
         let sealer = Sealer::of_cluster(&signatures::cluster_key());
-        let sealed = sealer.seal(&key.id, key.secret.expose().as_bytes(), [0; 12]);
-        let input = json!({"action": "create", "id": key.id, "user": "guest", "account": GUEST_ACCOUNT, "sealed_secret": sealed});
+        let secret = sealer.seal(&key.id, key.secret.expose().as_bytes(), [0; 12]);
+        let input = json!({"action": "create", "id": key.id, "user": "guest", "account": GUEST_ACCOUNT, "sealed_secret": secret});
         let creating = workload::operate(
             cluster,
             "/admin/keys".to_owned(),

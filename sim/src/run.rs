@@ -130,15 +130,11 @@ pub(crate) fn run(
     let is_signed = signatures::draw(seed).is_some();
     let application =
         (load.drawn).then(|| application::draw(case.seed, queue_groups > 0, is_signed));
-    let has_cooldowns = application.as_ref().is_some_and(|it| it.has_cooldowns);
+    let with_cooldowns = application.as_ref().filter(|it| it.has_cooldowns);
     let layout = Layout {
         store,
         queue_groups,
-        cooldown: if has_cooldowns {
-            Cooldown::Minute
-        } else {
-            Cooldown::Off
-        },
+        cooldown: with_cooldowns.map_or(Cooldown::Off, |_| Cooldown::Minute),
     };
     let mut cluster = Cluster::start(sim, seed, size, layout, clients, builds, recorder);
     if let Some(failing) = &case.failing_sync {
@@ -307,10 +303,14 @@ impl Run {
         for jumps in &mut self.time_jumps {
             jumps.look(&self.cluster, &self.pool.recorder);
         }
+        self.note_health();
+        Ok(is_finished)
+    }
+
+    fn note_health(&mut self) {
         if let Some(progress) = &mut self.progress {
             progress.look(&self.cluster, &self.injector, &self.pool.recorder);
         }
-        Ok(is_finished)
     }
 
     fn tend_disks(&mut self) {
@@ -346,6 +346,8 @@ impl Run {
             self.step()?;
         }
         self.injector.heal(&mut self.cluster, surprises);
+        // Nodes may have been killed for good.
+        self.note_health();
         let lost = self.injector.refused().len();
         // A node that refuses undamaged data is a violation itself.
         if lost * 2 >= self.cluster.hosts.len() && self.injector.violations.is_empty() {

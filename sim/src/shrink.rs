@@ -13,7 +13,7 @@ use zonemq_history::event::{Event, EventKind, Operation};
 
 use crate::args::ShrinkArgs;
 use crate::case::{Calls, Case, FILE_END, check_output};
-use crate::{faults};
+use crate::faults;
 
 /// Working times to try, in seconds.
 const LENGTHS: [f64; 9] = [0.5, 1.0, 2.0, 3.0, 5.0, 8.0, 12.0, 20.0, 30.0];

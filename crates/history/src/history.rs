@@ -146,6 +146,12 @@ impl History {
         self.settings.get(queue).cloned().unwrap_or_default()
     }
 
+    /// Whether a queue is the dead-letter queue of another.
+    pub(crate) fn gets_dead_letters(&self, queue: &str) -> bool {
+        let mut all = self.settings.values().flat_map(|it| &it.dead_letters);
+        all.any(|it| it.queue == queue)
+    }
+
     /// The time when a queue was drained last.
     pub fn drained_at(&self, queue: &str) -> Option<u64> {
         self.drained.get(queue).copied()

@@ -7,6 +7,7 @@ use zonemq_history::event::{DeadLetters, Settings};
 
 use crate::plan::RandomSource;
 use crate::scenario::Size;
+use crate::settings::Network;
 
 /// Something that a queue is, or that happens to it. Any two can meet on one queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,6 +123,14 @@ impl Size {
     }
 }
 
+impl Network {
+    /// Links for an application. Some are often slow, so that a later request can take a faster way.
+    pub fn draw(random: &mut impl RandomSource) -> Network {
+        let pair = ["a-b", "a-c", "b-c"][random.below(3) as usize];
+        Network::with_one_slow_pair(pair, [0, 15, 40][random.below(3) as usize])
+    }
+}
+
 impl Application {
     /// Draws an application. `of_cluster` has those of `Groups` and `Policies` that the cluster allows.
     pub fn draw(of_cluster: &BTreeSet<Feature>, random: &mut impl RandomSource) -> Application {
@@ -137,7 +146,7 @@ impl Application {
             queues: chains.flatten().collect(),
             has_cooldowns: random.happens(0.6),
             message_groups: 2 + random.below(4),
-            longest_pause: Duration::from_millis([60, 200, 200, 1_500][random.below(4) as usize]),
+            longest_pause: Duration::from_millis([100, 200, 400, 1_500][random.below(4) as usize]),
         }
     }
 
@@ -157,7 +166,7 @@ fn draw_chain(
     random: &mut impl RandomSource,
 ) -> Vec<DrawnQueue> {
     let is_fifo = random.happens(0.7);
-    let named = |stem: &str| format!("{stem}{}", if is_fifo { ".fifo" } else { "" });
+    let typed = |stem: &str| format!("{stem}{}", if is_fifo { ".fifo" } else { "" });
     // A name with this ending has the group of its source.
     let ending = if random.happens(0.6) { "dlq" } else { "failed" };
     let names = [
@@ -165,7 +174,7 @@ fn draw_chain(
         &format!("{chain}-{ending}"),
         &format!("{chain}-last"),
     ]
-    .map(named);
+    .map(typed);
     let names = &names[..[1, 2, 2, 2, 3][random.below(5) as usize]];
     let subscriber = [0, 0, 0, 0, 0, 1, 3][random.below(7) as usize];
     let mut queues: Vec<DrawnQueue> = Vec::new();
@@ -211,7 +220,7 @@ fn draw_chain(
         queues.push(DrawnQueue {
             name: name.clone(),
             chain: chain.to_owned(),
-            topic: is_published.then(|| (named(topic), random.happens(0.5))),
+            topic: is_published.then(|| (typed(topic), random.happens(0.5))),
             moves_to: (features.contains(&Feature::MovesOut)).then(|| names[at - 1].clone()),
             settings,
             features,

@@ -58,6 +58,14 @@ impl Default for Latency {
 }
 
 impl Network {
+    /// Only the links between one pair of zones, such as `a-b`, have a latency.
+    pub(crate) fn with_one_slow_pair(pair: &str, millis: u64) -> Network {
+        Network {
+            latency_millis: Latency::Between([(pair.to_owned(), Millis(millis))].into()),
+            jitter_millis: 0,
+        }
+    }
+
     /// The latency from one zone to another, in milliseconds. It is the same in both directions.
     pub fn latency_millis(&self, from: &str, to: &str) -> u64 {
         match &self.latency_millis {

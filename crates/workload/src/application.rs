@@ -147,7 +147,7 @@ impl<N: Network> ApplicationClient<N> {
         self.client.random.draw(|rng| rng.random_range(0..groups))
     }
 
-    /// Successive requests often use the same message group, so that they can overtake each other.
+    /// Successive requests often use the same queue and message group, so that they can overtake each other.
     async fn send(&mut self) {
         let queues = self.application.queues.clone();
         let mut ways = Vec::new();
@@ -166,10 +166,14 @@ impl<N: Network> ApplicationClient<N> {
         }
         while self.pause(2 * self.application.longest_pause).await {
             let group = self.any_group();
-            for _ in 0..2 {
-                let Some((queue, published)) = self.pick(&ways) else {
-                    return;
-                };
+            let Some((queue, published)) = self.pick(&ways) else {
+                return;
+            };
+            let mut others = ways.clone();
+            if self.happens(0.6) {
+                others.retain(|(it, _)| it.name == queue.name);
+            }
+            for (queue, published) in [(queue, published)].into_iter().chain(self.pick(&others)) {
                 let mut messages = vec![self.message(queue, group, published)];
                 if !published && queue.has(Feature::Batches) && self.happens(0.3) {
                     for group in [self.any_group(), group] {
@@ -242,10 +246,11 @@ impl<N: Network> ApplicationClient<N> {
                 sleep(RETRY_PAUSE).await;
             }
             // Only an empty response after the faults shows that the queue is empty.
-            if is_working || result != CallResult::Done || !messages.is_empty() {
+            let is_quiet = !is_working && result == CallResult::Done && messages.is_empty();
+            self.settle(queue, messages, is_working).await;
+            if !is_quiet {
                 quiet_since = Instant::now();
             }
-            self.settle(queue, messages, is_working).await;
             if matches!(*self.phases.borrow(), Phase::Drain { quiet } if quiet_since.elapsed() >= quiet)
             {
                 return;

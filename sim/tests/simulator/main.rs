@@ -33,7 +33,8 @@ fn scenarios() -> Vec<String> {
 }
 
 /// Scenarios that have their own tests, with additional assertions.
-const TESTED_SEPARATELY: [&str; 5] = [
+const TESTED_SEPARATELY: [&str; 6] = [
+    "applications",
     "partial-partition",
     "leader-kill",
     "slow-election",
@@ -266,6 +267,12 @@ fn no_output_replaces_a_scenario() {
         assert!(text.contains("would replace"), "{text}");
     }
     assert_eq!(std::fs::read(&file).ok(), std::fs::read(SHORT).ok());
+}
+
+#[test]
+fn each_pair_of_features_meets_on_one_queue_of_a_drawn_application() {
+    let text = simulate(0, &["explore", "applications", "--seeds", "1..41"]);
+    assert!(text.contains("136 of 136 pairs"), "{text}");
 }
 
 #[test]

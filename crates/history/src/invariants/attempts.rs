@@ -24,7 +24,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let (Some(given @ [_, ..]), Some(repeated)) = (received(first), received(again)) else {
             continue;
         };
-        let handles = |all: &'_ [Delivery]| Vec::from_iter(all.iter().map(|it| it.handle.clone()));
+        let is_equal = (given.iter().map(|it| &it.handle)).eq(repeated.iter().map(|it| &it.handle));
         let (since, until) = (first.invoked_at, again.ended_at);
         let visibility = messages.settings(queue).visibility_millis * 1000;
         let longest = until - since + messages.advanced_between(since, until);
@@ -38,7 +38,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let is_asked = !messages.history.may_have_partitions(queue)
             || messages.history.reaches_all_groups(again);
         if first.ended_at < again.invoked_at
-            && handles(given) != handles(repeated)
+            && !is_equal
             && longest + clock_error(visibility) < visibility.min(300_000_000)
             && given.iter().all(is_untouched)
             && !messages.may_be_purged(queue, since, until)

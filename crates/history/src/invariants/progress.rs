@@ -156,22 +156,21 @@ fn visible_at(messages: &Messages<'_>, send: &Send<'_>, settled_at: u64) -> u64 
 fn in_flight_until(messages: &Messages<'_>, delivered: &Delivered<'_>) -> u64 {
     let handle = delivered.delivery.handle.as_str();
     let changes = messages.changes.get(handle).into_iter().flatten();
-    let changed = changes.filter_map(|call| match call.operation {
+    let ends = changes.filter_map(|call| match call.operation {
         Operation::ChangeVisibility {
             visibility_millis, ..
         } => Some(call.ended_at.saturating_add(visibility_millis * 1000)),
         _ => None,
     });
-    let hidden_until = changed.fold(
+    let hidden_until = ends.fold(
         delivered.call.ended_at + delivered.visibility_micros,
         u64::max,
     );
     let deletes = messages.deletes_of(delivered).iter();
-    let deleted = deletes.filter(|it| it.is_acknowledged);
-    deleted.fold(
-        hidden_until.saturating_add(FAILOVER_DRIFT_MICROS),
-        |until, it| until.min(it.call.ended_at),
-    )
+    let gone_at = deletes
+        .filter(|it| it.is_acknowledged)
+        .map(|it| it.call.ended_at);
+    gone_at.fold(hidden_until.saturating_add(FAILOVER_DRIFT_MICROS), u64::min)
 }
 
 /// Whether a receive with an unknown result may have a message in flight during a poll.

@@ -61,13 +61,12 @@ fn place_of<'h>(messages: &Messages<'h>, message: &Message<'h>) -> Option<Placed
     let [send] = message.sends[..] else {
         return None;
     };
-    let number = match &send.accepted?.sequence_number {
-        Some(number) => number.parse().ok()?,
-        None => {
-            let first = message.deliveries.first()?;
-            let may_be_back = messages.may_be_moved_to(send.queue, first.call.ended_at);
-            (first.number()).filter(|_| first.queue == send.queue && !may_be_back)?
-        }
+    let number = if let Some(number) = &send.accepted?.sequence_number {
+        number.parse().ok()?
+    } else {
+        let first = message.deliveries.first()?;
+        let may_be_back = messages.may_be_moved_to(send.queue, first.call.ended_at);
+        (first.number()).filter(|_| first.queue == send.queue && !may_be_back)?
     };
     Some(Placed { send, number })
 }

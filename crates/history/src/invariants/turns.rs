@@ -81,8 +81,11 @@ fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
     let doubts = doubts(messages, &groups);
     let mut lines = BTreeMap::new();
     for (group, members) in groups {
-        // It is unknown how long a message that came through a channel has waited.
-        if !messages.history.arrives_at_once(group.0) {
+        // It is unknown how long a message that came through a channel has waited, and which came from other queues.
+        if !messages.history.arrives_at_once(group.0)
+            || messages.history.gets_dead_letters(group.0)
+            || messages.may_be_moved_to(group.0, u64::MAX)
+        {
             continue;
         }
         let mut first_from = 0;

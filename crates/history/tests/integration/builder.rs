@@ -61,13 +61,13 @@ impl HistoryBuilder {
         self.now += millis * 1000;
     }
 
-    fn event(&mut self, kind: EventKind) {
+    pub(crate) fn event(&mut self, kind: EventKind) {
         self.now += 1000;
         self.events.push(Event { at: self.now, kind });
     }
 
     /// A call with its outcome; unknown where there is none.
-    fn call(&mut self, operation: Operation, outcome: Option<Outcome>) {
+    pub(crate) fn call(&mut self, operation: Operation, outcome: Option<Outcome>) {
         self.calls += 1;
         let call = self.calls;
         self.event(EventKind::Invoke {
@@ -142,7 +142,7 @@ impl HistoryBuilder {
         self.event(EventKind::Failed { call, code });
     }
 
-    fn deliver(&mut self, queue: &str, deliveries: Vec<Delivery>) -> Vec<String> {
+    pub(crate) fn deliver(&mut self, queue: &str, deliveries: Vec<Delivery>) -> Vec<String> {
         let handles = deliveries.iter().map(|d| d.handle.clone()).collect();
         let operation = Operation::Receive {
             queue: queue.to_owned(),
@@ -155,7 +155,7 @@ impl HistoryBuilder {
         handles
     }
 
-    fn delivery(&mut self, body: &str, id: &str, count: u64) -> Delivery {
+    pub(crate) fn delivery(&mut self, body: &str, id: &str, count: u64) -> Delivery {
         self.handles += 1;
         Delivery {
             message_id: id.to_owned(),

@@ -2,5 +2,6 @@
 
 mod builder;
 mod fifo;
+mod progress;
 mod speed;
 mod standard;

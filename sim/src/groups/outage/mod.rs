@@ -45,7 +45,12 @@ struct Outage {
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let random = SimRandom::new(seed, "outage");
+    // Some groups go on without the nodes of another only if there are six nodes, and few groups.
+    let fails_by_group = seed.is_multiple_of(3);
     let (queue_groups, per_zone) = random.draw(|rng| {
+        if fails_by_group {
+            return (rng.random_range(2..=3), 2);
+        }
         (
             [0, 1, 6, 6][rng.random_range(0..4)],
             1 + u8::from(rng.random_ratio(1, 8)),
@@ -65,7 +70,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         "{} nodes with {queue_groups} queue groups",
         3 * per_zone
     ));
-    if let Err(error) = outage.run() {
+    if let Err(error) = outage.run(fails_by_group) {
         outage.violations.push(format!("liveness: {error:#}"));
     }
     outage.take_invariants();
@@ -76,8 +81,22 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 }
 
 impl Outage {
-    fn run(&mut self) -> anyhow::Result<()> {
+    fn run(&mut self, fails_by_group: bool) -> anyhow::Result<()> {
         self.send_for(1_000)?;
+        if fails_by_group {
+            self.destroy_a_group()?;
+        } else {
+            self.grow_and_fail()?;
+        }
+        self.follow_until_whole()?;
+        let lost = self.application.check(&mut self.operator)?;
+        self.violations.extend(lost);
+        let lost = self.ledger.check(&mut self.operator)?;
+        self.violations.extend(lost);
+        Ok(())
+    }
+
+    fn grow_and_fail(&mut self) -> anyhow::Result<()> {
         let first = self.operator.cluster.hosts.len();
         for number in first..self.random.draw(|rng| rng.random_range(first..=9)) {
             let host = self.operator.add_node(ZONES[number % 3])?;
@@ -95,11 +114,6 @@ impl Outage {
             self.send_for(7_000)?;
             self.destroy_some(2)?;
         }
-        self.follow_until_whole()?;
-        let lost = self.application.check(&mut self.operator)?;
-        self.violations.extend(lost);
-        let lost = self.ledger.check(&mut self.operator)?;
-        self.violations.extend(lost);
         Ok(())
     }
 
@@ -155,17 +169,37 @@ impl Outage {
         hosts
     }
 
-    /// Each destroyed node stays away, or returns with an empty disk. Another may be down for a while before, and lag.
     fn destroy_some(&mut self, most: usize) -> anyhow::Result<()> {
         let destroyed = self.some_nodes(most);
         let mut lagging = self.some_nodes(1);
         lagging.retain(|host| {
             !destroyed.contains(host) && self.random.draw(|rng| rng.random_bool(0.5))
         });
-        for host in &lagging {
+        self.destroy(destroyed, &lagging)
+    }
+
+    /// Destroys the nodes of one queue group, perhaps except one that lags.
+    fn destroy_a_group(&mut self) -> anyhow::Result<()> {
+        self.send_for(4_000)?;
+        let mut groups = self.operator.groups();
+        groups.retain(|it| *it != GroupId::CLUSTER);
+        let group = self.random.draw(|rng| groups.choose(rng).copied());
+        let group = group.context("there is no queue group")?;
+        let mut hosts = self.operator.hosts_of(group);
+        let spared = self.random.draw(|rng| {
+            hosts.shuffle(rng);
+            usize::from(rng.random_bool(0.5))
+        });
+        let destroyed = hosts.split_off(spared);
+        self.destroy(destroyed, &hosts)
+    }
+
+    /// Each destroyed node stays away, or returns with an empty disk. Those that lag are down for a while before.
+    fn destroy(&mut self, destroyed: Vec<HostIndex>, lagging: &[HostIndex]) -> anyhow::Result<()> {
+        for host in lagging {
             self.operator.cluster.crash(*host, Crash::Process);
             self.note(&format!("{} is stopped", self.name(*host)));
-            self.send_for(2_000)?;
+            self.send_for(3_000)?;
         }
         let share = self
             .random
@@ -181,7 +215,7 @@ impl Outage {
                 self.note(&format!("{} is destroyed", self.name(host)));
             }
         }
-        self.operator.restart(&lagging, Duration::ZERO)?;
+        self.operator.restart(lagging, Duration::ZERO)?;
         self.take_stock()
     }
 

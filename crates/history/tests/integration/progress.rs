@@ -1,0 +1,139 @@
+//! Histories that tell the state of the cluster: progress, settings, attempt ids, and the order of publishes.
+
+use zonemq_history::Invariant;
+use zonemq_history::event::{EventKind, Health, NewMessage, Operation, Outcome, Settings};
+
+use crate::builder::{HistoryBuilder, fifo, message, standard, violated};
+
+/// The violations of the same requests without a known state, and in each state from worst to best.
+fn by_state(settings: &Settings, requests: impl Fn(&mut HistoryBuilder)) -> [Vec<Invariant>; 4] {
+    let states = [Health::Faulty, Health::Connected, Health::Healthy].map(Some);
+    [None, states[0], states[1], states[2]].map(|state| {
+        let mut builder = HistoryBuilder::with("q", settings.clone());
+        builder.queue_groups();
+        if let Some(state) = state {
+            builder.event(EventKind::Health { state });
+        }
+        requests(&mut builder);
+        builder.drained("q");
+        violated(&builder)
+    })
+}
+
+/// This violation from so many states on, in the order of [`by_state`].
+fn from(first: usize, invariant: Invariant) -> [Vec<Invariant>; 4] {
+    [0, 1, 2, 3].map(|at| Vec::from_iter((at >= first).then_some(invariant)))
+}
+
+const NONE: [Vec<Invariant>; 4] = [const { Vec::new() }; 4];
+
+#[test]
+fn request_without_a_result_is_a_violation_only_in_a_healthy_cluster() {
+    let verdicts = by_state(&standard(), |it| {
+        it.send("q", "first", "1");
+        it.consume("q", "first", "1", 1);
+        it.try_to_send("q", "lost");
+    });
+    assert_eq!(verdicts, from(3, Invariant::AnswersInTime));
+}
+
+#[test]
+fn empty_receive_is_a_violation_if_a_message_was_available_and_all_nodes_were_connected() {
+    let requests = |it: &mut HistoryBuilder| {
+        it.send("q", "first", "1");
+        it.deliver("q", Vec::new());
+        it.wait(1_000);
+        it.consume("q", "first", "1", 1);
+    };
+    let verdicts = by_state(&standard(), requests);
+    assert_eq!(verdicts, from(2, Invariant::EmptyReceives));
+    let delayed = Settings {
+        delay_millis: 1_000,
+        ..standard()
+    };
+    assert_eq!(by_state(&delayed, requests), NONE);
+}
+
+#[test]
+fn receive_may_be_empty_while_the_message_group_has_a_message_in_flight() {
+    let verdicts = by_state(&fifo(), |it| {
+        it.send_to_group("q", "g", "1", 1);
+        it.send_to_group("q", "g", "2", 2);
+        for next in [("1", 1), ("2", 2)] {
+            let handles = it.receive_from_group("q", "g", &[next]);
+            it.deliver("q", Vec::new());
+            it.delete("q", &handles[0]);
+        }
+    });
+    assert_eq!(verdicts, NONE);
+}
+
+#[test]
+fn acknowledged_change_of_a_setting_holds_and_one_without_a_result_may() {
+    let probed_after = |revoked: Option<Outcome>| {
+        by_state(&standard(), |it| {
+            it.send("q", "first", "1");
+            it.consume("q", "first", "1", 1);
+            it.event(EventKind::Health {
+                state: Health::Faulty,
+            });
+            let (queue, setting) = ("q".to_owned(), "permission".to_owned());
+            for (on, outcome) in [(true, Some(Outcome::Done)), (false, revoked.clone())] {
+                let (queue, setting) = (queue.clone(), setting.clone());
+                it.call(Operation::Change { queue, setting, on }, outcome);
+            }
+            let seen = Outcome::Probed { on: true };
+            it.call(Operation::Probe { queue, setting }, Some(seen));
+        })
+    };
+    let verdicts = probed_after(Some(Outcome::Done));
+    assert_eq!(verdicts, from(0, Invariant::Settings));
+    assert_eq!(probed_after(None), NONE);
+}
+
+#[test]
+fn repeated_attempt_gets_the_same_messages_unless_their_partition_may_be_unavailable() {
+    let requests = |it: &mut HistoryBuilder| {
+        it.send_to_group("q", "g", "1", 1);
+        let mut delivery = it.delivery("1", "1", 1);
+        delivery.group = Some("g".to_owned());
+        for messages in [vec![delivery.clone()], Vec::new()] {
+            let receive = Operation::Receive {
+                queue: "q".to_owned(),
+                visibility_millis: None,
+                attempt: Some("attempt".to_owned()),
+                wait_millis: None,
+            };
+            it.call(receive, Some(Outcome::Received { messages }));
+        }
+        it.delete("q", &delivery.handle);
+    };
+    assert_eq!(by_state(&fifo(), requests), from(1, Invariant::AttemptIds));
+    let spreadable = Settings {
+        deduplicates_by_group: true,
+        ..fifo()
+    };
+    let verdicts = by_state(&spreadable, requests);
+    assert_eq!(verdicts, from(2, Invariant::AttemptIds));
+}
+
+#[test]
+fn send_stays_behind_an_acknowledged_publish_unless_its_topic_may_be_unavailable() {
+    let subscribed = Settings {
+        subscribed: true,
+        ..fifo()
+    };
+    let verdicts = by_state(&subscribed, |it| {
+        let published = NewMessage {
+            group: Some("g".to_owned()),
+            published: true,
+            ..message("published")
+        };
+        it.send_message("q", published, "published", None);
+        it.send_to_group("q", "g", "sent", 1);
+        for handle in it.receive_from_group("q", "g", &[("sent", 1), ("published", 2)]) {
+            it.delete("q", &handle);
+        }
+    });
+    assert_eq!(verdicts, from(2, Invariant::GroupOrder));
+}
