@@ -9,7 +9,7 @@ prerequisites_of() {
     clippy) echo clippy ;;
     standalone) echo rustfmt clippy ;;
     linters) echo python node git ;;
-    dependencies) echo python ;;
+    dependencies | combinations) echo python ;;
     network) echo python ip ;;
     instructions) echo python valgrind ;;
     boto3 | clients) echo python openssl ;;
@@ -18,7 +18,7 @@ prerequisites_of() {
     chaos) echo python node curl ;;
     manual | packages) echo python node curl git ip debian ;;
     seeds) echo git ;;
-    upgrade) echo history ;;
+    upgrade) echo history python ;;
     workflows) echo micromamba ;;
     terraform | macos) echo python micromamba ;;
     arm) echo python micromamba debian ;;

@@ -25,7 +25,7 @@ jobs:
           - { name: clusters, suites: unit end-to-end outages }
           - { name: simulator, suites: simulator instructions seeds }
           - { name: bugs, suites: bugs }
-          - { name: clients, suites: boto3 node clients chaos }
+          - { name: clients, suites: boto3 node clients chaos combinations }
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }
           - { name: browser, suites: browser }
           - { name: upgrades, suites: upgrade }

@@ -1,0 +1,224 @@
+"""A cluster with queue groups on this machine, whose nodes a test starts and stops one by one."""
+
+import json
+import os
+import random
+import re
+import shutil
+import socket
+import subprocess
+import time
+import urllib.error
+import urllib.request
+
+import boto3
+import botocore.config
+
+ACCOUNT, REGION = "000000000000", "us-east-1"
+
+FIRST, JOINED = (1, 2, 3), (4, 5, 6)
+"""Of six nodes, the first three hold the cluster's own group and the queue groups 1 and 3."""
+FAR = 2
+"""A queue group that is only on the nodes that have joined, like group 4."""
+
+WITH_ME = ["setpriv", "--pdeathsig", "KILL"]
+"""Begins a command that must not outlive this process, however it ends."""
+
+
+def eventually(read, expected=True, seconds=60):
+    """Waits until a function returns the expected value, and otherwise fails with its last one."""
+    deadline = time.monotonic() + seconds
+    while (value := read()) != expected and time.monotonic() < deadline:
+        time.sleep(0.05)
+    assert value == expected, f"after {seconds} s: {value}, not {expected}"
+
+
+def free_ports(count):
+    """Ports below those of outgoing connections, which could take that of a stopped node."""
+    ports = []
+    while len(ports) < count:
+        port = random.randrange(20_000, 32_000)
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        if port not in ports:
+            ports.append(port)
+    return ports
+
+
+class Cluster:
+    """Three nodes with three queue groups, or six nodes with four."""
+
+    def __init__(self, folder, size, program, options):
+        self.folder, self.program, self.options = folder, program, options
+        self.nodes = tuple(range(1, size + 1))
+        self.groups = 3 if size == 3 else 4
+        self.access_key = ("test", "test")
+        self._ports = free_ports(2 * size)
+        self._running = {}
+        self._session = boto3.Session(region_name=REGION)
+        self._environment = {k: v for k, v in os.environ.items() if not k.startswith("ZONEMQ_")}
+
+    def begin(self):
+        """Creates the cluster. Nodes that join get no vote in the cluster's own group."""
+        (self.folder / "key").write_text(self.run("cluster-key"))
+        for node in self.nodes:
+            self.start([node], wait=False)
+            if node >= 3:
+                self.until_healthy(self.nodes[:node])
+        groups = f"--queue-groups={self.groups}"
+        self.operate("scale", groups, "--spread-queues=on-request", "--yes")
+        self.until_placed()
+        if len(self.nodes) == 6:
+            voters = [tuple(it["voters"]) for it in self.status()["queue_groups"]]
+            assert voters == [FIRST, JOINED, FIRST, JOINED]
+        if self.options.get("auth") == "on":
+            self.access_key = self.create_key("owner", ACCOUNT)
+
+    def address(self, node):
+        return f"127.0.0.1:{self._ports[2 * node - 2]}"
+
+    def data(self, node):
+        return self.folder / f"n{node}"
+
+    def _identity(self, node):
+        def addresses(n):
+            return f"{self.address(n)}/127.0.0.1:{self._ports[2 * n - 1]}"
+
+        if node in FIRST:
+            members = [f"--member={n}={'abc'[n - 1]}@{addresses(n)}" for n in FIRST]
+            return ["--cluster=test", f"--id={node}", "--bootstrap-on=1", *members]
+        api, peer = addresses(node).split("/")
+        listen = [f"--listen={api}", f"--listen-peers={peer}", f"--advertise={api}/{peer}"]
+        return [f"--join={self.address(1)}", f"--zone={'abc'[node - 4]}", *listen]
+
+    def start(self, nodes, wait=True):
+        """Starts nodes with the current `program` and `options`."""
+        options = {"auth": "off", "request-timeout": "5s", "cluster-key": self.folder / "key"}
+        for node in nodes:
+            words = options | self.options | {"data": self.data(node)}
+            words = [f"--{name}={value}" for name, value in words.items()]
+            with (self.folder / f"n{node}.log").open("ab") as log:
+                self._running[node] = subprocess.Popen(
+                    [*WITH_ME, self.program, "node", "--enable-faults", *self._identity(node)]
+                    + words,
+                    env=self._environment,
+                    stdin=subprocess.DEVNULL,
+                    stdout=log,
+                    stderr=log,
+                )
+        if wait:
+            self.until_healthy(nodes)
+
+    def stop(self, nodes):
+        """Ends nodes with SIGTERM."""
+        for node in nodes:
+            self._running[node].terminate()
+        for node in nodes:
+            self._running[node].wait(timeout=60)
+
+    def kill(self, nodes):
+        for node in nodes:
+            self._running[node].kill()
+        for node in nodes:
+            self._running[node].wait()
+
+    def destroy(self, nodes):
+        self.kill(nodes)
+        for node in nodes:
+            shutil.rmtree(self.data(node))
+
+    def close(self):
+        """Kills all nodes, and prints the ends of their logs, which pytest shows on failure."""
+        self.kill(list(self._running))
+        for log in sorted(self.folder.glob("*.log")):
+            print(log.name, *log.read_text().splitlines()[-15:], sep="\n")
+
+    def run(self, *words, check=True):
+        """Runs a command of the program, and returns its output."""
+        done = subprocess.run(
+            [*WITH_ME, self.program, *words],
+            check=False,
+            cwd=self.folder,
+            env=self._environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=120,
+        )
+        assert done.returncode == 0 or not check, f"{words}: {done.stdout}{done.stderr}"
+        return done.stdout
+
+    def operate(self, *words):
+        """Runs a command as the operator of this cluster."""
+        cluster = [f"--endpoint=http://{self.address(1)}", f"--cluster-key={self.folder / 'key'}"]
+        return self.run(*words, *cluster)
+
+    def status(self):
+        endpoint = f"--endpoint=http://{self.address(1)}"
+        return json.loads(self.run("status", "--json", endpoint, check=False))
+
+    def leader(self, group):
+        return self.status()["diagnosis"]["groups"][group]["leader"]
+
+    def link(self, one, other):
+        """The link between the leaders of two groups, for `zonemq fault`."""
+        return f"n{self.leader(one)}-n{self.leader(other)}"
+
+    def create_key(self, user, account):
+        printed = self.operate("keys", "create", user, f"--account={account}")
+        values = dict(re.findall(r"(AWS_\w+)=(\S+)", printed))
+        return values["AWS_ACCESS_KEY_ID"], values["AWS_SECRET_ACCESS_KEY"]
+
+    def http(self, node, path, body=None):
+        """The status and the text of a response, or no status if none came."""
+        data = None if body is None else json.dumps(body).encode()
+        headers = {"Content-Type": "application/json"}
+        request = urllib.request.Request(f"http://{self.address(node)}{path}", data, headers)
+        without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        try:
+            with without_proxy.open(request, timeout=30) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as error:
+            return error.code, error.read().decode()
+        except OSError:
+            return None, ""
+
+    def advance_clock(self, seconds):
+        status, text = self.http(1, "/admin/clock/advance", {"millis": seconds * 1000})
+        assert status == 200, text
+
+    def in_channels(self):
+        """The number of messages that wait for another group."""
+        waiting = {}
+        for node in self.nodes:
+            text = self.http(node, "/metrics")[1]
+            for group, count in re.findall(r"^zonemq_channel_messages(\S*) (\d+)", text, re.M):
+                waiting[group] = max(waiting.get(group, 0), int(count))
+        return sum(waiting.values())
+
+    def until_healthy(self, nodes):
+        for node in nodes:
+            eventually(lambda node=node: self.http(node, "/health")[0], 200)
+
+    def until_placed(self):
+        """Waits until each queue group has the leader that it keeps."""
+
+        def placed():
+            return sum(it["leader"] == it["wanted"][0] for it in self.status()["queue_groups"])
+
+        eventually(placed, self.groups)
+
+    def client(self, service="sqs", node=1, retries=True, key=None):
+        """A client of one node, with the default retries of boto3 or with none."""
+        key_id, secret = key or self.access_key
+        attempts = None if retries else {"total_max_attempts": 1}
+        return self._session.client(
+            service,
+            endpoint_url=f"http://{self.address(node)}",
+            aws_access_key_id=key_id,
+            aws_secret_access_key=secret,
+            config=botocore.config.Config(retries=attempts, proxies={}),
+        )
