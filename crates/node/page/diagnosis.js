@@ -14,6 +14,7 @@ export const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slic
 // "available", "degraded" or "down".
 export function severity() {
   if (!groups().every(serves)) return "down";
+  if (cluster.picture.diagnosis.pending_changes.count > 0) return "degraded";
   return groups().every(({ state }) => state === "available") ? "available" : "degraded";
 }
 
@@ -26,6 +27,15 @@ export function queueNames(contents) {
   const more = contents.reduce((sum, it) => sum + (it?.queues ?? 0), 0) - known.length;
   return known.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
+
+// The same without spread queues, which have partitions in other groups too.
+export const wholeQueueNames = (contents) =>
+  queueNames(
+    contents.map((it) => ({
+      queues: (it?.queues ?? 0) - (it?.partitions ?? 0),
+      queue_names: it?.queue_names?.filter((name) => !name.endsWith(" (a partition)")),
+    })),
+  );
 
 // The text between backticks is a command.
 const withCommands = (text) =>
@@ -50,6 +60,10 @@ function reaches(group) {
   return leader !== null;
 }
 
+// Whether requests from this page to a group fail.
+export const isOut = (number) =>
+  groups()[number] !== undefined && !(serves(groups()[number]) && reaches(number));
+
 const cutOff = () =>
   `This page comes from n${cluster.picture.from}, which is cut off from a leader: requests through it fail.`;
 
@@ -67,13 +81,13 @@ function causes() {
     silent.length > 0
       ? `${names(silent)} ${silent.length === 1 ? "does" : "do"} not respond.`
       : `${isSharded() ? `${groupName(first.group)}: ` : ""}${first.reason}.`;
-  const queues = queueNames(outages.map(({ affected }) => affected));
+  const queues = wholeQueueNames(outages.map(({ affected }) => affected));
   return queues === "" ? cause : `${cause} Unavailable queues: ${queues}.`;
 }
 
 export function drawDiagnosis(notice) {
-  const { summary, next_steps: steps } = cluster.picture.description;
-  const others = [...steps];
+  const { summary, spread_queues: spread, next_steps: steps } = cluster.picture.description;
+  const others = [...spread, ...steps];
   if (groups().some((group) => serves(group) && !reaches(group.group))) others.push(cutOff());
   if (faults().length > 0)
     others.push(
@@ -88,7 +102,7 @@ export function drawDiagnosis(notice) {
 // Shows the notice if the queues and topics of a group are unavailable, and returns whether they are.
 export function drawOutage(notice, number) {
   const group = groups()[number];
-  notice.hidden = group === undefined || (serves(group) && reaches(number));
+  notice.hidden = !isOut(number);
   if (notice.hidden) return false;
   const subject = number === 0 ? "The cluster" : `Queue group ${number}`;
   const is =

@@ -69,13 +69,17 @@ function drawPage(page) {
     search !== ""
       ? `${messages.length} of ${searched} messages contain it.`
       : messages.length === 0
-        ? "No messages."
+        ? `No messages${page.incomplete === undefined ? "" : " in the available partitions"}.`
         : "Looking at messages does not receive them.";
   const channels =
     page.in_channels?.length > 0
       ? " Others wait for another queue group: zonemq peek lists them."
       : "";
-  say(byId("messages-said"), count + channels, "");
+  const skipped =
+    page.incomplete === undefined
+      ? ""
+      : ` This list is incomplete: it leaves out ${page.skipped_groups.length === 1 ? "the partition in group" : "the partitions in groups"} ${page.skipped_groups.join(", ")}.`;
+  say(byId("messages-said"), count + channels + skipped, "");
   byId("messages-next").hidden = !more;
   say(byId("messages-next"), search === "" ? "Next page" : "Search further");
   byId("messages-first").hidden = after === null;

@@ -1,7 +1,7 @@
 // What should follow from a fault, as the node predicts it, and what has followed.
 
 import { cluster, faults, groups, isSharded, leader, termOf, votes } from "./cluster.js";
-import { queueNames, serves } from "./diagnosis.js";
+import { serves, wholeQueueNames } from "./diagnosis.js";
 import { contentsOf } from "./map.js";
 import { post } from "./requests.js";
 
@@ -24,8 +24,12 @@ export function predict(effects) {
 const listed = (numbers) => `${numbers.length === 1 ? "group" : "groups"} ${numbers.join(", ")}`;
 
 function unavailable(numbers) {
-  const queues = queueNames(numbers.map(contentsOf));
-  return queues === "" ? "" : ` Unavailable queues: ${queues}.`;
+  const contents = numbers.map(contentsOf);
+  const queues = wholeQueueNames(contents);
+  const spread = contents.some((it) => it?.partitions > 0)
+    ? " Spread queues keep only their other partitions."
+    : "";
+  return (queues === "" ? "" : ` Unavailable queues: ${queues}.`) + spread;
 }
 
 // What a fault changes in a prediction. The first sentence about each group is about its majority.

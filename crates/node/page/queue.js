@@ -3,7 +3,7 @@
 import { drawChart } from "./chart.js";
 import { groups, names, own } from "./cluster.js";
 import { attempt, copyButton, drawFacts, sureButton } from "./controls.js";
-import { drawOutage, sentence } from "./diagnosis.js";
+import { drawOutage, isOut, sentence } from "./diagnosis.js";
 import { byId, say } from "./elements.js";
 import { votersOf } from "./map.js";
 import { askToSend } from "./message_actions.js";
@@ -28,6 +28,17 @@ let tab = "messages-tab";
 
 export const shownQueue = () => queue;
 
+// Such as "3 of 6 partitions are unavailable". Null if all or none are.
+export function partitionOutage({ partitions = [] }) {
+  const down = partitions.filter(({ available }) => !available).length;
+  if (down === 0 || down === partitions.length) return null;
+  return `${down} of ${partitions.length} partitions ${down === 1 ? "is" : "are"} unavailable`;
+}
+
+// A count of the messages of a queue, which is too low if the node has not seen all partitions.
+export const countOf = ({ partitions = [] }, count) =>
+  (partitions.some(({ uncounted }) => uncounted) ? "≥\u00a0" : "") + count.toLocaleString("en");
+
 const said = (work) => attempt(byId("queue-said"), work);
 
 function showReport(report) {
@@ -50,13 +61,21 @@ function showReport(report) {
   );
   const age = queue.oldest_age_seconds === null ? "–" : duration(queue.oldest_age_seconds);
   const counts = [
-    ...[queue.visible, queue.in_flight, queue.delayed].map((count) => count.toLocaleString("en")),
+    ...[queue.visible, queue.in_flight, queue.delayed].map((count) => countOf(queue, count)),
     age,
   ];
   for (const [at, count] of byId("queue-counts").querySelectorAll("dd").entries())
     say(count, counts[at]);
   const isTold = queue.reason === "" || ["dead_letters", "unavailable"].includes(queue.condition);
-  say(byId("queue-reason"), isTold ? "\u00a0" : sentence(queue.reason));
+  const outage = partitionOutage(queue);
+  // A node of an earlier release gives another reason.
+  if (outage !== null)
+    say(
+      byId("queue-reason"),
+      sentence(queue.reason.startsWith(outage) ? queue.reason : outage),
+      "notice degraded",
+    );
+  else say(byId("queue-reason"), isTold ? "\u00a0" : sentence(queue.reason), "quiet");
 }
 
 function showFailure(error) {
@@ -121,9 +140,9 @@ function placeOf(number) {
 }
 
 function drawPlace() {
-  const partitions = queue.partitions?.map(({ group, messages }) => [
+  const partitions = queue.partitions?.map(({ group, messages, uncounted }) => [
     `Partition in group ${group}`,
-    `${placeOf(group)}, messages: ${messages}`,
+    `${placeOf(group)}, messages: ${uncounted ? "unknown" : messages}`,
   ]);
   drawFacts(byId("queue-facts"), [
     ["ARN", queue.arn],
@@ -189,10 +208,12 @@ export function showQueue(wanted) {
 export function drawQueue() {
   if (address !== null) report.whenDue();
   if (queue === null) return;
-  const isDown = drawOutage(byId("queue-outage"), queue.group);
-  byId("send").disabled = isDown;
-  drawUrl(isDown);
-  drawRedrive(queue, isDown);
+  const places = (queue.partitions ?? [queue]).map(({ group }) => group);
+  const working = places.find((group) => !isOut(group));
+  byId("send").disabled = drawOutage(byId("queue-outage"), working ?? queue.group);
+  drawUrl(isOut(queue.group));
+  // A move task needs all partitions.
+  drawRedrive(queue, places.some(isOut));
   if (tab === "messages-tab") drawMessages(queue);
   else if (tab === "metrics-tab") curves.whenDue();
   else drawPlace();

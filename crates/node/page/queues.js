@@ -3,7 +3,7 @@
 import { ask, field } from "./controls.js";
 import { byId, element, keep, say } from "./elements.js";
 import { drawMessage, showMessage } from "./message.js";
-import { drawQueue, shownQueue, showQueue } from "./queue.js";
+import { countOf, drawQueue, partitionOutage, shownQueue, showQueue } from "./queue.js";
 import { addressOfQueue, linkTo } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
@@ -46,10 +46,12 @@ function drawRow(row, queue, all) {
   link.href = linkTo(queue);
   link.title = queue.reason === "" ? queue.name : `${queue.name}: ${queue.reason}`;
   say(name, queue.name);
-  say(tag, ...(TAGS[queue.condition] ?? [place.join(", "), "tag"]));
+  const outage = partitionOutage(queue);
+  if (outage !== null) say(tag, outage, "tag warn long");
+  else say(tag, ...(TAGS[queue.condition] ?? [place.join(", "), "tag"]));
   say(
     number,
-    (queue.visible + queue.in_flight + queue.delayed).toLocaleString("en"),
+    countOf(queue, queue.visible + queue.in_flight + queue.delayed),
     queue.condition === "dead_letters" ? "number bad" : "number",
   );
 }

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::collections::paged_map::PagedMap;
 use crate::ids::{GroupId, MessageKey, QueueId, QueueKey};
 
+pub use queries::ChangeKind;
 pub use settings::Settings;
 
 /// The keys of a partition outside the home begin with the number of its group. So receipt handles name their partition,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -16,6 +16,7 @@ use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_world::World;
 
 use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::left_out::LeftOut;
 use crate::cluster_query::queue_key::{CATCH_UP_TIMEOUT, queue_named};
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
@@ -48,6 +49,34 @@ pub(crate) struct Deleted {
 
 type Refusal = (StatusCode, String);
 
+/// The chosen messages that a queue holds.
+struct Found {
+    queue: QueueKey,
+    messages: Vec<(MessageKey, MessageId)>,
+    /// Set if others were not found, and may be in these partitions.
+    doubt: Option<Doubt>,
+}
+
+struct Doubt {
+    not_found: usize,
+    left_out: LeftOut,
+}
+
+impl Doubt {
+    /// Status 200 would say that the queue does not hold the other messages. Repeating the request is harmless.
+    fn refusal(&self, verb: &str, done: u64) -> Refusal {
+        let Doubt {
+            not_found,
+            left_out,
+        } = self;
+        let sentence = format!(
+            "messages {verb}: {done}. Not found: {not_found}, but the queue may still hold them, because {left_out}. \
+             Repeat the request when all partitions are available\n"
+        );
+        (StatusCode::SERVICE_UNAVAILABLE, sentence)
+    }
+}
+
 /// `POST /admin/queues/{name}/return` with `{"messages": ["ID", …]}`.
 pub(crate) async fn return_messages<W: World>(
     State(node): State<Arc<NodeState<W>>>,
@@ -55,12 +84,19 @@ pub(crate) async fn return_messages<W: World>(
     uri: Uri,
     Json(chosen): Json<Chosen>,
 ) -> Result<Json<Returned>, Refusal> {
-    let (queue, messages) = chosen.find(&node, &name, &uri).await?;
+    let Found {
+        queue,
+        messages,
+        doubt,
+    } = chosen.find(&node, &name, &uri, "returned").await?;
     if !rules(&node).return_single_dead_letters() {
         return Err(needs_upgrade("redrive the whole queue"));
     }
     match execute(&node, Command::ReturnDeadLetters { queue, messages }).await? {
-        Outcome::MessagesMoved { count } => Ok(Json(Returned { returned: count })),
+        Outcome::MessagesMoved { count } => match doubt {
+            Some(doubt) => Err(doubt.refusal("returned", count)),
+            None => Ok(Json(Returned { returned: count })),
+        },
         other => Err(unexpected(&other)),
     }
 }
@@ -72,24 +108,32 @@ pub(crate) async fn delete_messages<W: World>(
     uri: Uri,
     Json(chosen): Json<Chosen>,
 ) -> Result<Json<Deleted>, Refusal> {
-    let (queue, messages) = chosen.find(&node, &name, &uri).await?;
+    let Found {
+        queue,
+        messages,
+        doubt,
+    } = chosen.find(&node, &name, &uri, "deleted").await?;
     if !rules(&node).supports_deletes_by_id() {
         return Err(needs_upgrade("receive the message and delete it"));
     }
     match execute(&node, Command::DeleteMessagesById { queue, messages }).await? {
-        Outcome::DeletedById(ids) => Ok(Json(Deleted { deleted: ids.len() })),
+        Outcome::DeletedById(ids) => match doubt {
+            Some(doubt) => Err(doubt.refusal("deleted", ids.len() as u64)),
+            None => Ok(Json(Deleted { deleted: ids.len() })),
+        },
         other => Err(unexpected(&other)),
     }
 }
 
 impl Chosen {
-    /// The queue, and the places of those messages that it holds.
+    /// Searches the available partitions of the queue. `verb` says what is to be done, for a refusal.
     async fn find<W: World>(
         &self,
         node: &NodeState<W>,
         name: &str,
         uri: &Uri,
-    ) -> Result<(QueueKey, Vec<(MessageKey, MessageId)>), Refusal> {
+        verb: &str,
+    ) -> Result<Found, Refusal> {
         if self.messages.len() > MAX_MESSAGES {
             let sentence = format!("a request can name {MAX_MESSAGES} messages: send several\n");
             return Err((StatusCode::BAD_REQUEST, sentence));
@@ -99,10 +143,32 @@ impl Chosen {
         let queue = queue_named(node, name, uri).await?;
         let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
         let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
-        let routes = node.groups.routes_to_partitions(&queue).into_iter();
-        let parts = try_join_all(routes.map(|route| question.ask(node, route, &here))).await?;
-        let messages = parts.concat();
-        Ok((queue, messages))
+        let routes = node.groups.routes_to_partitions(&queue);
+        let parts = join_all(routes.iter().map(|route| question.ask(node, route, &here))).await;
+        let (mut messages, mut left_out) = (Vec::new(), LeftOut::none_of(routes.len()));
+        for (route, part) in routes.iter().zip(parts) {
+            match part {
+                _ if routes.len() == 1 => messages.extend(part?),
+                // A replica without a leader may lack messages, and cannot change those that it has.
+                Ok(part) if node.groups.serves(route) => messages.extend(part),
+                _ => left_out.groups.push(route.id.0),
+            }
+        }
+        let is_missing = |id: &&MessageId| messages.iter().all(|(_, found)| found != *id);
+        let not_found = ids.iter().filter(is_missing).count();
+        let doubt = (not_found > 0 && !left_out.groups.is_empty()).then_some(Doubt {
+            not_found,
+            left_out,
+        });
+        match doubt {
+            // A command without messages would go to the home, which may be down.
+            Some(doubt) if messages.is_empty() => Err(doubt.refusal(verb, 0)),
+            doubt => Ok(Found {
+                queue,
+                messages,
+                doubt,
+            }),
+        }
     }
 }
 

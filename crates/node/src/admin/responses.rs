@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::spread::Spreading;
 
+pub use zonemq_queue::spread::ChangeKind;
 pub use zonemq_raft::GroupMembers;
 
 pub use crate::disk_space::monitor::DiskSpace;
@@ -95,6 +96,44 @@ pub struct SpreadQueues {
     /// The first names. Never on a public path.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queue_names: Vec<String>,
+    /// Those of them whose home is the cluster's own group, so that they have one more partition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub in_own_group: Option<SomeQueues>,
+}
+
+/// A number of queues.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SomeQueues {
+    pub queues: usize,
+    /// The first names. Never on a public path.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub queue_names: Vec<String>,
+}
+
+/// The changes of spread queues that are stored in their homes, and are overdue in other queue groups.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingChanges {
+    pub count: usize,
+    /// The first of them.
+    pub changes: Vec<PendingChange>,
+}
+
+impl PendingChanges {
+    pub fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingChange {
+    /// Never on a public path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<String>,
+    pub kind: ChangeKind,
+    /// The group that has stored it.
+    pub home: u32,
+    /// The queue groups that have not acknowledged it.
+    pub groups: BTreeSet<u32>,
 }
 
 /// The response of `/admin/scale`.
@@ -147,6 +186,9 @@ pub struct Replica {
     pub waits_for_cluster: bool,
     /// Only while it has no leader, and not if it has just started and does not know which entries are committed.
     pub contents: Option<Contents>,
+    /// Only while it leads, or has no leader.
+    #[serde(default, skip_serializing_if = "PendingChanges::is_empty")]
+    pub pending_changes: PendingChanges,
 }
 
 /// How much of its group's data a replica has.
@@ -176,6 +218,11 @@ pub struct Contents {
     /// How many of the queues are spread, so that the replica holds only a partition of them.
     #[serde(default)]
     pub partitions: u64,
+}
+
+impl Contents {
+    /// Follows the name of a spread queue in `queue_names`.
+    pub(crate) const PARTITION_MARK: &str = " (a partition)";
 }
 
 /// A queue group, and this node's replica of it.

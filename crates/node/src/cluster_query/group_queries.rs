@@ -23,6 +23,9 @@ use crate::routing::route::Route;
 /// Queries are sent to this group id, which no group has.
 pub(crate) const GROUP_QUERIES: GroupId = GroupId(u32::MAX);
 
+/// Each partition that is asked in place of a home can cost a timeout.
+const MAX_STAND_INS: usize = 3;
+
 /// The replicas for which a node answers.
 pub(crate) type Replicas = Vec<Arc<LeaderService>>;
 
@@ -57,6 +60,10 @@ pub(crate) enum GroupQuery {
     SpreadQueues,
     /// What a partition has of its queue.
     Settings(QueueKey),
+    /// The spread queues with their homes in these groups, according to a partition elsewhere.
+    QueuesOfHomes(Vec<u32>, QueueQuery),
+    /// The report on a spread queue, according to a partition outside its home.
+    PartitionReport(QueueKey),
 }
 
 impl GroupQuery {
@@ -81,6 +88,8 @@ impl GroupQuery {
             | GroupQuery::Contents
             | GroupQuery::Partitions
             | GroupQuery::Report(_)
+            | GroupQuery::QueuesOfHomes(..)
+            | GroupQuery::PartitionReport(_)
             | GroupQuery::InChannels(..) => Duration::from_secs(2),
             _ => Duration::from_secs(10),
         }
@@ -100,6 +109,28 @@ impl GroupQuery {
                     .await
             }
         }
+    }
+
+    /// The answer of a queue group that stands in for these homes: it has a partition of all their spread queues.
+    pub(crate) async fn ask_stand_in<
+        W: World,
+        T: DeserializeOwned,
+        F: Future<Output = Option<T>>,
+    >(
+        &self,
+        node: &NodeState<W>,
+        homes: &[u32],
+        here: impl Fn(Arc<LeaderService>) -> F,
+    ) -> Option<T> {
+        let others = node.groups.queue_groups().iter();
+        let mut others: Vec<&Route> = others.filter(|it| !homes.contains(&it.id.0)).collect();
+        others.sort_by_cached_key(|it| (!node.groups.serves(it), it.replica().is_none()));
+        for route in others.into_iter().take(MAX_STAND_INS) {
+            if let Ok(Some(answer)) = self.ask(node, route, &here).await {
+                return Some(answer);
+            }
+        }
+        None
     }
 
     /// The answers that together cover all groups with queues, one of each node that was asked.
@@ -169,14 +200,14 @@ impl GroupQuery {
             serde_json::from_slice(&timeout(self.timeout(), asked).await.ok()?.ok()?).ok()
         };
         let answer = answer.await;
-        answer.ok_or_else(|| Unanswered(groups.first().copied().unwrap_or(0)))
+        answer.ok_or(Unanswered(groups))
     }
 }
 
-/// No node has answered for this group.
-#[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("no node with a replica of queue group {0} answers: see `zonemq status`")]
-pub(crate) struct Unanswered(u32);
+/// No node has answered for these groups.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("no node with a replica of queue group {} answers: see `zonemq status`", .0.first().unwrap_or(&0))]
+pub(crate) struct Unanswered(pub(crate) Vec<u32>);
 
 impl From<Unanswered> for (StatusCode, String) {
     fn from(unanswered: Unanswered) -> Self {

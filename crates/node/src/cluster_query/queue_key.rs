@@ -12,6 +12,7 @@ use zonemq_queue::state::State;
 use zonemq_world::World;
 
 use super::group_queries::{GroupQuery, complete};
+use super::left_out::{is_spread, lacks_partition};
 use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
@@ -39,13 +40,17 @@ pub(crate) async fn queue_named<W: World>(
     );
     let has_it = |state: &State| state.statistics_of(&preferred).is_some();
     let exists = match route.replica() {
-        Some(replica) => replica.group.read(has_it) && !preferred.is_outbox(),
+        Some(replica) => {
+            (replica.group.read(has_it) && !preferred.is_outbox())
+                || lacks_partition(node, &replica, &preferred)
+        }
         None => question
             .ask(node, route, |it| ready(named_in(&[it], name)))
             .await
             .is_ok_and(|all| all.contains(&preferred)),
     };
-    if exists {
+    // The other partitions of a spread queue work while its home is down.
+    if exists || (!node.groups.serves(route) && is_spread(node, &preferred)) {
         return Ok(preferred);
     }
     // A follower may not have applied a `CreateQueue` that the leader has just acknowledged.
@@ -61,6 +66,12 @@ pub(crate) async fn queue_named<W: World>(
         .flatten()
         .any(|key| *key == preferred)
     {
+        return Ok(preferred);
+    }
+    let is_home_silent = parts
+        .iter()
+        .any(|it| it.as_ref().is_err_and(|it| it.0.contains(&route.id.0)));
+    if is_home_silent && is_spread(node, &preferred) {
         return Ok(preferred);
     }
     let mut found = complete(parts)?.concat();

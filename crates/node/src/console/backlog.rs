@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::diagnosis::partitions_unavailable;
 use crate::leader::queue_history::Rates;
 
 /// A queue needs attention once its oldest message has waited for so long.
@@ -29,8 +30,18 @@ pub(super) struct Backlog {
     pub(super) is_dead_letter_queue: bool,
     /// Whether its replica has no leader with a majority.
     pub(super) is_unavailable: bool,
-    /// The partitions in other groups that do not answer, or have no leader.
-    pub(super) unavailable_partitions: usize,
+    /// The partitions in other groups than that of this replica.
+    pub(super) other_partitions: Partitions,
+}
+
+/// The numbers of some partitions of a spread queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Partitions {
+    pub(super) all: usize,
+    /// Those that do not answer, or have no leader.
+    pub(super) unavailable: usize,
+    /// The unavailable ones that this node has never seen.
+    pub(super) uncounted: usize,
 }
 
 /// Why a queue needs attention. Stable: tools read it.
@@ -61,8 +72,8 @@ impl Condition {
 pub(super) enum Reason {
     /// No request is served.
     Unavailable,
-    /// So many partitions serve no requests.
-    PartitionsUnavailable(usize),
+    /// Some partitions serve no requests.
+    PartitionsUnavailable(Partitions),
     /// There are no messages.
     Empty,
     /// They were moved here from other queues.
@@ -94,11 +105,17 @@ impl Backlog {
             received,
             deleted,
         } = self.rates;
-        if self.is_unavailable {
+        let others = self.other_partitions;
+        let partitions = Partitions {
+            all: others.all + 1,
+            unavailable: others.unavailable + usize::from(self.is_unavailable),
+            ..others
+        };
+        if partitions.unavailable == partitions.all {
             return Reason::Unavailable;
         }
-        if self.unavailable_partitions > 0 {
-            return Reason::PartitionsUnavailable(self.unavailable_partitions);
+        if partitions.unavailable > 0 {
+            return Reason::PartitionsUnavailable(partitions);
         }
         if self.visible + self.in_flight + self.delayed == 0 {
             return Reason::Empty;
@@ -175,14 +192,20 @@ impl fmt::Display for Reason {
         match self {
             Reason::Empty | Reason::Unknown => Ok(()),
             Reason::Unavailable => write!(f, "unavailable: no leader"),
-            Reason::PartitionsUnavailable(1) => write!(
-                f,
-                "one partition is unavailable: its messages wait, and are counted as last seen"
-            ),
-            Reason::PartitionsUnavailable(count) => write!(
-                f,
-                "{count} partitions are unavailable: their messages wait, and are counted as last seen"
-            ),
+            Reason::PartitionsUnavailable(Partitions {
+                all,
+                unavailable,
+                uncounted,
+            }) => {
+                let outage = partitions_unavailable(*unavailable, *all);
+                let their = if *unavailable == 1 { "its" } else { "their" };
+                write!(f, "{outage}: {their} messages wait, and ")?;
+                match uncounted {
+                    0 => write!(f, "are counted as last seen"),
+                    _ if uncounted == unavailable => write!(f, "are missing from the counts"),
+                    _ => write!(f, "those of {uncounted} are missing from the counts"),
+                }
+            }
             Reason::DeadLetters => write!(f, "dead letters"),
             Reason::Locked(left) => write!(f, "locked for {} more by consumers", duration(*left)),
             Reason::NobodyReceives(idle) => {
@@ -232,7 +255,11 @@ mod tests {
     use super::*;
 
     const WAITING: Backlog = Backlog {
-        unavailable_partitions: 0,
+        other_partitions: Partitions {
+            all: 0,
+            unavailable: 0,
+            uncounted: 0,
+        },
         visible: 260,
         in_flight: 40,
         delayed: 0,
@@ -337,6 +364,33 @@ mod tests {
             assert_eq!(backlog.reason().to_string(), words);
             assert_eq!(backlog.needs_attention(), needs_attention, "{words}");
         }
+    }
+
+    #[test]
+    fn spread_queue_is_unavailable_only_if_all_its_partitions_are() {
+        let of_six = |is_unavailable, unavailable, uncounted| {
+            let other_partitions = Partitions {
+                all: 5,
+                unavailable,
+                uncounted,
+            };
+            Backlog {
+                is_unavailable,
+                other_partitions,
+                ..WAITING
+            }
+        };
+        let words = |backlog: Backlog| backlog.reason().to_string();
+        let three = "3 of 6 partitions are unavailable: their messages wait, and";
+        for backlog in [of_six(true, 2, 0), of_six(false, 3, 0)] {
+            assert_eq!(backlog.condition(), Some(Condition::PartitionsUnavailable));
+            assert_eq!(words(backlog), format!("{three} are counted as last seen"));
+        }
+        assert_eq!(
+            words(of_six(true, 2, 2)),
+            format!("{three} those of 2 are missing from the counts")
+        );
+        assert_eq!(of_six(true, 5, 0).condition(), Some(Condition::Unavailable));
     }
 
     #[test]

@@ -16,6 +16,7 @@ use zonemq_world::World;
 use super::channel_messages;
 use super::shown_message::PeekedMessage;
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
+use crate::cluster_query::left_out::{LeftOut, lacks_partition};
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::PeekQuery;
 use crate::http::url_query::{number_in, text_in};
@@ -99,7 +100,8 @@ pub(super) async fn peek<W: World>(
     Ok(Json(peeked))
 }
 
-/// Peeks at one partition after the other: their keys rise in that order. `None` if the queue does not exist.
+/// Peeks at one partition after the other: their keys rise in that order. Those that cannot be read are skipped, and named
+/// in the response. `None` if the queue does not exist.
 async fn peek_all<W: World>(
     node: &NodeState<W>,
     queue: &QueueKey,
@@ -111,11 +113,20 @@ async fn peek_all<W: World>(
         .iter()
         .position(|it| first.is_some_and(|first| it.id.0 == first.0));
     let (mut all, mut rest) = (None::<Value>, query.clone());
+    let mut left_out = LeftOut::none_of(routes.len());
     for route in routes.split_off(first.unwrap_or(0)) {
         let question = GroupQuery::Peek(queue.clone(), rest.clone());
         let part = question.ask(node, route, |replica| peek_in(node, replica, queue, &rest));
-        let Some(mut part) = part.await? else {
-            continue;
+        let is_current = || {
+            node.groups.serves(route) && route.replica().is_none_or(|it| it.has_applied_its_log())
+        };
+        let mut part = match part.await {
+            Ok(Some(part)) => part,
+            Ok(None) if left_out.partitions == 1 || is_current() => continue,
+            Ok(None) | Err(_) => {
+                left_out.groups.push(route.id.0);
+                continue;
+            }
         };
         let found = part["messages"]
             .as_array_mut()
@@ -136,16 +147,27 @@ async fn peek_all<W: World>(
             break;
         }
     }
-    Ok(all)
+    if left_out.groups.is_empty() {
+        return Ok(all);
+    }
+    let Some(mut all) = all else {
+        return Err(Unanswered(left_out.groups));
+    };
+    all["incomplete"] = json!(left_out.to_string());
+    all["skipped_groups"] = json!(left_out.groups);
+    Ok(Some(all))
 }
 
-/// The response as JSON; `None` if the queue does not exist.
+/// The response as JSON; `None` if the queue does not exist, or this replica does not know its partition yet.
 pub(super) async fn peek_in<W: World>(
     node: &NodeState<W>,
     replica: Arc<LeaderService>,
     queue: &QueueKey,
     query: &PeekQuery,
 ) -> Option<Value> {
+    if lacks_partition(node, &replica, queue) {
+        return None;
+    }
     let (group, limit, mut last) = (&replica.group, query.limit, query.after);
     let search = query.search.clone().map(Search);
     let applied_index = group.status().applied_index;

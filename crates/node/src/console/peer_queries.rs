@@ -84,6 +84,12 @@ async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<Stri
         )),
         GroupQuery::Contents => json(&groups::contents_in(&all)),
         GroupQuery::Report(queue) => json(&QueueReport::detailed(node, &queue).await),
+        GroupQuery::PartitionReport(queue) => {
+            json(&QueueReport::detailed_in(node, &one, &queue).await)
+        }
+        GroupQuery::QueuesOfHomes(homes, query) => {
+            json(&queue_list::part_for_homes(node, one, &homes, &query).await)
+        }
         GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
         GroupQuery::Correlation(id) => json(&correlation::trace_in(node, all, id).await),
         GroupQuery::Policy(question) => json(&access_keys::explain_in(

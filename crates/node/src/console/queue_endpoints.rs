@@ -10,14 +10,16 @@ use serde::Serialize;
 use zonemq_world::World;
 
 use super::node_queries::{answer_of_leader, query_node};
-use super::queue_list::{curves_here, page_of, part_in};
+use super::queue_list::{curves_here, page_of, part_for_homes, part_in};
 use super::queue_report::QueueReport;
-use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
+use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete_unless_partial};
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
+use crate::cluster_query::left_out::is_spread;
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::QueueQuery;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::queue_history::{Curves, Window};
+use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 
 const INTERVALS: usize = 60;
@@ -57,7 +59,21 @@ pub(super) async fn list<W: World>(
     };
     let question = GroupQuery::Queues(first.clone());
     let parts = question.ask_all(&node, |replicas| part_in(&node, replicas, &first));
-    let (parts, incomplete) = complete_unless_partial(parts.await, &uri)?;
+    let parts = parts.await;
+    let homes = parts.iter().flat_map(|part| match part {
+        Ok(part) => &part.starting,
+        Err(Unanswered(groups)) => groups,
+    });
+    let homes: Vec<u32> = homes.copied().collect();
+    let (mut parts, mut incomplete) = complete_unless_partial(parts, &uri)?;
+    if let Some(home) = homes.first() {
+        incomplete.get_or_insert_with(|| {
+            format!("group {home} has had no leader since its node started: see `zonemq status`")
+        });
+        let question = GroupQuery::QueuesOfHomes(homes.clone(), first.clone());
+        let here = |replica| part_for_homes(&node, replica, &homes, &first);
+        parts.extend(question.ask_stand_in(&node, &homes, here).await);
+    }
     let mut page = page_of(node.config.id, parts, query.offset, query.limit);
     page.incomplete = incomplete;
     Ok(Json(page).into_response())
@@ -78,15 +94,29 @@ pub(super) async fn one<W: World>(
         &Inspection::Queue(queue.clone()),
     )
     .await;
-    if answer.is_ok() || route.replica().is_some() || text_in(&uri, NODE_PARAMETER).is_some() {
+    if answer.is_ok() || text_in(&uri, NODE_PARAMETER).is_some() {
         return answer;
     }
     // Without a leader, any replica knows that the queue exists.
     let here = async |_| QueueReport::detailed(&node, &queue).await;
     let report = GroupQuery::Report(queue.clone())
         .ask(&node, route, here)
-        .await?;
-    report.map_or(answer, |report| Ok(Json(report).into_response()))
+        .await;
+    let is_home_down = report.is_err() || !node.groups.serves(route);
+    match report {
+        Ok(Some(report)) => Ok(Json(report).into_response()),
+        _ if is_home_down && is_spread(&node, &queue) => {
+            let (node, queue, homes) = (&*node, &queue, [route.id.0]);
+            let here = |replica: Arc<LeaderService>| async move {
+                QueueReport::detailed_in(node, &replica, queue).await
+            };
+            let question = GroupQuery::PartitionReport(queue.clone());
+            let report = question.ask_stand_in(node, &homes, here).await;
+            Ok(Json(report.ok_or_else(|| Unanswered(homes.into()))?).into_response())
+        }
+        Ok(None) => answer,
+        Err(unanswered) => Err(unanswered.into()),
+    }
 }
 
 /// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes.

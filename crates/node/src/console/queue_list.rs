@@ -14,6 +14,7 @@ use super::dead_letter_sources;
 use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
 use crate::cluster_query::group_queries::Replicas;
+use crate::cluster_query::left_out::is_spread;
 use crate::cluster_query::queue_query::{QueueQuery, Show};
 use crate::leader::queue_history::{Curves, QueueReading, Window};
 use crate::leader::queue_readings::{read_all_queues, read_queue};
@@ -57,6 +58,9 @@ struct QueueCounts {
 pub(super) struct PagePart {
     counts: QueueCounts,
     queues: Vec<(Rank, QueueKey, Value)>,
+    /// The groups whose replicas have not applied their logs. Their spread queues are left to another partition.
+    #[serde(default)]
+    pub(super) starting: Vec<u32>,
 }
 
 #[derive(Debug, Serialize)]
@@ -128,7 +132,44 @@ pub(super) async fn part_in<W: World>(
             replicas.iter().find(|it| it.group.id().0 == group.0)?,
         ))
     });
-    let all: Vec<(&Ranked, &Arc<LeaderService>)> = all.collect();
+    let starting = replicas.iter().filter(|it| !it.has_applied_its_log());
+    let starting: Vec<u32> = starting.map(|it| it.group.id().0).collect();
+    let all = all.filter(|(queue, replica)| {
+        !(starting.contains(&replica.group.id().0) && is_spread(node, &queue.reading.key))
+    });
+    let part = part_of(node, &all.collect::<Vec<_>>(), query, &elsewhere);
+    PagePart { starting, ..part }
+}
+
+/// The spread queues of homes that cannot list them, according to their partitions in this replica.
+pub(super) async fn part_for_homes<W: World>(
+    node: &NodeState<W>,
+    replica: Arc<LeaderService>,
+    homes: &[u32],
+    query: &QueueQuery,
+) -> Option<PagePart> {
+    if !replica.has_applied_its_log() {
+        return None;
+    }
+    let elsewhere = dead_letter_sources::in_other_groups(node).await;
+    let (state, directory) = (replica.group.read(Clone::clone), node.groups.directory());
+    let queues = state.spread_queues().map(|(queue, _)| queue);
+    let queues = queues.filter(|queue| homes.contains(&directory.group_of_queue(queue).0));
+    let queues =
+        queues.filter_map(|queue| Some(ranked(&replica, read_queue(&replica, queue)?, &elsewhere)));
+    let mut queues: Vec<Ranked> = queues.collect();
+    queues.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
+    let all: Vec<_> = queues.iter().map(|queue| (queue, &replica)).collect();
+    Some(part_of(node, &all, query, &elsewhere))
+}
+
+/// Those of these queues that a query asks for, each read from its replica.
+fn part_of<W: World>(
+    node: &NodeState<W>,
+    all: &[(&Ranked, &Arc<LeaderService>)],
+    query: &QueueQuery,
+    elsewhere: &SourcesByQueue,
+) -> PagePart {
     let count = |show| all.iter().filter(|(queue, _)| queue.is_shown(show)).count();
     let matching = || {
         all.iter()
@@ -144,13 +185,14 @@ pub(super) async fn part_in<W: World>(
     let queues = queues.filter_map(|(queue, replica)| {
         let reading = read_queue(replica, &queue.reading.key)?;
         let listed = ListedQueue {
-            report: QueueReport::of(replica, &reading, &elsewhere),
+            report: QueueReport::of(replica, &reading, elsewhere),
             curve: replica.queue_history.curves(&reading.key, window).visible,
         };
         Some((queue.rank, reading.key, json!(listed)))
     });
     PagePart {
         queues: queues.collect(),
+        starting: Vec::new(),
         counts: QueueCounts {
             all: all.len(),
             attention: count(Show::Attention),

@@ -10,6 +10,7 @@ use zonemq_world::World;
 use super::backlog::{Backlog, Condition, Reason, duration};
 use super::dead_letter_sources::{self, MAX_SOURCES};
 use super::queue_ranking::SourcesByQueue;
+use crate::cluster_query::left_out::lacks_partition;
 use crate::leader::queue_history::{QueueReading, Rates};
 use crate::leader::queue_readings::read_queue;
 use crate::leader::service::LeaderService;
@@ -56,6 +57,9 @@ struct PartitionReport {
     /// Visible, in flight and delayed. As last seen, if it is not available.
     messages: u64,
     available: bool,
+    /// This node has not seen it since it started, so its messages are missing from all counts.
+    #[serde(default)]
+    uncounted: bool,
 }
 
 /// What this node knows of the messages that wait in a queue.
@@ -77,7 +81,10 @@ pub(super) fn backlog_of(
     };
     let others = leader.other_partitions(key);
     for other in &others {
-        backlog.unavailable_partitions += usize::from(!other.is_available);
+        let partitions = &mut backlog.other_partitions;
+        partitions.all += 1;
+        partitions.unavailable += usize::from(!other.is_available);
+        partitions.uncounted += usize::from(!other.is_available && !other.is_counted);
         backlog.rates.sent += other.reading.rates.sent;
         backlog.rates.received += other.reading.rates.received;
         backlog.rates.deleted += other.reading.rates.deleted;
@@ -119,6 +126,7 @@ impl QueueReport {
             .read(|state| state.dead_letter_links(key, MAX_SOURCES));
         sources.extend(elsewhere.get(key).into_iter().flatten().cloned());
         sources.sort();
+        sources.dedup();
         sources.truncate(MAX_SOURCES);
         let others = replica
             .other_partitions(key)
@@ -127,20 +135,28 @@ impl QueueReport {
                 group: it.group,
                 messages: it.reading.holds.messages(),
                 available: it.is_available,
+                uncounted: !it.is_counted,
             });
         let own = replica.spread_of(key).map(|_| PartitionReport {
             group: replica.group.id().0,
             messages: replica.group.read(|state| state.messages_in(key)),
             available: !backlog.is_unavailable,
+            uncounted: false,
         });
+        let mut partitions: Vec<PartitionReport> = own.into_iter().chain(others).collect();
+        // Another partition may stand in for the home.
+        let home = replica
+            .group
+            .read(|state| state.directory().group_of_queue(key).0);
+        partitions.sort_by_key(|it| (it.group != home, it.group));
         QueueReport {
             name: key.name.clone(),
             arn: key.arn(),
             account: key.account.clone(),
             region: key.region.clone(),
             fifo: key.is_fifo(),
-            group: replica.group.id().0,
-            partitions: own.into_iter().chain(others).collect(),
+            group: home,
+            partitions,
             visible: holds.visible,
             in_flight: holds.in_flight,
             delayed: holds.delayed,
@@ -161,10 +177,22 @@ impl QueueReport {
         queue: &QueueKey,
     ) -> Option<QueueReport> {
         let replica = node.groups.route_to_queue(queue).replica()?;
+        QueueReport::detailed_in(node, &replica, queue).await
+    }
+
+    /// The same according to this partition.
+    pub(super) async fn detailed_in<W: World>(
+        node: &NodeState<W>,
+        replica: &LeaderService,
+        queue: &QueueKey,
+    ) -> Option<QueueReport> {
+        if lacks_partition(node, replica, queue) {
+            return None;
+        }
         let elsewhere = dead_letter_sources::in_other_groups(node).await;
-        let reading = read_queue(&replica, queue)?;
-        let mut report = QueueReport::of(&replica, &reading, &elsewhere);
-        if let Reason::Locked(_) = backlog_of(&replica, &reading, &elsewhere).reason()
+        let reading = read_queue(replica, queue)?;
+        let mut report = QueueReport::of(replica, &reading, &elsewhere);
+        if let Reason::Locked(_) = backlog_of(replica, &reading, &elsewhere).reason()
             && let Some(locked) = locked_groups(&replica.group, queue)
         {
             report.reason = locked;

@@ -8,7 +8,8 @@ use super::backup::Backup;
 use super::group::{GroupDiagnosis, GroupState, Need, diagnose_group};
 use super::next_step::NextStep;
 use super::reports::{Reports, should_vote};
-use crate::admin::responses::{Status, StatusMember};
+use super::spread_queues::{UnavailablePartitions, pending_changes, unavailable_partitions};
+use crate::admin::responses::{PendingChanges, Status, StatusMember};
 
 /// The state of a cluster. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,12 @@ pub struct Diagnosis {
     pub next_steps: Vec<NextStep>,
     /// The nodes to stop for a backup, if all groups keep their majority without them.
     pub backup: Option<Backup>,
+    /// The spread queues that have partitions in groups that do not serve.
+    #[serde(default)]
+    pub unavailable_partitions: Vec<UnavailablePartitions>,
+    /// The changes of spread queues that have not reached all queue groups.
+    #[serde(default)]
+    pub pending_changes: PendingChanges,
 }
 
 /// Diagnoses a cluster from the statuses of the nodes that respond.
@@ -49,6 +56,8 @@ impl Diagnosis {
         }
         Diagnosis {
             backup: Backup::of(&groups),
+            unavailable_partitions: unavailable_partitions(reports, &groups),
+            pending_changes: pending_changes(reports, &groups),
             groups,
             silent,
             next_steps,

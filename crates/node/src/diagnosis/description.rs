@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::Diagnosis;
 use super::group::{GroupDiagnosis, GroupState, group_name};
+use crate::admin::responses::Contents;
 
 /// A diagnosis in words. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,6 +13,9 @@ pub struct Description {
     pub summary: String,
     /// For each group that does not serve: why not, and which queues that affects.
     pub outages: Vec<String>,
+    /// Which spread queues have unavailable partitions, and which of their changes have not reached all groups.
+    #[serde(default)]
+    pub spread_queues: Vec<String>,
     /// What to do, in this order.
     pub next_steps: Vec<String>,
 }
@@ -26,9 +30,11 @@ impl Diagnosis {
                 consequence(group, self.groups.len() > 1)
             )
         };
+        let partitions = self.unavailable_partitions.iter().map(ToString::to_string);
         Description {
             summary: self.summary(),
             outages: self.outages().map(outage).collect(),
+            spread_queues: partitions.chain(self.pending_changes.sentences()).collect(),
             next_steps: self.next_steps.iter().map(ToString::to_string).collect(),
         }
     }
@@ -42,6 +48,9 @@ impl Diagnosis {
         let all = self.groups.len().saturating_sub(1);
         let are = if down == 1 { "is" } else { "are" };
         match (self.outages().next(), down, unknown) {
+            (None, ..) if !self.pending_changes.is_empty() => {
+                "Available, but a change has not reached all queue groups".to_owned()
+            }
             (None, ..)
                 if self
                     .groups
@@ -91,20 +100,21 @@ fn consequence(group: &GroupDiagnosis, has_queue_groups: bool) -> String {
     let Some(affected) = group.affected.as_ref().filter(|it| it.queues > 0) else {
         return own.to_owned();
     };
-    let (names, all) = (affected.queue_names.join(", "), affected.queues);
-    let queues = match all.saturating_sub(affected.queue_names.len() as u64) {
-        0 => names,
-        _ if names.is_empty() => all.to_string(),
-        more => format!("{names} and {more} more"),
-    };
-    let spread = match affected.partitions {
+    // Spread queues are named once, and not for each of their groups.
+    let mut names = affected.queue_names.clone();
+    names.retain(|name| !name.ends_with(Contents::PARTITION_MARK));
+    let queues = match affected.queues.saturating_sub(affected.partitions) {
         0 => String::new(),
-        count => format!(
-            " Spread queues among them: {count}. Their other partitions serve, but their counts and settings need all."
-        ),
+        all => format!(" Unavailable queues: {}.", first_names(&names, all)),
     };
-    format!(
-        "{own} Unavailable queues: {queues}. Messages: {}.{spread}",
-        affected.messages
-    )
+    format!("{own}{queues} Messages: {}.", affected.messages)
+}
+
+/// The known names among `all` queues, or else their number.
+pub(super) fn first_names(names: &[String], all: u64) -> String {
+    match all.saturating_sub(names.len() as u64) {
+        0 => names.join(", "),
+        _ if names.is_empty() => all.to_string(),
+        more => format!("{} and {more} more", names.join(", ")),
+    }
 }

@@ -12,6 +12,7 @@ pub(crate) mod latest;
 mod next_step;
 mod recovery_plan;
 mod reports;
+mod spread_queues;
 #[cfg(test)]
 mod tests;
 
@@ -21,3 +22,4 @@ pub use description::{Description, capitalized};
 pub use group::{GroupDiagnosis, GroupState, group_name};
 pub use next_step::NextStep;
 pub use recovery_plan::{Continued, RecoveryPlan, RecoveryRefused, RecoveryRequest, plan_recovery};
+pub use spread_queues::{UnavailablePartitions, partitions_unavailable};

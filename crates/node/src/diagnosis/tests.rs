@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::admin::responses::{
-    GroupMembers, QueueGroup, QueueGroupStatus, Replica, ReplicaCopy, Status, StatusMember,
+    ChangeKind, Contents, GroupMembers, PendingChange, PendingChanges, QueueGroup,
+    QueueGroupStatus, Replica, ReplicaCopy, SomeQueues, SpreadQueues, Status, StatusMember,
 };
 
 const SIX_NODES: [&[u64]; 3] = [&[1, 2, 3], &[1, 2, 3], &[4, 5, 6]];
@@ -292,5 +293,94 @@ fn voters_that_have_created_a_second_cluster_do_not_hide_the_first() {
         [NextStep::Stop {
             nodes: [1, 2, 3].into()
         }]
+    );
+}
+
+fn set_spread_queues(statuses: &mut [Status], names: &[&str], in_own_group: &[&str]) {
+    let owned = |names: &[&str]| names.iter().map(ToString::to_string).collect();
+    for status in statuses {
+        status.spread = Some(SpreadQueues {
+            queues: names.len(),
+            queue_names: owned(names),
+            in_own_group: Some(SomeQueues {
+                queues: in_own_group.len(),
+                queue_names: owned(in_own_group),
+            }),
+            ..SpreadQueues::default()
+        });
+    }
+}
+
+#[test]
+fn spread_queue_is_named_once_and_not_for_each_unavailable_group() {
+    let (first, second) = (SIX_NODES[1], SIX_NODES[2]);
+    let mut statuses = cluster(&[first, first, second, first, second, first, second], 3);
+    statuses.retain(|status| status.id <= 4);
+    set_spread_queues(&mut statuses, &["clicks"], &[]);
+    for group in [2, 4, 6] {
+        for (_, replica) in replicas(&mut statuses, group) {
+            replica.leader = None;
+            replica.contents = Some(Contents {
+                messages: 7,
+                queues: 2,
+                queue_names: vec![format!("jobs-{group}"), "clicks (a partition)".to_owned()],
+                partitions: 1,
+            });
+        }
+    }
+    let Description {
+        outages,
+        spread_queues,
+        ..
+    } = diagnose(&statuses).describe();
+    assert_eq!(
+        spread_queues,
+        ["Spread queue clicks: 3 of 6 partitions are unavailable."]
+    );
+    assert!(
+        outages[0].contains("Unavailable queues: jobs-2. "),
+        "{outages:?}"
+    );
+    assert!(!outages.concat().contains("clicks"), "{outages:?}");
+}
+
+#[test]
+fn spread_queue_with_its_home_in_the_own_group_of_the_cluster_has_one_more_partition() {
+    let mut statuses = after(&[5, 6], &[], &[2]);
+    set_spread_queues(&mut statuses, &["new", "old"], &["old"]);
+    assert_eq!(
+        diagnose(&statuses).describe().spread_queues,
+        [
+            "Spread queue new: 1 of 2 partitions is unavailable.",
+            "Spread queue old: 1 of 3 partitions is unavailable."
+        ]
+    );
+}
+
+#[test]
+fn change_that_has_not_reached_a_group_is_shown_once_although_all_groups_serve() {
+    let mut statuses = after(&[], &[], &[]);
+    let change = PendingChange {
+        queue: Some("orders".to_owned()),
+        kind: ChangeKind::Deletion,
+        home: 1,
+        groups: [2].into(),
+    };
+    for (_, replica) in replicas(&mut statuses, 1) {
+        replica.pending_changes = PendingChanges {
+            count: 1,
+            changes: vec![change.clone()],
+        };
+    }
+    let diagnosis = diagnose(&statuses);
+    assert_eq!(diagnosis.pending_changes.changes, [change]);
+    let description = diagnosis.describe();
+    assert_eq!(
+        description.summary,
+        "Available, but a change has not reached all queue groups"
+    );
+    assert_eq!(
+        description.spread_queues[0],
+        "The deletion of orders is stored in group 1, but has not reached queue group 2."
     );
 }

@@ -33,13 +33,16 @@ pub(crate) struct KnownPartition {
     pub(crate) group: u32,
     /// Whether its group has a leader that has just answered. Otherwise the reading is old.
     pub(crate) is_available: bool,
+    /// Whether its group has answered since this node started. Otherwise the reading is zero, whatever the partition holds.
+    pub(crate) is_counted: bool,
     pub(crate) reading: PartitionReading,
 }
 
 #[derive(Debug, Default)]
 struct OfGroup {
     is_available: bool,
-    by_queue: BTreeMap<QueueKey, PartitionReading>,
+    /// `None` until the group has answered.
+    by_queue: Option<BTreeMap<QueueKey, PartitionReading>>,
 }
 
 /// The latest readings of all groups. Clones share them.
@@ -47,15 +50,17 @@ struct OfGroup {
 pub(crate) struct PartitionReadings(Arc<RwLock<BTreeMap<u32, OfGroup>>>);
 
 impl PartitionReadings {
-    /// A group that has not been asked yet counts as empty.
+    /// A group that has not been asked yet counts as available.
     pub(super) fn of(&self, queue: &QueueKey, group: u32) -> KnownPartition {
         let all = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let known = all.get(&group);
+        let by_queue = known.and_then(|it| it.by_queue.as_ref());
         KnownPartition {
             group,
             is_available: known.is_none_or(|it| it.is_available),
-            reading: known
-                .and_then(|it| it.by_queue.get(queue).copied())
+            is_counted: by_queue.is_some(),
+            reading: by_queue
+                .and_then(|it| it.get(queue).copied())
                 .unwrap_or_default(),
         }
     }
@@ -66,7 +71,29 @@ impl PartitionReadings {
         let known = all.entry(group).or_default();
         known.is_available = has_leader && readings.is_some();
         if let Some(readings) = readings {
-            known.by_queue = readings.into_iter().collect();
+            known.by_queue = Some(readings.into_iter().collect());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use zonemq_queue::testing::queue_key;
+
+    use super::*;
+
+    #[test]
+    fn partition_counts_as_last_seen_only_if_its_group_has_ever_answered() {
+        let (readings, queue) = (PartitionReadings::default(), queue_key("orders"));
+        let known = || {
+            let known = readings.of(&queue, 2);
+            (known.is_available, known.is_counted)
+        };
+        readings.update(2, None, false);
+        assert_eq!(known(), (false, false));
+        readings.update(2, Some(Vec::new()), true);
+        assert_eq!(known(), (true, true));
+        readings.update(2, None, false);
+        assert_eq!(known(), (false, true));
     }
 }

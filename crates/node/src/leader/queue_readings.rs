@@ -96,6 +96,13 @@ pub(crate) async fn keep_history(me: u64, leader: Arc<LeaderService>) {
 }
 
 impl LeaderService {
+    /// A replica that has just started applies its log only when a leader says what is committed. Until then it may know
+    /// only some of its queues and messages.
+    pub(crate) fn has_applied_its_log(&self) -> bool {
+        let status = self.group.status();
+        status.knows_committed || status.applied_index == status.last_log_index
+    }
+
     /// The partitions of a queue in other groups than this one. Empty if it is not spread.
     pub(crate) fn other_partitions(&self, queue: &QueueKey) -> Vec<KnownPartition> {
         let groups = self.group.read(|state| {

@@ -1,17 +1,22 @@
 //! The replicas of this node, as it reports them for a [diagnosis](crate::diagnosis).
 
-use zonemq_queue::ids::QueueKey;
+use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::state::State;
+use zonemq_queue::time::Millis;
 use zonemq_raft::{CopyState, GroupMembers};
 use zonemq_world::World;
 
-use crate::admin::responses::{Contents, Replica, ReplicaCopy, SpreadQueues};
+use crate::admin::responses::{
+    Contents, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues, SpreadQueues,
+};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 use crate::routing::route::{Absence, Route};
 
 /// More would not fit into a message to the operator.
 const MAX_QUEUE_NAMES: usize = 20;
+/// A younger change of a spread queue may only be waiting for an election.
+const OVERDUE_MILLIS: u64 = 2_000;
 
 /// Whether the reader of a report may see the names of queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,18 +63,22 @@ pub(crate) fn replicas<W: World>(node: &NodeState<W>, names: QueueNames) -> Vec<
 
 pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
     let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
-    let name = |queue: &QueueKey| match state.spread_of(queue) {
-        Some(_) => format!("{} (a partition)", queue.name),
-        None => queue.name.clone(),
+    let whole = queues().filter(|queue| state.spread_of(queue).is_none());
+    let partitions = || {
+        state
+            .spread_queues()
+            .filter(|(queue, _)| state.visibility_timeout(queue).is_some())
     };
-    let partitions = state
-        .spread_queues()
-        .filter(|(queue, _)| state.visibility_timeout(queue).is_some());
+    let marked = |queue: &QueueKey| format!("{}{}", queue.name, Contents::PARTITION_MARK);
+    // Spread queues are in every group, and must not push out the queues that are only in this one.
+    let all = whole
+        .map(|queue| queue.name.clone())
+        .chain(partitions().map(|(queue, _)| marked(queue)));
     Contents {
         messages: state.messages(),
         queues: queues().count() as u64,
-        queue_names: names.first_of(queues().map(name)),
-        partitions: partitions.count() as u64,
+        queue_names: names.first_of(all),
+        partitions: partitions().count() as u64,
     }
 }
 
@@ -84,7 +93,46 @@ pub(crate) fn spread_queues<W: World>(
         is_large,
         queues: state.spread_count(),
         queue_names: names.first_of(state.spread_queues().map(|(queue, _)| queue.name.clone())),
+        in_own_group: spread_from_own_group(state, names),
     }))
+}
+
+fn spread_from_own_group(state: &State, names: QueueNames) -> Option<SomeQueues> {
+    let directory = state.directory();
+    directory
+        .groups()
+        .next()
+        .filter(|first| *first == GroupId::CLUSTER)?;
+    let queues = || {
+        let all = state.spread_queues().map(|(queue, _)| queue);
+        all.filter(|queue| directory.group_of_queue(queue) == GroupId::CLUSTER)
+    };
+    Some(SomeQueues {
+        queues: queues().count(),
+        queue_names: names.first_of(queues().map(|queue| queue.name.clone())),
+    })
+}
+
+fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges {
+    let group = &service.group;
+    if !group.read(State::has_any_pending_copies) {
+        return PendingChanges::default();
+    }
+    // A clone, so that no entry waits while the channels are searched.
+    let state = group.read(Clone::clone);
+    let pending =
+        state.changes_pending_since(Millis(group.time().now().0.saturating_sub(OVERDUE_MILLIS)));
+    let first = pending.iter().take(MAX_QUEUE_NAMES);
+    let changes = first.map(|((queue, kind), groups)| PendingChange {
+        queue: (names == QueueNames::Shown).then(|| queue.name.clone()),
+        kind: *kind,
+        home: group.id().0,
+        groups: groups.iter().map(|group| group.0).collect(),
+    });
+    PendingChanges {
+        count: pending.len(),
+        changes: changes.collect(),
+    }
 }
 
 fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
@@ -95,8 +143,8 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
         (_, Some(true)) => status.leader,
         _ => None,
     };
-    let has_applied_its_log =
-        status.knows_committed || status.applied_index == status.last_log_index;
+    let has_applied_its_log = service.has_applied_its_log();
+    let speaks_for_group = has_applied_its_log && leader.is_none_or(|leader| leader == me);
     Replica {
         group: group.id().0,
         copy: match status.copy {
@@ -115,5 +163,10 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
         // Counting takes long with many queues, and matters only for a group that does not serve.
         contents: (leader.is_none() && has_applied_its_log)
             .then(|| group.read(|state| contents(state, names))),
+        pending_changes: if speaks_for_group {
+            pending_changes(service, names)
+        } else {
+            PendingChanges::default()
+        },
     }
 }

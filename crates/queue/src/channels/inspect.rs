@@ -1,8 +1,11 @@
 //! Read-only views of the messages that wait in channels, and of the queues that use channels.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::item::{Item, Kind, Transfer};
-use crate::ids::{MessageId, QueueKey};
+use crate::ids::{GroupId, MessageId, QueueKey};
 use crate::message::ContentLocation;
+use crate::spread::ChangeKind;
 use crate::state::State;
 use crate::time::Millis;
 use crate::topics::published::{Published, Recipient};
@@ -91,6 +94,33 @@ impl State {
             .values()
             .filter_map(|channel| channel.items.first());
         first.map(|(_, item)| item.appended_at).min()
+    }
+
+    /// Whether a queue group has not acknowledged a copy of any queue.
+    pub fn has_any_pending_copies(&self) -> bool {
+        !self.channels.copies.is_empty()
+    }
+
+    /// The changes of spread queues that were stored before `stamp`, each with the queue groups that have not
+    /// acknowledged it. This reads all older items of the channels.
+    pub fn changes_pending_since(
+        &self,
+        stamp: Millis,
+    ) -> BTreeMap<(&QueueKey, ChangeKind), BTreeSet<GroupId>> {
+        let mut pending: BTreeMap<_, BTreeSet<GroupId>> = BTreeMap::new();
+        let channels = self.channels.outgoing.iter();
+        for (to, channel) in channels.filter(|(to, _)| **to != GroupId::CLUSTER) {
+            let items = channel.items.iter().map(|(_, item)| item);
+            for item in items.take_while(|item| item.appended_at < stamp) {
+                if let Kind::Copy(copy) = &item.kind {
+                    pending
+                        .entry((&copy.0, copy.1.kind()))
+                        .or_default()
+                        .insert(*to);
+                }
+            }
+        }
+        pending
     }
 
     /// The dead-letter queues in other groups, each with each of its sources in this one, in order.

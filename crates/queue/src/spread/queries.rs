@@ -1,9 +1,37 @@
 //! What a group knows of spread queues.
 
+use serde::{Deserialize, Serialize};
+
+use super::settings::QueueCopy;
 use super::{Spread, Spreading};
 use crate::ids::QueueKey;
 use crate::queues::attributes::FifoThroughputLimit;
 use crate::state::State;
+
+/// What a home tells the partitions of a queue, as shown to operators. The names are part of the API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ChangeKind {
+    /// The queue was spread, which creates its partitions.
+    Spreading,
+    /// Its attributes, permissions or tags.
+    Settings,
+    /// A move task has started.
+    MoveTask,
+    /// The queue was deleted.
+    Deletion,
+}
+
+impl QueueCopy {
+    pub(crate) fn kind(&self) -> ChangeKind {
+        match self {
+            QueueCopy::Settings(it) if it.spread.revision == 1 => ChangeKind::Spreading,
+            QueueCopy::Settings(_) => ChangeKind::Settings,
+            QueueCopy::MoveTask(_) => ChangeKind::MoveTask,
+            QueueCopy::Deleted => ChangeKind::Deletion,
+        }
+    }
+}
 
 impl State {
     /// `None` unless this group knows that the queue is spread.

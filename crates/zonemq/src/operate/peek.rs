@@ -65,6 +65,8 @@ struct Peeked {
     /// Missing in older releases.
     #[serde(default)]
     in_channels: Vec<ChannelMessage>,
+    /// Why messages may be missing.
+    incomplete: Option<String>,
 }
 
 /// A message that waits between two queue groups.
@@ -137,6 +139,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
         let mut status = ask_all(&view).await?;
         add_queue_names(&view, &mut status.diagnosis).await;
         if status.diagnosis.outages().next().is_some() {
+            status.add_names_of_troubled_spread_queues(&view).await;
             diagnosis::print(&status.diagnosis);
         }
     }
@@ -216,9 +219,13 @@ fn render(queue: &str, peeked: &Peeked) -> String {
         ""
     };
     let plural = if count == 1 { "" } else { "s" };
+    let incomplete = peeked.incomplete.as_ref();
+    let incomplete = incomplete.map_or_else(String::new, |why| {
+        format!("This list is incomplete: {why}.\n")
+    });
     format!(
         "{table}\n{count} message{plural} of {queue} on n{node}{more}. They were not received, and stay \
-         available to consumers.\n{}",
+         available to consumers.\n{incomplete}{}",
         in_channels(&peeked.in_channels)
     )
 }
@@ -267,6 +274,7 @@ mod tests {
                 )]),
             }],
             more: true,
+            incomplete: Some("1 of 2 partitions is unavailable".to_owned()),
             in_channels: vec![ChannelMessage {
                 id: "j".to_owned(),
                 from: "work".to_owned(),
@@ -285,6 +293,7 @@ mod tests {
             "--limit",
             "42 s",
             "·late",
+            "incomplete: 1 of 2",
         ] {
             assert!(text.contains(part), "{part} in {text}");
         }

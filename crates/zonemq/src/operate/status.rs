@@ -32,6 +32,7 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     let mut status = ask_all(&view).await?;
     add_queue_names(&view, &mut status.diagnosis).await;
     status.add_spread_names(&view).await;
+    status.add_names_of_troubled_spread_queues(&view).await;
     if args.json {
         let text = serde_json::to_string_pretty(&status).map_err(anyhow::Error::from)?;
         print_line!("{text}");

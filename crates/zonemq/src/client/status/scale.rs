@@ -1,6 +1,8 @@
 //! What `status` says about spread queues, and about nodes that add no capacity.
 
+use tokio::task::JoinSet;
 use zonemq_node::Spreading;
+use zonemq_node::diagnosis::diagnose;
 use zonemq_node::responses::{SpreadQueues, Status};
 
 use super::{ClusterStatus, best_node};
@@ -67,6 +69,39 @@ impl ClusterStatus {
         if let Some(named) = asked.await {
             *spread = named;
         }
+    }
+
+    /// The same for the spread queues in the diagnosis. Each node is asked, because only the home of a queue knows its
+    /// pending changes, and the diagnosis of a node can be too old to have them.
+    pub(crate) async fn add_names_of_troubled_spread_queues(&mut self, view: &View) {
+        let found = &mut self.diagnosis;
+        if found.unavailable_partitions.is_empty() && found.pending_changes.is_empty() {
+            return;
+        }
+        let responding = view
+            .nodes
+            .iter()
+            .filter(|node| !found.silent.contains(&node.id));
+        let mut asked = JoinSet::new();
+        for node in responding.cloned() {
+            let view = view.clone();
+            asked.spawn(async move {
+                let overview = view.get_text(&node, "/admin/overview?queues=none").await;
+                serde_json::from_str::<Status>(&overview.ok()?).ok()
+            });
+        }
+        let statuses: Option<Vec<Status>> = asked.join_all().await.into_iter().collect();
+        let Some(named) = statuses.map(|all| diagnose(&all)) else {
+            return;
+        };
+        // The numbers stay those of the first diagnosis, so that they agree with its groups.
+        for outage in &mut found.unavailable_partitions {
+            let mut all = named.unavailable_partitions.iter();
+            if let Some(same) = all.find(|it| it.partitions == outage.partitions) {
+                outage.queues = same.queues.clone();
+            }
+        }
+        found.pending_changes = named.pending_changes;
     }
 }
 

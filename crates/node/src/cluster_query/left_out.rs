@@ -1,0 +1,52 @@
+//! The partitions of a spread queue that an operator's request has to do without.
+
+use std::fmt;
+
+use zonemq_queue::ids::QueueKey;
+use zonemq_world::World;
+
+use crate::diagnosis::partitions_unavailable;
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+/// The partitions that were left out of a result.
+#[derive(Debug)]
+pub(crate) struct LeftOut {
+    pub(crate) groups: Vec<u32>,
+    /// The number of all partitions of the queue.
+    pub(crate) partitions: usize,
+}
+
+impl LeftOut {
+    pub(crate) fn none_of(partitions: usize) -> LeftOut {
+        LeftOut {
+            groups: Vec::new(),
+            partitions,
+        }
+    }
+}
+
+impl fmt::Display for LeftOut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let outage = partitions_unavailable(self.groups.len(), self.partitions);
+        let groups: Vec<String> = self.groups.iter().map(ToString::to_string).collect();
+        let plural = if groups.len() == 1 { "" } else { "s" };
+        write!(f, "{outage} (group{plural} {})", groups.join(", "))
+    }
+}
+
+/// Whether any replica on this node knows that the queue is spread.
+pub(crate) fn is_spread<W: World>(node: &NodeState<W>, queue: &QueueKey) -> bool {
+    node.groups
+        .replicas()
+        .any(|it| it.spread_of(queue).is_some())
+}
+
+/// Whether a replica cannot speak for its partition of a spread queue, because it may know only a part of it.
+pub(crate) fn lacks_partition<W: World>(
+    node: &NodeState<W>,
+    replica: &LeaderService,
+    queue: &QueueKey,
+) -> bool {
+    !replica.has_applied_its_log() && is_spread(node, queue)
+}
