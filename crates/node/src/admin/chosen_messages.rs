@@ -151,7 +151,9 @@ impl Chosen {
                 _ if routes.len() == 1 => messages.extend(part?),
                 // A replica without a leader may lack messages, and cannot change those that it has.
                 Ok(part) if node.groups.serves(route) => messages.extend(part),
-                _ => left_out.groups.push(route.id.0),
+                _ => {
+                    left_out.groups.insert(route.id.0);
+                }
             }
         }
         let is_missing = |id: &&MessageId| messages.iter().all(|(_, found)| found != *id);

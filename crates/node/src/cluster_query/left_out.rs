@@ -1,5 +1,6 @@
 //! The partitions of a spread queue that an operator's request has to do without.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use zonemq_queue::ids::QueueKey;
@@ -12,7 +13,7 @@ use crate::node_state::NodeState;
 /// The partitions that were left out of a result.
 #[derive(Debug)]
 pub(crate) struct LeftOut {
-    pub(crate) groups: Vec<u32>,
+    pub(crate) groups: BTreeSet<u32>,
     /// The number of all partitions of the queue.
     pub(crate) partitions: usize,
 }
@@ -20,7 +21,7 @@ pub(crate) struct LeftOut {
 impl LeftOut {
     pub(crate) fn none_of(partitions: usize) -> LeftOut {
         LeftOut {
-            groups: Vec::new(),
+            groups: BTreeSet::new(),
             partitions,
         }
     }

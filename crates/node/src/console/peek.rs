@@ -124,7 +124,7 @@ async fn peek_all<W: World>(
             Ok(Some(part)) => part,
             Ok(None) if left_out.partitions == 1 || is_current() => continue,
             Ok(None) | Err(_) => {
-                left_out.groups.push(route.id.0);
+                left_out.groups.insert(route.id.0);
                 continue;
             }
         };
@@ -151,7 +151,7 @@ async fn peek_all<W: World>(
         return Ok(all);
     }
     let Some(mut all) = all else {
-        return Err(Unanswered(left_out.groups));
+        return Err(Unanswered(Vec::from_iter(left_out.groups)));
     };
     all["incomplete"] = json!(left_out.to_string());
     all["skipped_groups"] = json!(left_out.groups);

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::Diagnosis;
 use super::group::{GroupDiagnosis, GroupState, group_name};
+use super::spread_queues::first_names;
 use crate::admin::responses::Contents;
 
 /// A diagnosis in words. Field names are part of the API.
@@ -108,13 +109,4 @@ fn consequence(group: &GroupDiagnosis, has_queue_groups: bool) -> String {
         all => format!(" Unavailable queues: {}.", first_names(&names, all)),
     };
     format!("{own}{queues} Messages: {}.", affected.messages)
-}
-
-/// The known names among `all` queues, or else their number.
-pub(super) fn first_names(names: &[String], all: u64) -> String {
-    match all.saturating_sub(names.len() as u64) {
-        0 => names.join(", "),
-        _ if names.is_empty() => all.to_string(),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
 }

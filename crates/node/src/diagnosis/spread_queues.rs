@@ -5,7 +5,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::description::first_names;
 use super::group::{GroupDiagnosis, GroupState, Need};
 use super::reports::Reports;
 use crate::admin::responses::{ChangeKind, PendingChange, PendingChanges, SomeQueues};
@@ -32,6 +31,15 @@ pub struct UnavailablePartitions {
 pub fn partitions_unavailable(unavailable: usize, all: usize) -> String {
     let are = if unavailable == 1 { "is" } else { "are" };
     format!("{unavailable} of {all} partitions {are} unavailable")
+}
+
+/// The known names among `all` queues, or else their number.
+pub(super) fn first_names(names: &[String], all: u64) -> String {
+    match all.saturating_sub(names.len() as u64) {
+        0 => names.join(", "),
+        _ if names.is_empty() => all.to_string(),
+        more => format!("{} and {more} more", names.join(", ")),
+    }
 }
 
 pub(super) fn unavailable_partitions(
