@@ -7,3 +7,4 @@ before(browser.start);
 after(browser.stop);
 
 require("./groups");
+require("./spread");

@@ -36,6 +36,7 @@ mod surface;
 mod test_server;
 mod tls;
 mod topics;
+mod unavailable_partitions;
 mod unsigned_operations;
 mod user_files;
 mod with_command;

@@ -120,7 +120,7 @@ async fn a_queue_of_a_running_cluster_is_spread_under_load_and_shown_as_one() {
         (&json!(all), &json!(false))
     );
     let status = cluster.stdout(&["status"]);
-    assert!(status.contains("orders (a partition)"), "{status}");
+    assert!(status.contains("orders: 1 of 3 partitions"), "{status}");
     cluster.fault_json("heal");
     assert_exactly_as_sent(
         &sent.acknowledged,
