@@ -83,8 +83,8 @@ impl ClusterStatus {
             .iter()
             .filter(|node| !found.silent.contains(&node.id));
         let mut asked = JoinSet::new();
-        for node in responding.cloned() {
-            let view = view.clone();
+        for node in responding {
+            let (view, node) = (view.clone(), node.clone());
             asked.spawn(async move {
                 let overview = view.get_text(&node, "/admin/overview?queues=none").await;
                 serde_json::from_str::<Status>(&overview.ok()?).ok()
