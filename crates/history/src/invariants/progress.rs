@@ -49,7 +49,7 @@ struct Untouched<'h> {
     until: u64,
 }
 
-/// No receive is empty while a message is available from its beginning to its end.
+/// No receive is empty while a message is available throughout, or throughout the last second of a long poll.
 pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Report) {
     let repeated = repeated_attempts(messages);
     let mut waiting: BTreeMap<&str, Vec<Untouched<'h>>> = BTreeMap::new();
@@ -70,8 +70,9 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
         else {
             continue;
         };
-        let (from, to) = (poll.invoked_at, poll.ended_at);
-        let settled = messages.history.has_been(Health::Connected, from, to);
+        let (began, to) = (poll.invoked_at, poll.ended_at);
+        let from = began.max(to.saturating_sub(TRANSIT_MICROS));
+        let settled = messages.history.has_been(Health::Connected, began, to);
         let Some(settled_at) = settled.filter(|_| got.is_empty()) else {
             continue;
         };
@@ -101,7 +102,7 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
                     "{} got nothing from {queue} between {} and {}, although message {} was acknowledged at {}, \
                      and waited there until {}",
                     poll.client,
-                    moment(from),
+                    moment(began),
                     moment(to),
                     send.message.body,
                     moment(send.call.ended_at),

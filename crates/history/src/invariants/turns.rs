@@ -95,7 +95,7 @@ fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
                 body: member.body,
                 known_at: member.known_at,
                 first_from,
-                untouched_until: untouched_until(message),
+                untouched_until: untouched_until(message, group.0),
             };
             first_from = first_from.max(deleted_at(messages, message));
             waiting
@@ -131,8 +131,9 @@ fn deleted_at(messages: &Messages<'_>, message: &Message<'_>) -> u64 {
     deletes.min().unwrap_or(u64::MAX)
 }
 
-fn untouched_until(message: &Message<'_>) -> u64 {
-    let mut deliveries = message.deliveries.iter();
+fn untouched_until(message: &Message<'_>, queue: &str) -> u64 {
+    // A move task resets the count, in another queue.
+    let mut deliveries = message.deliveries.iter().filter(|it| it.queue == queue);
     // A receive with an attempt id may repeat a lost response.
     let first = deliveries.find(|it| it.delivery.receive_count == 1 && !it.is_attempt);
     first.map_or(0, |first| first.call.invoked_at)
