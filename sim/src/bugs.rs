@@ -145,7 +145,8 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::RecoveredFromShorterLog
         | Bug::RefusalCountsAsAnswer
         | Bug::MissingPartitionRefuses
-        | Bug::RecoveredHomePrevails => "groups outage",
+        | Bug::RecoveredHomePrevails
+        | Bug::HalfDoneLooksDone => "groups outage",
         Bug::OutdatedKeysServe => "groups deleted-key",
         Bug::ReplayLosesTime | Bug::RestartIgnoresLag => "groups queue-time",
         Bug::CopyStartsOver => "groups interrupted-copy",
@@ -155,8 +156,6 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::EmptyReplyRepeated
         | Bug::HomeForwardsLetters
         | Bug::OwnerNotAwaited
-        | Bug::ChannelsOvertaken
-        | Bug::HalfDoneLooksDone
         | Bug::UnheardPartitionSkipped
         | Bug::AcknowledgementRepeated => "applications",
         Bug::DelayedGroupPassedOn

@@ -169,7 +169,7 @@ bugs! {
     GoneReceiverWaitsOn = "gone-receiver-waits-on",
     /// A waiting receive gets a new request id for each leader.
     LongPollUnderANewId = "long-poll-under-a-new-id",
-    /// A waiting receive keeps its request id although the state machine has stored an empty reply for it.
+    /// A waiting receive keeps its request id, and fetches the empty reply that is stored for it without end.
     EmptyReplyRepeated = "empty-reply-repeated",
     /// A send to a spread queue whose outcome is unknown is repeated in another partition.
     RetryInAnotherPartition = "retry-in-another-partition",
@@ -195,10 +195,9 @@ bugs! {
     QueueIdIgnored = "queue-id-ignored",
     /// The home of a spread FIFO queue passes on a dead letter itself, and takes it for one of its own that may return.
     HomeForwardsLetters = "home-forwards-letters",
-    /// A publish is answered when the home of a spread FIFO queue has seen it, although it has not reached its partition.
+    /// Nothing waits for a message that the home of a spread FIFO queue passes on to its owner: neither the publish, nor a
+    /// later send or purge.
     OwnerNotAwaited = "owner-not-awaited",
-    /// A purge or a FIFO send does not wait for earlier messages in channels.
-    ChannelsOvertaken = "channels-overtaken",
     /// A group refuses the messages for a partition that it has not got yet.
     MissingPartitionRefuses = "missing-partition-refuses",
     /// A home that a recovery has set back imposes its old settings on the partitions.

@@ -85,6 +85,8 @@ pub struct DrawnQueue {
     pub topic: Option<(String, bool)>,
     /// The queue to which its move tasks go.
     pub moves_to: Option<String>,
+    /// A second receiver shows what is in flight at the first, but hides that the first is stuck.
+    pub receivers: usize,
 }
 
 impl DrawnQueue {
@@ -113,7 +115,7 @@ impl Size {
         let (nodes_per_zone, queue_groups) = match random.below(8) {
             0 => (1, None),
             1..=4 => (1, Some(3)),
-            _ => (2, Some(2 + random.below(2))),
+            _ => (2, Some(2 + u32::from(random.happens(0.75)))),
         };
         Size {
             nodes_per_zone,
@@ -127,7 +129,7 @@ impl Network {
     /// Links for an application. Some are often slow, so that a later request can take a faster way.
     pub fn draw(random: &mut impl RandomSource) -> Network {
         let pair = ["a-b", "a-c", "b-c"][random.below(3) as usize];
-        Network::with_one_slow_pair(pair, [0, 15, 40][random.below(3) as usize])
+        Network::with_one_slow_pair(pair, [0, 15, 40, 40][random.below(4) as usize])
     }
 }
 
@@ -180,8 +182,9 @@ fn draw_chain(
     let mut queues: Vec<DrawnQueue> = Vec::new();
     for (at, name) in names.iter().enumerate().rev() {
         let is_published = at == subscriber;
-        let is_high_throughput = is_fifo && random.happens(0.8);
-        let is_direct = random.happens(0.7) || (at == 0 && !is_published);
+        let is_high_throughput = is_fifo && random.happens(0.9);
+        let is_direct =
+            random.happens(if is_published { 0.85 } else { 0.7 }) || (at == 0 && !is_published);
         let can_spread = shared.contains(&Feature::Groups) && is_high_throughput == is_fifo;
         let drawn = [
             (Feature::Fifo, is_fifo),
@@ -200,7 +203,7 @@ fn draw_chain(
                 queues.last().is_some_and(|it| it.has(Feature::MovesOut)),
             ),
             (Feature::Settings, random.happens(0.35)),
-            (Feature::Spread, can_spread && random.happens(0.75)),
+            (Feature::Spread, can_spread && random.happens(0.8)),
         ];
         let mut features = shared.clone();
         features.retain(|it| *it != Feature::Policies || random.happens(0.6));
@@ -222,6 +225,7 @@ fn draw_chain(
             chain: chain.to_owned(),
             topic: is_published.then(|| (typed(topic), random.happens(0.5))),
             moves_to: (features.contains(&Feature::MovesOut)).then(|| names[at - 1].clone()),
+            receivers: 1 + usize::from(at == 0 && random.happens(0.6)),
             settings,
             features,
         });

@@ -48,13 +48,7 @@ impl Job {
     pub fn all_of(application: &Application) -> Vec<Job> {
         let mut jobs = vec![Job::SetUp, Job::Send, Job::Send];
         for queue in &application.queues {
-            // A second receiver shows what is in flight at the first.
-            let receivers = if queue.has(Feature::DeadLettersIn) {
-                1
-            } else {
-                2
-            };
-            jobs.extend(vec![Job::Receive(queue.clone()); receivers]);
+            jobs.extend(vec![Job::Receive(queue.clone()); queue.receivers]);
             jobs.extend((queue.has(Feature::Policies)).then(|| Job::ReceiveAsGuest(queue.clone())));
             let features = changes::ADMINISTRATED
                 .into_iter()
@@ -221,9 +215,9 @@ impl<N: Network> ApplicationClient<N> {
     }
 
     async fn receive(&mut self, queue: &DrawnQueue) {
-        let wait_seconds = self.pick(&[0, 0, 1, 2]).unwrap_or(0);
-        // Move tasks need messages that wait.
-        let pause = if queue.has(Feature::MovesOut) {
+        let wait_seconds = self.pick(&[0, 0, 1, 4]).unwrap_or(0);
+        // Move tasks and purges need messages that wait.
+        let pause = if queue.has(Feature::MovesOut) || queue.has(Feature::Purges) {
             3_000
         } else {
             300

@@ -100,11 +100,11 @@ impl Channel<'_> {
         let mut last_progress = Instant::now();
         let mut taken: Option<Taken> = None;
         loop {
-            if let Some(Taken { answer, due }) = taken.take_if(|it| it.due <= Instant::now()) {
+            if let Some(Taken { answer, .. }) = taken.take_if(|it| it.due <= Instant::now()) {
                 if is_injected(Bug::AcknowledgementRepeated) {
                     taken = Some(Taken {
                         answer: answer.clone(),
-                        due,
+                        due: Instant::now() + Duration::from_millis(1),
                     });
                 }
                 // If this fails, the items are delivered again.

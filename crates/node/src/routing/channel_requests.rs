@@ -91,7 +91,7 @@ impl Router {
         groups: Option<&[String]>,
         is_needed: bool,
     ) -> Result<(), Unavailable> {
-        if !self.rules().deliver_to_owners() || is_injected(Bug::ChannelsOvertaken) {
+        if !self.rules().deliver_to_owners() || is_injected(Bug::OwnerNotAwaited) {
             return Ok(());
         }
         let request = RoutedRequest::AwaitChannels(queue, groups);

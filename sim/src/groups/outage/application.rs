@@ -13,7 +13,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
 use zonemq_scenario::{DrawnQueue, Feature};
-use zonemq_workload::Names;
+use zonemq_workload::{GUEST_ACCOUNT, Names};
 
 use crate::application;
 use crate::cluster::HostIndex;
@@ -45,6 +45,10 @@ pub(super) struct Application {
     /// The body of each id that a response has named.
     bodies: BTreeMap<String, String>,
     stock: Stock,
+    /// The failures so far. Each has its own label for permissions.
+    failures: usize,
+    /// The attempts to add a permission to these spread queues, since the last failure.
+    permissions: Vec<(String, Pending)>,
 }
 
 /// The body as it was sent or published.
@@ -83,6 +87,8 @@ impl Application {
             pending: Vec::new(),
             bodies: BTreeMap::new(),
             stock: Stock::default(),
+            failures: 0,
+            permissions: Vec::new(),
         })
     }
 
@@ -130,6 +136,28 @@ impl Application {
         self.pending.push((body, operator.begin(host, request)));
     }
 
+    /// Right after a failure: begins to add a permission to a spread queue, or repeats that as an SDK does.
+    pub(super) fn add_permission(&mut self, operator: &Operator, host: HostIndex) {
+        let queue =
+            (self.random).draw(|rng| self.queues.choose(rng).filter(|_| rng.random_bool(0.1)));
+        if let Some(DrawnQueue { name, .. }) = queue.filter(|it| it.has(Feature::Spread)) {
+            let label = format!("failure-{}", self.failures);
+            let input = json!({"Label": label, "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["SendMessage"]});
+            let pending = operator.begin(host, sqs("AddPermission", name, input));
+            self.permissions.push((name.clone(), pending));
+        }
+    }
+
+    /// A queue of which a response has said that it has the permission of the last failure.
+    fn said_to_be_changed(&mut self) -> Option<String> {
+        self.failures += 1;
+        let mut attempts = std::mem::take(&mut self.permissions).into_iter();
+        attempts.find_map(|(queue, mut pending)| match pending.try_recv().ok()? {
+            Err(error) if !format!("{error:#}").contains("Already exists") => None,
+            _ => Some(queue),
+        })
+    }
+
     /// Learns the ids in the responses that have arrived.
     fn collect(&mut self) {
         self.pending.retain_mut(|(body, pending)| {
@@ -151,18 +179,21 @@ impl Application {
         });
     }
 
-    /// After a failure: notes what the groups with a majority hold.
-    pub(super) fn take_stock(&mut self, operator: &Operator) {
+    /// After a failure: notes what the groups with a majority hold. Returns a violation if a change looked complete.
+    pub(super) fn take_stock(&mut self, operator: &Operator) -> Option<String> {
         let cluster = &operator.cluster;
         let working = operator.groups().into_iter().filter_map(|group| {
             let leader = cluster.replica(cluster.leader_of(group)?, group)?;
-            (leader.status().hears_majority == Some(true)).then(|| leader.read(State::clone))
+            let has_majority = leader.status().hears_majority == Some(true);
+            has_majority.then(|| (group, leader.read(State::clone)))
         });
-        let working: Vec<State> = working.collect();
+        let working: BTreeMap<GroupId, State> = working.collect();
         self.stock = Stock::default();
         for (queue, key) in self.queues.iter().filter_map(|it| Some((it, key_of(it)?))) {
-            let survives = working.iter().any(|state| state.queue_tags(&key).is_some());
-            for state in &working {
+            let survives = working
+                .values()
+                .any(|state| state.queue_tags(&key).is_some());
+            for state in working.values() {
                 *self.stock.stored.entry(queue.chain.clone()).or_default() +=
                     state.messages_in(&key);
                 // Other messages return to their queues if this one is gone.
@@ -179,6 +210,13 @@ impl Application {
                 }
             }
         }
+        let changed = self.said_to_be_changed()?;
+        let mut groups = operator.groups().into_iter();
+        let failed = groups.find(|it| *it != GroupId::CLUSTER && !working.contains_key(it))?;
+        Some(format!(
+            "settings: a change of {changed} looked complete, although group {} had no majority",
+            failed.0
+        ))
     }
 
     /// Like an application that starts: creates the queues that do not exist, and does not wait for anything.

@@ -123,7 +123,7 @@ impl Outage {
         self.work_for(time, true)
     }
 
-    /// The application, and perhaps the ledger, use any node. Requests are still under way when the time is over.
+    /// The application uses any node, and so does the ledger until the failure. Requests are still under way when the time is over.
     fn work_for(&mut self, time: Duration, with_ledger: bool) -> anyhow::Result<()> {
         let end = self.operator.now() + time;
         while self.operator.now() < end {
@@ -136,6 +136,8 @@ impl Outage {
             self.application.act(&self.operator, host);
             if with_ledger {
                 self.ledger.send(&self.operator, host, &self.random);
+            } else {
+                self.application.add_permission(&self.operator, host);
             }
             for _ in 0..pause {
                 self.operator.step()?;
@@ -235,7 +237,8 @@ impl Outage {
             self.operator.pass(NOTICED_WITHIN)?;
         }
         self.ledger.forget_lost(&self.operator);
-        self.application.take_stock(&self.operator);
+        let violation = self.application.take_stock(&self.operator);
+        self.violations.extend(violation);
         self.check_tools()
     }
 
