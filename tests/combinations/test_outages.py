@@ -100,7 +100,8 @@ def test_a_fifo_batch_stores_nothing_if_one_of_its_partitions_is_known_to_be_dow
     answers = []
     for _ in range(3):
         answers.append(answer(queue.through(retries=False).send_batch, batch))
-        cluster.advance_clock(330)
+        # The groups that work move on. The answer is 503 because one does not.
+        cluster.http(1, "/admin/clock/advance", {"millis": 330_000})
     assert (answers, bodies(queue.drain())) == (["5xx"] * 3, [])
     cluster.start(JOINED)
     assert final_answer(queue.send_batch, batch) == "200"
