@@ -99,11 +99,10 @@ class Cluster:
         options = {"auth": "off", "request-timeout": "5s", "cluster-key": self.folder / "key"}
         for node in nodes:
             words = options | self.options | {"data": self.data(node)}
-            words = [f"--{name}={value}" for name, value in words.items()]
+            words = [*self._identity(node), *(f"--{name}={it}" for name, it in words.items())]
             with (self.folder / f"n{node}.log").open("ab") as log:
                 self._running[node] = subprocess.Popen(
-                    [*WITH_ME, self.program, "node", "--enable-faults", *self._identity(node)]
-                    + words,
+                    [*WITH_ME, self.program, "node", "--enable-faults", *words],
                     env=self._environment,
                     stdin=subprocess.DEVNULL,
                     stdout=log,

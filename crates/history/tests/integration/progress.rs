@@ -55,6 +55,35 @@ fn empty_receive_is_a_violation_if_a_message_was_available_and_all_nodes_were_co
 }
 
 #[test]
+fn empty_long_poll_is_a_violation_if_a_message_arrived_a_second_before_its_end() {
+    let with_rest_of = |millis: u64| {
+        by_state(&standard(), |it| {
+            let (client, call) = ("waiting".to_owned(), u64::MAX);
+            let operation = Operation::Receive {
+                queue: "q".to_owned(),
+                visibility_millis: None,
+                attempt: None,
+                wait_millis: Some(5_000),
+            };
+            it.event(EventKind::Invoke {
+                client,
+                call,
+                operation,
+            });
+            it.wait(5_000 - millis);
+            it.send("q", "first", "1");
+            it.wait(millis);
+            let messages = Vec::new();
+            let outcome = Outcome::Received { messages };
+            it.event(EventKind::Ok { call, outcome });
+            it.consume("q", "first", "1", 1);
+        })
+    };
+    assert_eq!(with_rest_of(1_100), from(2, Invariant::EmptyReceives));
+    assert_eq!(with_rest_of(900), NONE);
+}
+
+#[test]
 fn receive_may_be_empty_while_the_message_group_has_a_message_in_flight() {
     let verdicts = by_state(&fifo(), |it| {
         it.send_to_group("q", "g", "1", 1);
