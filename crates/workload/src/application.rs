@@ -2,6 +2,7 @@
 
 mod changes;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rand::Rng;
@@ -65,6 +66,7 @@ pub struct ApplicationClient<N: Network> {
     pub(crate) application: Application,
     pub(crate) phases: watch::Receiver<Phase>,
     pub(crate) is_set_up: watch::Sender<bool>,
+    pub(crate) busy: watch::Sender<BTreeSet<String>>,
     /// Counts its messages and attempt ids.
     pub(crate) number: u64,
 }
@@ -224,6 +226,7 @@ impl<N: Network> ApplicationClient<N> {
         };
         let pause = Duration::from_millis(self.pick(&[pause / 3, pause]).unwrap_or(0));
         let mut quiet_since = Instant::now();
+        self.note_busy(true);
         loop {
             let is_working = self.pause(pause).await;
             let poll = Poll {
@@ -241,8 +244,10 @@ impl<N: Network> ApplicationClient<N> {
             }
             // Only an empty response after the faults shows that the queue is empty.
             let is_quiet = !is_working && result == CallResult::Done && messages.is_empty();
+            self.note_busy(!is_quiet);
             self.settle(queue, messages, is_working).await;
-            if !is_quiet {
+            // The next request of another receiver may move a dead letter to this queue.
+            if !self.busy.borrow().is_empty() {
                 quiet_since = Instant::now();
             }
             if matches!(*self.phases.borrow(), Phase::Drain { quiet } if quiet_since.elapsed() >= quiet)
@@ -250,6 +255,16 @@ impl<N: Network> ApplicationClient<N> {
                 return;
             }
         }
+    }
+
+    fn note_busy(&self, is_busy: bool) {
+        self.busy.send_modify(|all| {
+            if is_busy {
+                all.insert(self.client.name.clone());
+            } else {
+                all.remove(&self.client.name);
+            }
+        });
     }
 
     /// Deletes the received messages, or fails at one of them before draining.

@@ -79,6 +79,8 @@ pub struct ClientPool {
     phase: watch::Sender<Phase>,
     /// Whether the queues and topics of a drawn application exist.
     is_set_up: watch::Sender<bool>,
+    /// The receivers of a drawn application that have not found their queue empty since the faults ended.
+    busy: watch::Sender<BTreeSet<String>>,
 }
 
 impl ClientPool {
@@ -89,6 +91,7 @@ impl ClientPool {
             load: load.clone(),
             phase: watch::Sender::new(Phase::Work),
             is_set_up: watch::Sender::new(false),
+            busy: watch::Sender::default(),
         }
     }
 
@@ -113,6 +116,7 @@ impl ClientPool {
             application: application.clone(),
             phases: self.phase.subscribe(),
             is_set_up: self.is_set_up.clone(),
+            busy: self.busy.clone(),
             number: 0,
         }
     }

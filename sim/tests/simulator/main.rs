@@ -339,9 +339,12 @@ fn injected_bugs_are_detected() {
             "retry-in-another-partition",
             "hand-over-ends-with-messages",
             "wait-not-renewed",
+            "recovered-home-prevails",
+            "half-done-looks-done",
+            "unheard-partition-skipped",
         ],
     );
-    assert!(text.contains("30 of 30 bugs caught"), "{text}");
+    assert!(text.contains("33 of 33 bugs caught"), "{text}");
 }
 
 #[test]

@@ -14,6 +14,10 @@ use crate::verdict::Invariant;
 const ANSWER_MICROS: u64 = 3_000_000;
 /// A request that is under way between nodes that reach each other takes effect within this many microseconds.
 const TRANSIT_MICROS: u64 = 1_000_000;
+/// A healthy cluster answers a publish sooner than this only when the message has reached its queues.
+const AWAITED_MICROS: u64 = 500_000;
+/// The first rules version in which that holds for spread queues.
+const AWAITING_RULES: u16 = 13;
 
 /// No request fails with a server error, or stays without a response.
 pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
@@ -143,7 +147,13 @@ fn untouched<'h>(
 /// The latest time at which a message becomes visible. Channels have caught up when the cluster has settled.
 fn visible_at(messages: &Messages<'_>, send: &Send<'_>, settled_at: u64) -> u64 {
     let mut arrived_at = send.call.ended_at;
-    if send.message.published || !messages.history.arrives_at_once(send.queue) {
+    let (history, began) = (messages.history, send.call.invoked_at);
+    let was_awaited = history.keeps(AWAITING_RULES, send.call)
+        && history
+            .has_been(Health::Healthy, began, arrived_at)
+            .is_some()
+        && arrived_at - began < AWAITED_MICROS;
+    if !was_awaited && (send.message.published || !history.arrives_at_once(send.queue)) {
         arrived_at = settled_at.max(arrived_at + TRANSIT_MICROS);
     }
     let of_queue = messages.settings(send.queue).delay_millis;

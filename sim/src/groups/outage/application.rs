@@ -48,7 +48,7 @@ pub(super) struct Application {
     /// The failures so far. Each has its own label for permissions.
     failures: usize,
     /// The attempts to add a permission to these spread queues, since the last failure.
-    permissions: Vec<(String, Pending)>,
+    permissions: Vec<(QueueKey, Pending)>,
 }
 
 /// The body as it was sent or published.
@@ -140,22 +140,45 @@ impl Application {
     pub(super) fn add_permission(&mut self, operator: &Operator, host: HostIndex) {
         let queue =
             (self.random).draw(|rng| self.queues.choose(rng).filter(|_| rng.random_bool(0.1)));
-        if let Some(DrawnQueue { name, .. }) = queue.filter(|it| it.has(Feature::Spread)) {
-            let label = format!("failure-{}", self.failures);
-            let input = json!({"Label": label, "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["SendMessage"]});
-            let pending = operator.begin(host, sqs("AddPermission", name, input));
-            self.permissions.push((name.clone(), pending));
+        if let Some(key) = queue.filter(|it| it.has(Feature::Spread)).and_then(key_of) {
+            let input = json!({"Label": self.label(), "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["SendMessage"]});
+            let pending = operator.begin(host, sqs("AddPermission", &key.name, input));
+            self.permissions.push((key, pending));
         }
     }
 
-    /// A queue of which a response has said that it has the permission of the last failure.
-    fn said_to_be_changed(&mut self) -> Option<String> {
+    /// After a failure: a violation if a response has said that a permission is there, and a queue group lacks it.
+    pub(super) fn check_permissions(&mut self, operator: &Operator) -> Option<String> {
+        let (label, replicas) = (self.label(), operator.cluster.replicas());
         self.failures += 1;
         let mut attempts = std::mem::take(&mut self.permissions).into_iter();
-        attempts.find_map(|(queue, mut pending)| match pending.try_recv().ok()? {
-            Err(error) if !format!("{error:#}").contains("Already exists") => None,
-            _ => Some(queue),
+        attempts.find_map(|(key, mut pending)| {
+            if (pending.try_recv().ok()?)
+                .is_err_and(|it| !format!("{it:#}").contains("Already exists"))
+            {
+                return None;
+            }
+            let has_label = |state: &State| {
+                (state.queue_policy(&key).flatten()).is_some_and(|it| it.contains(&label))
+            };
+            let mut groups = operator
+                .groups()
+                .into_iter()
+                .filter(|it| *it != GroupId::CLUSTER);
+            let group = groups.find(|group| {
+                !replicas
+                    .iter()
+                    .any(|(_, it)| it.id() == *group && it.read(has_label))
+            })?;
+            Some(format!(
+                "settings: a change of {} looked complete, although group {} did not have it",
+                key.name, group.0
+            ))
         })
+    }
+
+    fn label(&self) -> String {
+        format!("failure-{}", self.failures)
     }
 
     /// Learns the ids in the responses that have arrived.
@@ -179,21 +202,18 @@ impl Application {
         });
     }
 
-    /// After a failure: notes what the groups with a majority hold. Returns a violation if a change looked complete.
-    pub(super) fn take_stock(&mut self, operator: &Operator) -> Option<String> {
+    /// After a failure: notes what the groups with a majority hold.
+    pub(super) fn take_stock(&mut self, operator: &Operator) {
         let cluster = &operator.cluster;
         let working = operator.groups().into_iter().filter_map(|group| {
             let leader = cluster.replica(cluster.leader_of(group)?, group)?;
-            let has_majority = leader.status().hears_majority == Some(true);
-            has_majority.then(|| (group, leader.read(State::clone)))
+            (leader.status().hears_majority == Some(true)).then(|| leader.read(State::clone))
         });
-        let working: BTreeMap<GroupId, State> = working.collect();
+        let working: Vec<State> = working.collect();
         self.stock = Stock::default();
         for (queue, key) in self.queues.iter().filter_map(|it| Some((it, key_of(it)?))) {
-            let survives = working
-                .values()
-                .any(|state| state.queue_tags(&key).is_some());
-            for state in working.values() {
+            let survives = working.iter().any(|state| state.queue_tags(&key).is_some());
+            for state in &working {
                 *self.stock.stored.entry(queue.chain.clone()).or_default() +=
                     state.messages_in(&key);
                 // Other messages return to their queues if this one is gone.
@@ -210,13 +230,6 @@ impl Application {
                 }
             }
         }
-        let changed = self.said_to_be_changed()?;
-        let mut groups = operator.groups().into_iter();
-        let failed = groups.find(|it| *it != GroupId::CLUSTER && !working.contains_key(it))?;
-        Some(format!(
-            "settings: a change of {changed} looked complete, although group {} had no majority",
-            failed.0
-        ))
     }
 
     /// Like an application that starts: creates the queues that do not exist, and does not wait for anything.

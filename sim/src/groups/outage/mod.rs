@@ -230,6 +230,8 @@ impl Outage {
     fn take_stock(&mut self) -> anyhow::Result<()> {
         // Messages for the groups that have failed wait in channels.
         self.work_for(NOTICED_WITHIN, false)?;
+        let violation = self.application.check_permissions(&self.operator);
+        self.violations.extend(violation);
         // The logs and tools of a second cluster say nothing about the first.
         if let Some(step @ NextStep::Stop { nodes }) = self.diagnose()?.next_steps.first() {
             self.note(&step.to_string());
@@ -237,8 +239,7 @@ impl Outage {
             self.operator.pass(NOTICED_WITHIN)?;
         }
         self.ledger.forget_lost(&self.operator);
-        let violation = self.application.take_stock(&self.operator);
-        self.violations.extend(violation);
+        self.application.take_stock(&self.operator);
         self.check_tools()
     }
 
