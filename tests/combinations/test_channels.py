@@ -9,6 +9,7 @@ from nodes import FAR, JOINED, eventually
 from queues import (
     Queue,
     Sources,
+    Topic,
     answer,
     bodies,
     fifo_queue,
@@ -157,3 +158,17 @@ def test_spread_queues_all_includes_queues_without_direct_sends(start, way):
         return len(report.get("partitions") or [])
 
     eventually(partitions, 3, seconds=15)
+
+
+def test_a_channel_that_other_queues_have_filled_does_not_hold_up_dead_letters(start):
+    cluster = start(6)
+    dead = fifo_queue(cluster, 3, "dead").spread()
+    source = fifo_queue(cluster, 1, RedrivePolicy=dead.as_dead_letter_queue())
+    far = Queue(cluster, name_in(cluster, FAR, "far"))
+    topic = Topic(cluster, name_in(cluster, 1, "bulk"), far).through(retries=False)
+    cluster.kill(JOINED)
+    assert any(answer(topic.send, "x" * 250_000) != "200" for _ in range(400))
+    source.send("poison", owned_by(cluster, 3))
+    source.release(source.receive())
+    assert source.receive() == []
+    assert bodies(dead.drain(at_least=1)) == ["poison"]

@@ -3,7 +3,7 @@
 import time
 
 from nodes import FAR, JOINED, eventually
-from queues import STRANGER, answer, bodies, fifo_queue, final_answer, owned_by
+from queues import STRANGER, answer, bodies, fifo_queue, fifo_topic, final_answer, owned_by
 
 REPORT_EXPIRY = 3
 """After so many seconds, a node knows that a group does not answer."""
@@ -68,6 +68,17 @@ def test_consumers_at_both_ends_of_a_cut_link_get_all_messages(start, threads):
     time.sleep(REPORT_EXPIRY + 1)
     received = threads.map(lambda it: set(bodies(it.drain(at_least=30, seconds=20))), queues)
     assert [len(it) for it in received] == [30, 30]
+
+
+def test_a_send_stays_behind_a_publish_just_after_a_link_is_cut(start):
+    cluster = start(3)
+    (publisher, topics), (sender, home) = followers(cluster).items()
+    queue = fifo_queue(cluster, home).through(node=sender)
+    topic = fifo_topic(cluster, topics, queue).through(node=publisher)
+    cluster.operate("fault", "cut", cluster.link(topics, home), "--no-watch")
+    topic.send("first", "g")
+    queue.send("second", "g")
+    assert bodies(queue.drain(at_least=2)) == ["first", "second"]
 
 
 def test_a_repeated_receive_attempt_gets_no_other_message_across_a_cut_link(start):

@@ -40,6 +40,21 @@ def test_messages_that_wait_for_an_abandoned_owner_are_not_lost(start):
     assert sorted(found) == sorted(body for body, _ in published + moved + dead)
 
 
+def test_an_abandoned_home_is_repaired_while_another_group_is_still_down(start):
+    cluster = start(6)
+    queue = fifo_queue(cluster, FAR, VisibilityTimeout="77").spread().through(retries=False)
+    topic = fifo_topic(cluster, 1, queue)
+    cluster.destroy(JOINED)
+    topic.send("waiting", owned_by(cluster, FAR))
+    only_the_home = ("recover", "--destroyed=n4,n5,n6", f"--abandon-group={FAR}", "--yes")
+    key = f"--cluster-key={cluster.folder / 'key'}"
+    # It ends with an error, since not all groups serve.
+    cluster.run(*only_the_home, f"--endpoint=http://{cluster.address(1)}", key, check=False)
+    eventually(lambda: answer(queue.attributes, "VisibilityTimeout"), "200", seconds=30)
+    assert queue.attributes("VisibilityTimeout") == {"VisibilityTimeout": "77"}
+    assert bodies(queue.drain(at_least=1)) == ["waiting"]
+
+
 @pytest.mark.parametrize("home", ["restored", "abandoned"])
 def test_a_recovered_home_keeps_the_settings_and_messages_of_other_partitions(start, threads, home):
     cluster = start(6)

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
-use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::Event;
 use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 use zonemq_queue::ids::GroupId;
@@ -94,9 +93,7 @@ impl Arrivals {
         let all = async {
             let is_stalled = |_, now: &Progress| now.is_stalled;
             let passed_on = self.until_left(ends, is_stalled).await;
-            if !is_injected(Bug::OwnerNotAwaited) {
-                self.until_left(&passed_on, is_stalled).await;
-            }
+            self.until_left(&passed_on, is_stalled).await;
         };
         // The items are durable, and arrive later.
         let _ = timeout(LONGEST_WAIT, all).await;
@@ -111,9 +108,10 @@ impl Arrivals {
         timeout(LONGEST_WAIT_FOR_COPIES, all).await.is_ok()
     }
 
-    /// Waits without a limit, but not for a group whose disks are full: the purge that waits is what frees them.
-    pub(super) async fn wait_unless_refused(&self, ends: &Ends) {
-        self.until_left(ends, |_, now| now.is_refused).await;
+    /// A purge does not wait for a group whose disks are full: it is what frees them.
+    pub(super) async fn wait_without_limit(&self, ends: &Ends, is_purge: bool) {
+        self.until_left(ends, |_, now| is_purge && now.is_refused)
+            .await;
     }
 
     pub(super) fn note_appended(&self, to: GroupId) {

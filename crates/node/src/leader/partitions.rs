@@ -137,6 +137,21 @@ impl LeaderService {
         Ok(())
     }
 
+    /// The same for a delivery, which holds up its whole channel. A replica of the cluster's own group that is cut off
+    /// does not learn of a deletion, and takes the home for set back as long as that lasts.
+    pub(super) fn refuse_delivery_if_set_back(
+        &self,
+        delivery: &Delivery,
+    ) -> Result<(), ProposeError> {
+        let is_informed = self.cluster_group.as_ref().is_some_and(|cluster| {
+            let status = cluster.status();
+            status.hears_majority.or(status.hears_leader) == Some(true)
+        });
+        let exists = |queue: &QueueKey| self.group.read(|state| state.queue_tags(queue).is_some());
+        let queues = delivery.destinations();
+        self.refuse_if_set_back(queues.filter(|it| is_informed || exists(it)))
+    }
+
     /// Whether the sender must find out first if a queue was deleted, or if its partition here is yet to come.
     pub(super) fn lacks_partition_for(&self, delivery: &Delivery) -> bool {
         self.group.read(|state| {
@@ -154,7 +169,8 @@ impl LeaderService {
         queue: &QueueKey,
         groups: Option<Vec<String>>,
     ) -> Result<LeaderReply, ProposeError> {
-        self.confirm_leadership().await?;
+        // Most groups that are asked have nothing for the queue, and their slow disks must not hold it up.
+        self.ensure_current().await?;
         // Twice, because the home can pass a message on.
         for _ in 0..2 {
             let ends = match &groups {
@@ -164,7 +180,9 @@ impl LeaderService {
                 // A clone, so that no entry waits for the scan.
                 None => self.group.read(State::clone).channel_ends_of_queue(queue),
             };
-            self.arrivals.wait_unless_refused(&ends).await;
+            self.arrivals
+                .wait_without_limit(&ends, groups.is_none())
+                .await;
         }
         Ok(LeaderReply::Done(Ok(Outcome::Done)))
     }

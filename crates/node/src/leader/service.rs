@@ -96,7 +96,7 @@ impl LeaderService {
             return Ok(LeaderReply::Done(Err(CommandError::NeedsDirectory)));
         }
         if let Command::Deliver(delivery) = &request.command {
-            self.refuse_if_set_back(delivery.destinations())?;
+            self.refuse_delivery_if_set_back(delivery)?;
             if !is_part && self.lacks_partition_for(delivery) {
                 return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
             }

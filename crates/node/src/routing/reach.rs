@@ -32,7 +32,7 @@ impl Groups {
     }
 
     /// Whether this node has a way to a leader with a majority.
-    pub(super) fn reaches(&self, route: &Route) -> bool {
+    pub(crate) fn reaches(&self, route: &Route) -> bool {
         self.serves(route) || route.current_detour().is_some()
     }
 
@@ -87,10 +87,12 @@ impl Groups {
 
     /// Takes note of the ways of any node, and chooses the detours anew.
     pub(crate) fn hear_ways(&self, node: u64, heard: &[Way], is_answer: bool) {
-        let now = Instant::now();
+        let (now, mut is_news) = (Instant::now(), false);
         for way in heard.iter().filter(|it| it.lags) {
-            self.lagging
-                .send_modify(|until| until.extend([(way.group, now + LAG_TTL)]));
+            self.lagging.send_modify(|all| {
+                let before = all.insert(way.group, now + LAG_TTL);
+                is_news |= before.is_none_or(|until| until < now);
+            });
         }
         let mut ways = self.locked_ways();
         if node != self.cluster().me() && !is_injected(Bug::UnheardPartitionSkipped) {
@@ -103,6 +105,10 @@ impl Groups {
             route.detour.send_if_modified(|known| {
                 std::mem::replace(known, detour).map(|it| it.via) != detour.map(|it| it.via)
             });
+        }
+        // A node whose link to that leader is cut must learn of it before the publish is answered.
+        if is_news {
+            self.news.send_replace(());
         }
     }
 

@@ -1,5 +1,5 @@
 //! A recovery or a backup can set one group back, so that it forgets a spread queue, its settings or its deletion. The
-//! leader of the cluster's own group compares what all groups know, and has the homes restore what differs.
+//! leader of the cluster's own group compares what the groups know, and has the homes restore what differs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
@@ -22,8 +22,8 @@ use crate::node_state::NodeState;
 const PAUSE: Duration = Duration::from_secs(2);
 const QUEUES_PER_PAUSE: usize = 500;
 
-/// What each group knows of a queue, beginning with the cluster's own.
-type Views = Vec<Option<Spread>>;
+/// What each group that has answered knows of a queue.
+type Views = BTreeMap<GroupId, Option<Spread>>;
 
 /// Runs until the node stops.
 pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
@@ -36,21 +36,22 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
             sleep(if before.is_empty() { PAUSE } else { PAUSE / 4 } * pauses).await;
             let rules = node.cluster().read(|state| state.cluster().rules);
             is_due |= node.groups.spread_queues() > 0;
-            if !is_due || !rules.supports_spread_queues() || !node.groups.have_leaders() {
+            if !is_due || !rules.supports_spread_queues() {
                 continue;
             }
-            let Some(mut queues) = ask_all_groups(&node).await else {
+            let (mut queues, have_all_answered) = ask_groups(&node).await;
+            if !have_all_answered && !rules.deliver_to_owners() {
                 continue;
-            };
-            is_due = !queues.is_empty();
+            }
+            is_due = !queues.is_empty() || !have_all_answered;
             pauses = u32::try_from(1 + queues.len() / QUEUES_PER_PAUSE).unwrap_or(u32::MAX);
-            queues.retain(|_, views| views.iter().any(|it| *it != views[0]));
+            queues.retain(|_, views| views.values().any(|it| Some(it) != views.values().next()));
             // Copies that are on their way have arrived by the next comparison.
             for (queue, views) in queues
                 .iter()
                 .filter(|(queue, views)| before.get(*queue) == Some(*views))
             {
-                restore(&node, queue, views).await;
+                restore(&node, queue, views, have_all_answered).await;
             }
             before = queues;
         }
@@ -61,23 +62,26 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
         .await;
 }
 
-/// `None` unless all groups answer.
-async fn ask_all_groups<W: World>(node: &NodeState<W>) -> Option<BTreeMap<QueueKey, Views>> {
+/// Also returns whether all groups have answered.
+async fn ask_groups<W: World>(node: &NodeState<W>) -> (BTreeMap<QueueKey, Views>, bool) {
     let groups = node.groups.directory().all_groups();
-    let asked = groups.map(|group| {
-        GroupQuery::SpreadQueues.ask(node, node.groups.route(group), |it| known_in(node, it))
+    let asked = groups.map(|group| async move {
+        let route = Some(node.groups.route(group)).filter(|it| node.groups.reaches(it))?;
+        let known = GroupQuery::SpreadQueues.ask(node, route, |it| known_in(node, it));
+        Some((group, BTreeMap::from_iter(known.await.ok()??)))
     });
-    let answers = join_all(asked).await.into_iter();
-    let answers = answers.map(|it| Some(BTreeMap::from_iter(it.ok()??)));
-    let answers: Vec<BTreeMap<QueueKey, Spread>> = answers.collect::<Option<_>>()?;
-    let queues: BTreeSet<&QueueKey> = answers.iter().flat_map(BTreeMap::keys).collect();
-    let views = |queue| answers.iter().map(|it| it.get(queue).copied()).collect();
-    Some(
-        queues
-            .into_iter()
-            .map(|queue| (queue.clone(), views(queue)))
-            .collect(),
-    )
+    let answers: Vec<Option<(GroupId, BTreeMap<QueueKey, Spread>)>> = join_all(asked).await;
+    let answered = || answers.iter().flatten();
+    let queues: BTreeSet<&QueueKey> = answered().flat_map(|(_, it)| it.keys()).collect();
+    let views = |queue| {
+        answered()
+            .map(|(group, it)| (*group, it.get(queue).copied()))
+            .collect()
+    };
+    let queues = queues
+        .into_iter()
+        .map(|queue| (queue.clone(), views(queue)));
+    (queues.collect(), answers.iter().all(Option::is_some))
 }
 
 /// The spread queues that a group knows now. An old state could bring a deleted queue back.
@@ -96,12 +100,25 @@ pub(crate) async fn known_in<W: World>(
 }
 
 /// If this fails, the next comparison finds the same difference.
-async fn restore<W: World>(node: &NodeState<W>, queue: &QueueKey, views: &Views) {
-    let of_partitions = (0..).map(GroupId).zip(views).skip(1);
+async fn restore<W: World>(
+    node: &NodeState<W>,
+    queue: &QueueKey,
+    views: &Views,
+    have_all_answered: bool,
+) {
+    let of_partitions = views
+        .iter()
+        .map(|(group, view)| (*group, view))
+        .filter(|(group, _)| *group != GroupId::CLUSTER);
     let latest = of_partitions
         .clone()
         .filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group)))
         .max();
+    let home = node.groups.route_to_queue(queue);
+    // Any partition has all acknowledged changes, but only all groups together can tell that none is left.
+    if !views.contains_key(&GroupId(home.id.0)) || (latest.is_none() && !have_all_answered) {
+        return;
+    }
     let mut settings: Option<Settings> = None;
     if let Some((_, group)) = latest {
         let here = |it: Arc<LeaderService>| ready(it.group.read(|state| state.settings_of(queue)));
@@ -123,11 +140,10 @@ async fn restore<W: World>(node: &NodeState<W>, queue: &QueueKey, views: &Views)
         queue.clone(),
         settings,
     )));
-    let home = node.groups.route_to_queue(queue);
     let _ = node.router.execute_single_group(home, &command, None).await;
     let rules = node.cluster().read(|state| state.cluster().rules);
     // A queue that its home does not know may have been deleted.
-    if rules.deliver_to_owners() && matches!(views.get(home.id.0 as usize), Some(Some(_))) {
+    if rules.deliver_to_owners() && matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {
         for (group, _) in of_partitions.filter(|(_, view)| view.is_none()) {
             let (router, route) = (&node.router, node.groups.route(group));
             let _ = router.execute_single_group(route, &command, None).await;

@@ -89,6 +89,7 @@ impl State {
                     content: logged.content,
                     ..published.clone()
                 };
+                let forwards = forwards || is_injected(Bug::OwnerNotAwaited);
                 let offered = recipients.iter().map(|to| {
                     match self.add_copy(&published, to, fan_out.next_ordinal(), context) {
                         Offered::PassedOn(owner) if forwards => {

@@ -4,6 +4,7 @@
 //! the owner of its message group, unless an earlier message of that message group is still on its way through the home.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, is_injected};
@@ -21,6 +22,16 @@ impl Channels {
                 .ordered
                 .of(&(to, Arc::new(queue.clone()), group.into()))
                 > 0
+    }
+
+    /// Whether a full channel has messages for this FIFO queue.
+    fn are_full_for(&self, queue: &QueueKey) -> bool {
+        let mut full = self.outgoing.iter().filter(|(_, it)| it.is_full());
+        full.any(|(to, _)| {
+            let first = Bound::Included((*to, Arc::new(queue.clone()), "".into()));
+            let next = self.ordered.from(first).next();
+            next.is_some_and(|(channel, it, _)| channel == to && **it == *queue)
+        })
     }
 
     /// For each channel with such items, the number after the last one. Scans all items.
@@ -79,9 +90,9 @@ impl State {
     }
 
     /// Whether the dead letters of a queue may need a full channel to the owner of their message group. That of a guest's
-    /// letters is the guest itself.
+    /// letters is the guest itself. A channel that other queues have filled takes the letters of one more receive.
     pub(crate) fn may_fill_owners(&self, source: &QueueKey, target: &QueueKey) -> bool {
-        self.channels.is_any_full()
+        self.channels.are_full_for(target)
             && self.owner_in(target, "").is_some()
             && (!self.is_guest(source) || self.channels.is_full(self.channels.group))
     }
