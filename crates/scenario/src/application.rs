@@ -105,7 +105,7 @@ pub struct Application {
     pub has_cooldowns: bool,
     /// The number of message groups.
     pub message_groups: u32,
-    /// A sender pauses up to this long between two requests.
+    /// Together, the senders pause up to about this long between two requests.
     pub longest_pause: Duration,
 }
 

@@ -47,7 +47,8 @@ pub enum Job {
 impl Job {
     /// The clients of an application.
     pub fn all_of(application: &Application) -> Vec<Job> {
-        let mut jobs = vec![Job::SetUp, Job::Send, Job::Send];
+        // One sender for each zone: which requests overtake others depends on where they begin.
+        let mut jobs = vec![Job::SetUp, Job::Send, Job::Send, Job::Send];
         for queue in &application.queues {
             jobs.extend(vec![Job::Receive(queue.clone()); queue.receivers]);
             jobs.extend((queue.has(Feature::Policies)).then(|| Job::ReceiveAsGuest(queue.clone())));
@@ -160,7 +161,7 @@ impl<N: Network> ApplicationClient<N> {
                 ]);
             }
         }
-        while self.pause(2 * self.application.longest_pause).await {
+        while self.pause(3 * self.application.longest_pause).await {
             let group = self.any_group();
             let Some((queue, published)) = self.pick(&ways) else {
                 return;

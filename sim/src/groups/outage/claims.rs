@@ -90,8 +90,20 @@ impl Outage {
         Ok(())
     }
 
-    /// The other tools must agree with the diagnosis, unless it changes meanwhile.
+    /// The other tools must agree with the diagnosis. A change of a leader can begin and end between two diagnoses, so
+    /// only a difference that lasts is certain.
     pub(super) fn check_tools(&mut self) -> anyhow::Result<()> {
+        if !self.differences_of_tools()?.is_empty() {
+            self.operator.pass(Duration::from_secs(1))?;
+            let differences = self.differences_of_tools()?;
+            self.violations.extend(differences);
+        }
+        Ok(())
+    }
+
+    /// Empty if the diagnosis changes meanwhile.
+    fn differences_of_tools(&mut self) -> anyhow::Result<Vec<String>> {
+        let mut differences = Vec::new();
         let serving = |it: &Diagnosis| -> Vec<bool> {
             it.groups.iter().map(|group| group.state.serves()).collect()
         };
@@ -99,14 +111,14 @@ impl Outage {
         let metrics = self.operator.ask(host, Request::Get("/metrics"))??;
         let is_healthy = self.operator.ask(host, Request::Get("/health"))?.is_ok();
         if serving(&self.diagnose()?) != before {
-            return Ok(());
+            return Ok(differences);
         }
         let (name, metrics) = (
             self.name(host),
             metrics.as_str().context("a response is text")?,
         );
         if is_healthy && !before.contains(&true) {
-            self.violations.push(format!(
+            differences.push(format!(
                 "health: {name} is healthy, although no group serves"
             ));
         }
@@ -117,11 +129,11 @@ impl Outage {
                 ))
             };
             if (is("available") || is("degraded")) != serves {
-                self.violations.push(format!(
+                differences.push(format!(
                     "metrics: {name} disagrees with the diagnosis of group {group}"
                 ));
             }
         }
-        Ok(())
+        Ok(differences)
     }
 }

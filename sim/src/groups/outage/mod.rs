@@ -228,8 +228,9 @@ impl Outage {
     }
 
     fn take_stock(&mut self) -> anyhow::Result<()> {
-        // Messages for the groups that have failed wait in channels.
-        self.work_for(NOTICED_WITHIN, false)?;
+        // Messages for the groups that have failed wait in channels. What they took before leaves these when the
+        // next delivery has timed out.
+        self.work_for(NOTICED_WITHIN + Duration::from_secs(1), false)?;
         let violation = self.application.check_permissions(&self.operator);
         self.violations.extend(violation);
         // The logs and tools of a second cluster say nothing about the first.
