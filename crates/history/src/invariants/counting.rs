@@ -50,7 +50,10 @@ fn check_old_handles(
         let is_fifo = messages.settings(old.queue).fifo && old.queue == new.queue;
         // Overlapping receives can take effect in any order.
         let is_later = new.delivery.receive_count > old.delivery.receive_count;
-        if !is_fifo || !is_later {
+        // After its last delivery, any receive can move it to the dead-letter queue.
+        let policy = messages.settings(old.queue).dead_letters;
+        let may_leave = policy.is_some_and(|it| new.delivery.receive_count >= it.max_receives);
+        if !is_fifo || !is_later || may_leave {
             continue;
         }
         // Deleting a message that is already deleted succeeds.

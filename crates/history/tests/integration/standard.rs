@@ -350,6 +350,26 @@ fn delete_with_an_old_receipt_handle_is_a_violation_only_in_fifo_queues() {
 }
 
 #[test]
+fn old_receipt_handle_is_accepted_for_a_message_that_may_have_become_a_dead_letter() {
+    let policy = DeadLetters {
+        queue: "dead".to_owned(),
+        max_receives: 2,
+    };
+    let mut builder = with_one_message(Settings {
+        dead_letters: Some(policy),
+        ..fifo()
+    });
+    builder.create("dead", fifo());
+    let old = builder.receive("q", "m", "id", 1);
+    builder.wait(60_000);
+    builder.receive("q", "m", "id", 2);
+    builder.wait(60_000);
+    builder.delete("q", &old);
+    builder.drained("q");
+    assert_eq!(violated(&builder), []);
+}
+
+#[test]
 fn history_round_trips_through_json_lines() {
     let mut builder = HistoryBuilder::with("q", fifo());
     builder.send_to_group("q", "g", "a", 1);
