@@ -306,7 +306,7 @@ fn injected_bugs_are_detected() {
             "bugs",
             // The documented limit is 200 seeds. A change of timing alone shifts the result by a few.
             "--seeds",
-            "20",
+            "40",
             "--jobs",
             "1",
             "leader-restored",

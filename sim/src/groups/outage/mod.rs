@@ -173,9 +173,13 @@ impl Outage {
 
     fn destroy_some(&mut self, most: usize) -> anyhow::Result<()> {
         let destroyed = self.some_nodes(most);
-        let mut lagging = self.some_nodes(1);
-        lagging.retain(|host| {
-            !destroyed.contains(host) && self.random.draw(|rng| rng.random_bool(0.5))
+        // A recovery has a choice only if the logs that survive differ.
+        let cluster = &self.operator.cluster;
+        let survives = |host: &HostIndex| cluster.host(*host).is_up && !destroyed.contains(host);
+        let mut lagging: Vec<HostIndex> = cluster.indexes().filter(survives).collect();
+        self.random.draw(|rng| {
+            lagging.shuffle(rng);
+            lagging.truncate(usize::from(rng.random_bool(0.8)));
         });
         self.destroy(destroyed, &lagging)
     }
