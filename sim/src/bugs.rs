@@ -153,7 +153,8 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::DeduplicatedByArrival => "groups stalled-publish",
         Bug::LateReplyConfirmsLeader => "groups deposed-leader",
         Bug::GoneReceiverWaitsOn | Bug::LongPollUnderANewId => "groups waiting-receivers",
-        Bug::EmptyReplyRepeated
+        Bug::EmptyReplyRepeated => "groups dead-letter-poll",
+        Bug::PollWithoutEnd
         | Bug::HomeForwardsLetters
         | Bug::OwnerNotAwaited
         | Bug::UnheardPartitionSkipped

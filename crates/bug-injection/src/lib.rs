@@ -169,8 +169,10 @@ bugs! {
     GoneReceiverWaitsOn = "gone-receiver-waits-on",
     /// A waiting receive gets a new request id for each leader.
     LongPollUnderANewId = "long-poll-under-a-new-id",
-    /// A waiting receive keeps its request id, and fetches the empty reply that is stored for it without end.
+    /// A waiting receive keeps its request id although the state machine has stored an empty reply for it.
     EmptyReplyRepeated = "empty-reply-repeated",
+    /// Such a receive does not even end with its wait time.
+    PollWithoutEnd = "poll-without-end",
     /// A send to a spread queue whose outcome is unknown is repeated in another partition.
     RetryInAnotherPartition = "retry-in-another-partition",
     /// A message group whose messages at home are all delayed counts as handed over.

@@ -271,7 +271,7 @@ fn no_output_replaces_a_scenario() {
 
 #[test]
 fn each_pair_of_features_meets_on_one_queue_of_a_drawn_application() {
-    let text = simulate(0, &["explore", "applications", "--seeds", "1..41"]);
+    let text = simulate(0, &["explore", "applications", "--seeds", "1..81"]);
     assert!(text.contains("136 of 136 pairs"), "{text}");
 }
 

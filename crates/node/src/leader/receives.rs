@@ -135,14 +135,14 @@ impl LeaderService {
             if *is_last || !is_empty(&reply) {
                 return Ok(LeaderReply::Done(reply));
             }
-            let repeats = is_injected(Bug::EmptyReplyRepeated) && self.has_reply(request.id);
-            if Instant::now() >= deadline && !repeats {
+            let is_endless = is_injected(Bug::PollWithoutEnd) && self.has_reply(request.id);
+            if Instant::now() >= deadline && !is_endless {
                 self.message_counters
                     .note_receiver(&queue, self.group.time().now());
                 return Ok(LeaderReply::Done(reply));
             }
             // The state machine has kept the empty reply, and would repeat it whatever arrives.
-            if self.has_reply(request.id) && !repeats {
+            if self.has_reply(request.id) && !is_endless && !is_injected(Bug::EmptyReplyRepeated) {
                 return Ok(LeaderReply::NothingYet);
             }
             pace.after_empty_attempt().await;
