@@ -60,6 +60,13 @@ pub struct GroupStatus {
     pub applied_term: u64,
 }
 
+impl GroupStatus {
+    /// Whether this node leads and hears a majority, or follows and hears the leader.
+    pub fn has_working_leader(&self) -> bool {
+        self.hears_majority.or(self.hears_leader) == Some(true)
+    }
+}
+
 impl Group {
     /// The current status.
     pub fn status(&self) -> GroupStatus {
@@ -71,11 +78,11 @@ impl Group {
         let last_answer = metrics.last_quorum_acked.map(|at| at.elapsed());
         let members = self.members();
         let hears = || {
-            let voters = members.all_voters().len();
+            let is_only_voter = members.is_majority(|node| node == self.me());
             let is_refused =
                 !members.is_majority(|node| !self.service().heartbeat_replies.is_refused_by(node));
             !self.has_failed_to_hand_over(metrics.current_term)
-                && ((hears_majority(voters, last_answer) && !is_refused)
+                && ((hears_majority(is_only_voter, last_answer) && !is_refused)
                     || self.is_answered_by_majority(&members))
         };
         let leader = metrics.current_leader.filter(|leader| *leader != NO_NODE);
@@ -184,10 +191,10 @@ impl Group {
     }
 }
 
-/// Whether a leader hears a majority, given the number of voters and the time since the last answer. `None` means that
-/// it was just elected.
-pub(crate) fn hears_majority(voters: usize, last_answer: Option<Duration>) -> bool {
-    voters == 1 || last_answer.is_none_or(|since| since < QUORUM_LEASE.get())
+/// Whether a leader hears a majority, given the time since the last answer. `None` means that it was just elected. A
+/// leader that has lost its vote depends on the others, even if the group has only one voter.
+fn hears_majority(is_only_voter: bool, last_answer: Option<Duration>) -> bool {
+    is_only_voter || last_answer.is_none_or(|since| since < QUORUM_LEASE.get())
 }
 
 #[cfg(test)]
@@ -196,12 +203,12 @@ mod tests {
 
     #[test]
     fn leader_reports_a_quorum_only_if_a_majority_responded_recently() {
-        assert!(hears_majority(3, Some(Duration::from_millis(1300))));
-        assert!(!hears_majority(3, Some(Duration::from_millis(1500))));
-        assert!(hears_majority(3, None), "elected just now");
+        assert!(hears_majority(false, Some(Duration::from_millis(1300))));
+        assert!(!hears_majority(false, Some(Duration::from_millis(1500))));
+        assert!(hears_majority(false, None), "elected just now");
         assert!(
-            hears_majority(1, Some(Duration::MAX)),
-            "who is alone is one"
+            hears_majority(true, Some(Duration::MAX)),
+            "the only voter is a majority"
         );
     }
 }

@@ -38,7 +38,7 @@ pub enum Step {
     AddLearner(NodeId),
     /// Wait until these learners have caught up with the leader.
     WaitFor(BTreeSet<NodeId>),
-    /// Transfer leadership to one of these: the leader is about to lose its vote.
+    /// Transfer leadership to one of these: the leader is about to lose its vote, or has lost it.
     HandOver(BTreeSet<NodeId>),
     /// Make these the voters.
     ChangeVoters(BTreeSet<NodeId>),
@@ -93,6 +93,9 @@ impl Step {
             } else {
                 Step::ChangeVoters(wanted.voters.clone())
             };
+        }
+        if !voters.contains(&leader) {
+            return Step::HandOver(voters);
         }
         let gone = now.learners.difference(&wanted.learners);
         let (stopped, serving): (BTreeSet<NodeId>, BTreeSet<NodeId>) =
@@ -199,12 +202,15 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_transfers_leadership_before_it_loses_its_vote() {
+    fn a_leader_that_loses_its_vote_transfers_leadership_as_soon_as_it_can() {
         let learns = now(&[&[1, 2, 3]], &[4]);
         let step = Step::next(1, &learns, &wanted(&[2, 3, 4], &[]), |_| true, |_| true);
         assert_eq!(step, Step::HandOver(set(&[2, 3])));
         let alone = now(&[&[1]], &[2]);
         let step = Step::next(1, &alone, &wanted(&[2], &[]), |_| true, |_| true);
         assert_eq!(step, Step::ChangeVoters(set(&[2])));
+        let changed = now(&[&[2]], &[1]);
+        let step = Step::next(1, &changed, &wanted(&[2], &[1]), |_| true, |_| true);
+        assert_eq!(step, Step::HandOver(set(&[2])));
     }
 }
