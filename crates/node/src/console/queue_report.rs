@@ -71,7 +71,7 @@ pub(super) fn backlog_of(
     let (key, holds) = (&reading.key, reading.holds);
     let (now, status) = (leader.group.time().now(), leader.group.status());
     let mut backlog = Backlog {
-        is_unavailable: status.hears_majority != Some(true) && status.hears_leader != Some(true),
+        is_unavailable: !status.has_working_leader(),
         visible: holds.visible,
         in_flight: holds.in_flight,
         delayed: holds.delayed,

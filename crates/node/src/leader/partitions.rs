@@ -145,7 +145,7 @@ impl LeaderService {
     ) -> Result<(), ProposeError> {
         let is_informed = self.cluster_group.as_ref().is_some_and(|cluster| {
             let status = cluster.status();
-            status.hears_majority.or(status.hears_leader) == Some(true)
+            status.has_working_leader()
         });
         let exists = |queue: &QueueKey| self.group.read(|state| state.queue_tags(queue).is_some());
         let queues = delivery.destinations();

@@ -195,9 +195,9 @@ async fn change<W: World>(
         return rejoin(&node, *id, zone).await;
     }
     // Waits for an election to end.
-    let is_served = node.cluster().wait_for(|now| {
-        now.hears_majority.or(now.hears_leader) == Some(true) && now.copy == CopyState::Complete
-    });
+    let is_served = node
+        .cluster()
+        .wait_for(|now| now.has_working_leader() && now.copy == CopyState::Complete);
     if timeout(node.config.request_timeout, is_served)
         .await
         .is_err()

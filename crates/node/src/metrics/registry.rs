@@ -348,8 +348,7 @@ impl Metrics {
             family.get_or_create(&labels).set(gauge_value(value));
         };
         set(&self.is_leader, u64::from(status.role == Role::Leader));
-        let hears = status.hears_majority.or(status.hears_leader);
-        set(&self.hears_majority, u64::from(hears == Some(true)));
+        set(&self.hears_majority, u64::from(status.has_working_leader()));
         set(&self.silent_members, group.silent().count() as u64);
         set(&self.term, status.term);
         set(&self.last_log_index, status.last_log_index);

@@ -139,7 +139,7 @@ impl Groups {
     pub(crate) fn serves(&self, route: &Route) -> bool {
         if route.id == GroupId::CLUSTER {
             let status = self.cluster().status();
-            return status.hears_majority.or(status.hears_leader) == Some(true);
+            return status.has_working_leader();
         }
         route.current_report().is_some() && route.leader().is_some()
     }
