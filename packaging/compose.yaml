@@ -1,6 +1,7 @@
 # Starts three nodes in three zones on one machine: docker compose -f packaging/compose.yaml up
 # They are available at http://localhost:9324, 9325 and 9326. Clients need no access key, so do not publish these ports
 # on addresses that other machines can reach.
+# With `--profile regional` before `up`, http://localhost:9879 is one address that outlasts the loss of any of them.
 x-node: &node
   image: zonemq
   restart: on-failure
@@ -25,5 +26,11 @@ services:
     environment: { <<: *settings, ZONEMQ_ID: 3, ZONEMQ_BOOTSTRAP: "false" }
     ports: ["127.0.0.1:9326:9324"]
     volumes: ["zone-c:/data"]
+  regional:
+    <<: *node
+    profiles: [regional]
+    command: [router]
+    environment: { ZONEMQ_NODES: "zonemq-1:9324,zonemq-2:9324,zonemq-3:9324", ZONEMQ_LISTEN: "0.0.0.0:9324" }
+    ports: ["127.0.0.1:9879:9324"]
 
 volumes: { zone-a: , zone-b: , zone-c: }

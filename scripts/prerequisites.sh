@@ -9,8 +9,9 @@ prerequisites_of() {
     clippy) echo clippy ;;
     standalone) echo rustfmt clippy ;;
     linters) echo python node git ;;
-    dependencies | combinations) echo python ;;
-    network) echo python ip ;;
+    dependencies | combinations | engines) echo python ;;
+    regional) echo python node debian ;;
+    network) echo python ip curl ;;
     instructions) echo python valgrind ;;
     boto3 | clients) echo python openssl ;;
     node) echo node ;;

@@ -25,9 +25,9 @@ jobs:
           - { name: clusters, suites: unit end-to-end outages }
           - { name: simulator, suites: simulator instructions seeds }
           - { name: bugs, suites: bugs }
-          - { name: clients, suites: boto3 node clients chaos combinations }
+          - { name: clients, suites: boto3 node clients chaos combinations regional }
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }
-          - { name: browser, suites: browser }
+          - { name: browser, suites: browser engines }
           - { name: upgrades, suites: upgrade }
           - { name: terraform, suites: terraform, needs_micromamba: true }
           - { name: other systems, suites: workflows macos arm, needs_micromamba: true }

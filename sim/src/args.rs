@@ -84,6 +84,9 @@ pub(crate) struct RunArgs {
     /// Print all faults, and what they did
     #[arg(long, short)]
     pub(crate) verbose: bool,
+    /// Print no faults and no figures, which take time to collect
+    #[arg(long)]
+    pub(crate) brief: bool,
     /// Record the complete log at the finest level, and print its hash
     #[arg(long)]
     pub(crate) trace_hash: bool,

@@ -50,12 +50,17 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                             FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
                             check if check.starts_with("groups ") => command.args(check.split(' ')),
                             scenario if needs_queue_groups(bug) => {
-                                command.args(["run", scenario, "--queue-groups", "3"])
+                                command.args(["run", "--brief", scenario, "--queue-groups", "3"])
                             }
-                            scenario if needs_spread_queues(bug) => {
-                                command.args(["run", scenario, "--queue-groups", "3", "--spread"])
-                            }
-                            scenario => command.args(["run", scenario]),
+                            scenario if needs_spread_queues(bug) => command.args([
+                                "run",
+                                "--brief",
+                                scenario,
+                                "--queue-groups",
+                                "3",
+                                "--spread",
+                            ]),
+                            scenario => command.args(["run", "--brief", scenario]),
                         };
                         command.args(["--plant", bug.as_str()]);
                         let output = command.args(["--seed", &seed.to_string()]).output();

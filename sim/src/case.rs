@@ -136,6 +136,9 @@ impl Case {
         if scenario.workload.drawn && self.seed.is_multiple_of(4) {
             scenario.random = None;
         }
+        if !scenario.run.surprises && !scenario.workload.drawn {
+            scenario.network.cut.get_or_insert_default();
+        }
         Ok(scenario)
     }
 

@@ -114,6 +114,7 @@ impl Run<'_> {
             .map(|count| format!("--queue-groups={count}"));
         let output = Command::new(program)
             .args([*command, scenario, "--seed", &seed.to_string()])
+            .args((*command == "run").then_some("--brief"))
             .args(count)
             .args(groups.spread.then_some("--spread"))
             .args(more)

@@ -13,7 +13,7 @@ const ENOUGH_SECONDS: &str = "5";
 
 fn run(program: &Path, kind: Kind, seed: u64, more: &[&str]) -> anyhow::Result<Output> {
     Command::new(program)
-        .args(["run", &format!("{PREFIX}{kind}"), "--verbose"])
+        .args(["run", &format!("{PREFIX}{kind}"), "--verbose", "--brief"])
         .args(["--seed", &seed.to_string()])
         .args(more)
         .output()

@@ -13,6 +13,7 @@ mod coverage;
 mod explore;
 mod faults;
 mod features;
+mod finished;
 mod full_disks;
 mod groups;
 mod instructions;
@@ -126,16 +127,20 @@ fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     let trace = is_traced
         .then(|| Trace::begin(args.trace.as_deref()))
         .transpose()?;
-    let observer = args.report.as_ref().map(|_| Observer::default());
+    let observer = (args.report.is_some() || !args.brief).then(Observer::default);
+    let listener = observer.as_ref().filter(|_| args.report.is_some());
     tracing_subscriber::registry()
         .with(trace.as_ref().map(Trace::layer))
-        .with(observer.as_ref().map(Observer::layer))
+        .with(listener.map(Observer::layer))
         .init();
     let finished = run::run(&scenario, &case, observer.as_ref())?;
+    let timeline = observer.map(|it| timeline::timeline(&case, &scenario, &finished, it.seen()));
+    if let Some(timeline) = timeline.as_ref().filter(|_| !args.brief) {
+        report::print_summary(args, timeline);
+    }
     report::print(args, &case, &finished);
-    if let (Some(path), Some(observer)) = (&args.report, observer) {
-        let timeline = timeline::timeline(&case, &scenario, &finished, observer.seen());
-        report::write_page(path, &timeline)?;
+    if let (Some(path), Some(timeline)) = (&args.report, &timeline) {
+        report::write_page(path, timeline)?;
     }
     if let Some(path) = &args.history {
         report::write_history(path, &finished.events)?;

@@ -75,7 +75,8 @@ impl Progress {
             );
             self.period = None;
         }
-        if state == Health::Healthy && self.period.is_none_or(|it| now >= it.at + PERIOD) {
+        let is_over = |period: Totals| recorder.scenario_time(now) >= period.at + PERIOD;
+        if state == Health::Healthy && self.period.is_none_or(is_over) {
             self.compare_with_work(cluster, recorder);
         }
     }
@@ -114,7 +115,7 @@ impl Progress {
             own.map(|(_, it)| it.applied_index()).max()
         };
         let now = Totals {
-            at: cluster.now(),
+            at: recorder.scenario_time(cluster.now()),
             entries: self.groups.iter().filter_map(last_of).sum(),
             calls: recorder.calls(),
         };

@@ -1,6 +1,7 @@
 //! Prints the results of a run.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::Context;
 use zonemq_history::event::Event;
@@ -8,7 +9,7 @@ use zonemq_report::Timeline;
 
 use crate::args::RunArgs;
 use crate::case::Case;
-use crate::run::{Finished, Verdict};
+use crate::finished::{Finished, Verdict};
 
 /// Maximum number of violations in the output.
 const SHOWN: usize = 10;
@@ -34,6 +35,19 @@ pub(crate) fn write_page(path: &Path, timeline: &Timeline) -> anyhow::Result<()>
 pub(crate) fn write_history(path: &Path, events: &[Event]) -> anyhow::Result<()> {
     std::fs::write(path, zonemq_history::write(events)?)
         .with_context(|| format!("{} cannot be written", path.display()))
+}
+
+/// Prints the faults, the figures and the warnings, as `zonemq run` does for real processes.
+pub(crate) fn print_summary(args: &RunArgs, timeline: &Timeline) {
+    // Otherwise the faults follow among all other events.
+    for fault in timeline.faults.iter().filter(|_| !args.verbose) {
+        let at = Duration::from_micros(fault.from).as_secs_f64();
+        println!("{at:>7.2} s  {}", fault.words);
+    }
+    println!("{}", timeline.lines().join("\n"));
+    if !args.verbose && !timeline.summary.is_empty() {
+        println!("{}", timeline.summary);
+    }
 }
 
 pub(crate) fn print(args: &RunArgs, case: &Case, finished: &Finished) {

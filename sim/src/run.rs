@@ -10,18 +10,19 @@ use zonemq_history::event::{Event, EventKind};
 use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::{Cooldown, RulesVersion};
 use zonemq_raft::GroupId;
-use zonemq_report::{Fault, Node, Violation};
+use zonemq_report::{Node, Violation};
 use zonemq_scenario::{Application, DiskSettings, Load, Scenario};
 use zonemq_sim_determinism as determinism;
-use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, QUIET};
+use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, NOT_SET_UP, QUIET, SET_UP_TIMEOUT};
 use zonemq_world::World;
 
 use crate::application;
 use crate::builds::Builds;
 use crate::case::Case;
 use crate::cluster::{Cluster, Host, HostIndex};
-use crate::faults::{self, Injector, LogLine};
+use crate::faults::{self, Injector};
 use crate::features;
+use crate::finished::{Finished, Verdict};
 use crate::full_disks;
 use crate::invariants::Invariants;
 use crate::limits;
@@ -32,7 +33,7 @@ use crate::software::Layout;
 use crate::spread;
 use crate::syncs;
 use crate::time_jumps::TimeJumps;
-use crate::workload;
+use crate::workload::{self, Task};
 use crate::world::{EPOCH, recorder};
 
 /// Maximum time in which a cluster without faults must elect a leader and catch up.
@@ -41,36 +42,6 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RUN: Duration = Duration::from_hours(24);
 const STEPS_BETWEEN_STATE_CHECKS: u64 = 250;
 const STEP: Duration = Duration::from_millis(1);
-
-/// The verdict of a run.
-#[derive(Debug)]
-pub(crate) enum Verdict {
-    Pass,
-    /// Guarantees were broken.
-    Violation(Vec<Violation>),
-    /// The verdict is unknown.
-    Unknown(String),
-}
-
-/// The results of a run.
-pub(crate) struct Finished {
-    pub(crate) verdict: Verdict,
-    pub(crate) happened: Vec<LogLine>,
-    pub(crate) summary: String,
-    /// For each queue of a drawn application, the features that it has really had.
-    pub(crate) features: Vec<String>,
-    /// Acknowledged messages that are lost.
-    pub(crate) lost: u64,
-    /// Requests of clients and their results.
-    pub(crate) events: Vec<Event>,
-    pub(crate) coverage: BTreeMap<String, u64>,
-    pub(crate) nodes: Vec<Node>,
-    pub(crate) faults: Vec<Fault>,
-    /// The zone of each client.
-    pub(crate) client_zones: BTreeMap<String, String>,
-    pub(crate) simulated: Duration,
-    pub(crate) wall: Duration,
-}
 
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
@@ -121,35 +92,32 @@ pub(crate) fn run(
     let (size, mut store) = (scenario.cluster, scenario.store);
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
-    let clients = u64::from(size.zones);
     let builds = if scenario.run.surprises {
         Builds::draw(case.seed, queue_groups > 0)
     } else {
         Builds::Newest
     };
     let is_signed = signatures::draw(seed).is_some();
-    let application =
-        (load.drawn).then(|| application::draw(case.seed, queue_groups > 0, is_signed));
+    let application = || application::draw(case.seed, queue_groups > 0, is_signed);
+    let application = load.drawn.then(application);
     let with_cooldowns = application.as_ref().filter(|it| it.has_cooldowns);
     let layout = Layout {
         store,
         queue_groups,
         cooldown: with_cooldowns.map_or(Cooldown::Off, |_| Cooldown::Minute),
     };
-    let mut cluster = Cluster::start(sim, seed, size, layout, clients, builds, recorder);
+    let mut cluster = Cluster::start(sim, seed, size, layout, size.zones.into(), builds, recorder);
     if let Some(failing) = &case.failing_sync {
         failing.arm(&cluster)?;
     }
-    let mut plan = faults::plan(scenario, case.seed);
-    let kept = case.faults.as_ref();
-    plan.retain(|planned| kept.is_none_or(|kept| kept.contains(&planned.number)));
-
+    let plan = faults::plan(scenario, case);
+    let wants_faults = faults::are_wanted(scenario, case, &plan);
     let busy = match case.seconds {
         Some(seconds) => Duration::try_from_secs_f64(seconds).context("the length of the work")?,
         None => scenario.run.seconds,
     };
 
-    let pool = ClientPool::new(load, workload::recorder());
+    let pool = ClientPool::waiting(load, workload::recorder());
     let client_zones = start_clients(
         &mut cluster,
         &pool,
@@ -160,7 +128,7 @@ pub(crate) fn run(
     if queue_groups > 0 {
         pool.recorder.note(EventKind::QueueGroups);
     }
-    let mut injector = Injector::new(plan, seed, &scenario.network);
+    let mut injector = Injector::new(plan, seed, scenario.network.clone());
     // At a small limit, a receive is empty although messages are available.
     let judges_progress = scenario.run.progress && small_limits.is_empty();
     for limit in small_limits {
@@ -185,17 +153,17 @@ pub(crate) fn run(
         lost: 0,
         steps: 0,
     };
-    let (verdict, summary) = run.drive(busy, scenario.run.surprises)?;
-    for host in &run.cluster.hosts {
-        let (what, count) = (syncs::counter(&host.name), host.world.disk().syncs());
-        run.cluster.coverage.add(&what, count);
-    }
-    let raised = run.rules > RulesVersion::FIRST;
-    run.cluster
-        .coverage
-        .add("cluster: rules raised", u64::from(raised));
+    let is_set_up = run.set_up()?;
+    let origin = run.cluster.now();
+    let (verdict, summary) = run.drive(origin + busy, scenario.run.surprises)?;
+    let verdict = match (verdict, run.injector.hits.why_untested()) {
+        (Verdict::Pass, Some(why)) if wants_faults => Verdict::Unknown(why),
+        (verdict, _) => verdict,
+    };
+    let mut warnings = run.injector.hits.warnings();
+    warnings.extend((!is_set_up).then(|| NOT_SET_UP.to_owned()));
     let events = run.pool.recorder.events();
-    workload::count_ends(&events, &run.cluster.coverage);
+    run.count_coverage(&events);
     let history = run.pool.recorder.history()?;
     Ok(Finished {
         features: application.map_or_else(Vec::new, |it| features::lines(&it, &history)),
@@ -203,13 +171,17 @@ pub(crate) fn run(
         happened: run.injector.log,
         summary,
         lost: run.lost,
+        warnings,
         events,
         coverage: run.cluster.coverage.counts(),
         nodes: run.cluster.hosts.iter().map(node).collect(),
         faults: run.injector.faults,
         client_zones,
-        simulated: run.cluster.now(),
+        origin,
+        simulated: run.cluster.now().saturating_sub(origin),
         wall: determinism::wall_elapsed().saturating_sub(wall_start),
+        pool: run.pool,
+        busy,
     })
 }
 
@@ -233,7 +205,21 @@ fn start_clients(
         )
     };
     let zones = workload::homes(cluster, clients.len());
-    workload::start(cluster, clients, operators);
+    // Nodes listen from their first step on. A refused connection would show in the history.
+    let clients = clients.into_iter().map(|work| -> Task {
+        Box::pin(async move {
+            tokio::time::sleep(2 * STEP).await;
+            work.await;
+        })
+    });
+    let operators = operators.into_iter().map(|work| -> Task {
+        let start = pool.start.clone();
+        Box::pin(async move {
+            start.until_begun().await;
+            work.await;
+        })
+    });
+    workload::start(cluster, clients.collect(), operators.collect());
     zones
 }
 
@@ -307,6 +293,17 @@ impl Run {
         Ok(is_finished)
     }
 
+    /// Adds the counts that are known only at the end.
+    fn count_coverage(&self, events: &[Event]) {
+        let coverage = &self.cluster.coverage;
+        for host in &self.cluster.hosts {
+            coverage.add(&syncs::counter(&host.name), host.world.disk().syncs());
+        }
+        let raised = self.rules > RulesVersion::FIRST;
+        coverage.add("cluster: rules raised", u64::from(raised));
+        workload::count_ends(events, coverage);
+    }
+
     fn note_health(&mut self) {
         if let Some(progress) = &mut self.progress {
             progress.look(&self.cluster, &self.injector, &self.pool.recorder);
@@ -341,8 +338,20 @@ impl Run {
         }
     }
 
-    fn drive(&mut self, busy: Duration, surprises: bool) -> anyhow::Result<(Verdict, String)> {
-        while self.cluster.now() < busy {
+    /// Lets the clients create their queues, and starts the scenario's clock. Returns whether they did so in time.
+    fn set_up(&mut self) -> anyhow::Result<bool> {
+        while !self.pool.start.is_set_up() && self.cluster.now() < SET_UP_TIMEOUT {
+            self.step()?;
+        }
+        let now = self.cluster.now();
+        self.pool.begin(now);
+        self.injector.origin = Some(now);
+        self.injector.note(now, "the scenario begins".to_owned());
+        Ok(self.pool.start.is_set_up())
+    }
+
+    fn drive(&mut self, until: Duration, surprises: bool) -> anyhow::Result<(Verdict, String)> {
+        while self.cluster.now() < until {
             self.step()?;
         }
         self.injector.heal(&mut self.cluster, surprises);

@@ -85,14 +85,9 @@ fn size(case: &Case, calls: &[CallName]) -> anyhow::Result<(usize, usize)> {
 fn fault_numbers(case: &Case) -> anyhow::Result<Vec<usize>> {
     let scenario = case.scenario()?;
     let busy = case.seconds.map(Duration::from_secs_f64);
-    let planned = faults::plan(&scenario, case.seed).into_iter();
+    let planned = faults::plan(&scenario, case).into_iter();
     let planned = planned.filter(|planned| busy.is_none_or(|busy| planned.at < busy));
-    let numbers = planned.map(|planned| planned.number);
-    let kept = |number: &usize| {
-        let faults = case.faults.as_ref();
-        faults.is_none_or(|faults| faults.contains(number))
-    };
-    Ok(numbers.filter(kept).collect())
+    Ok(planned.map(|planned| planned.number).collect())
 }
 
 /// The result of an attempt.
@@ -272,7 +267,7 @@ impl Shrinker {
         let history = self.folder.join(format!("{number}.jsonl"));
         case.write(&file)?;
         let output = Command::new(&self.program)
-            .arg("replay")
+            .args(["replay", "--brief"])
             .arg(&file)
             .arg("--history")
             .arg(&history)

@@ -209,7 +209,7 @@ struct Runs<'r> {
 impl Runs<'_> {
     fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
-        command.args(["run", self.scenario, "--verbose"]);
+        command.args(["run", self.scenario, "--verbose", "--brief"]);
         command.args(["--seed", &self.seed.to_string()]);
         if let Some(bug) = self.plant {
             command.args(["--plant", bug.as_str()]);

@@ -1,13 +1,13 @@
 //! Collects the data of a finished run for its report.
 
 use zonemq_history::event::EventKind;
-use zonemq_report::{Measurements, Timeline, Verdict as Shown};
+use zonemq_report::{Timeline, Verdict as Shown};
 use zonemq_scenario::Scenario;
 use zonemq_workload::calls;
 
 use crate::case::Case;
+use crate::finished::{Finished, Verdict};
 use crate::observer::{Seen, micros};
-use crate::run::{Finished, Verdict};
 
 /// Maximum number of items, because more make the page slow.
 const MAX_CALLS: usize = 30_000;
@@ -22,8 +22,18 @@ pub(crate) fn timeline(
 ) -> Timeline {
     let mut left_out = Vec::new();
     let mut calls = calls(&finished.events, &finished.client_zones);
-    let mut measurements = Measurements::of(&calls, &seen.roles, &finished.faults);
-    measurements.lost = finished.lost;
+    let origin = micros(finished.origin);
+    let (mut rpcs, mut group_leaders) = (seen.take_rpcs(), seen.group_leaders.into_changes());
+    rpcs.retain(|rpc| rpc.sent >= origin);
+    let times = (seen.roles.iter_mut().map(|it| &mut it.at))
+        .chain(seen.progress.iter_mut().map(|it| &mut it.at))
+        .chain(seen.logs.iter_mut().map(|it| &mut it.at))
+        .chain(group_leaders.iter_mut().map(|it| &mut it.at))
+        .chain((rpcs.iter_mut()).flat_map(|it| it.received.iter_mut().chain([&mut it.sent])));
+    for time in times {
+        *time = time.saturating_sub(origin);
+    }
+    let measurements = finished.measurements(&seen.roles);
     limit(&mut calls, MAX_CALLS, "calls of clients", &mut left_out);
     limit(
         &mut seen.progress,
@@ -35,7 +45,6 @@ pub(crate) fn timeline(
         EventKind::Healed => Some(event.at),
         _ => None,
     });
-    let rpcs = seen.take_rpcs();
     let mut timeline = Timeline {
         scenario: case.scenario.clone(),
         teaches: scenario.teaches.trim().to_owned(),
@@ -55,8 +64,8 @@ pub(crate) fn timeline(
         healed,
         nodes: finished.nodes.clone(),
         roles: seen.roles,
-        group_leaders: seen.group_leaders.into_changes(),
-        warnings: Vec::new(),
+        group_leaders,
+        warnings: finished.warnings.clone(),
         faults: finished.faults.clone(),
         progress: seen.progress,
         rpcs,

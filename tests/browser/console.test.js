@@ -10,3 +10,4 @@ require("./console");
 require("./queues");
 require("./topics");
 require("./tasks");
+require("./regional");

@@ -1,7 +1,7 @@
 """What README and docs tell people to type, as it is printed there.
 
 Blocks marked `sh` run, one after the other, in a folder with the files that the page names. Ports
-are free ones instead of 9324, and what `cargo` would build is there already. What needs several
+are free ones instead of the usual ones, and what `cargo` would build is there already. What needs several
 machines is typed in `tests/network`.
 """
 
@@ -108,7 +108,7 @@ def test_the_first_minute_is_as_the_readme_says(reader):
     (reader.folder / "snippet.py").write_text(snippet)
     first, exports, *rest = commands
     assert "my first message" in reader.types(first)
-    said = reader.types("\n".join([exports, "python snippet.py", *rest]).replace("9324", port))
+    said = reader.types("\n".join([exports, "python snippet.py", *rest]).replace("9879", port))
     assert said.count("one pair of shoes") == 2, said
     reader.types(down)
 

@@ -27,6 +27,7 @@ mod paused_leader;
 mod queue_groups;
 mod queue_urls;
 mod recording;
+mod regional;
 mod replacement;
 mod restarts;
 mod scenario_runs;

@@ -23,7 +23,7 @@ def test_the_program_is_built_on_the_debian_release_that_it_runs_on() -> None:
 def test_ports_are_published_on_this_machine_only() -> None:
     compose = (ROOT / "packaging/compose.yaml").read_text()
     published = re.findall(r'ports: \["(.*?)"\]', compose)
-    assert len(published) == 3
+    assert len(published) == 4
     assert all(port.startswith("127.0.0.1:") for port in published), published
 
 

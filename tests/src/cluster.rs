@@ -284,6 +284,13 @@ impl TestCluster {
         *apis.get(&id).expect("a node of this cluster")
     }
 
+    /// The regional address.
+    pub fn regional(&self) -> SocketAddr {
+        let file = std::fs::read(self.data().join("cluster.json")).expect("a cluster");
+        let stored: Value = serde_json::from_slice(&file).expect("JSON");
+        serde_json::from_value(stored["regional"].clone()).expect("an address")
+    }
+
     /// Runs a `zonemq` command on this cluster.
     pub fn zonemq(&self, arguments: &[&str]) -> Output {
         self.run(binary::path(), arguments)

@@ -1,5 +1,6 @@
 //! Reads the views of the cluster that a node pushes to consoles as server-sent events.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use reqwest::Response;
@@ -19,7 +20,12 @@ pub struct ClusterViews {
 impl ClusterViews {
     /// Opens the stream of a node.
     pub async fn of(cluster: &TestCluster, id: u64) -> ClusterViews {
-        let answer = reqwest::get(format!("http://{}/console/events", cluster.api(id))).await;
+        ClusterViews::at(cluster.api(id)).await
+    }
+
+    /// Opens the stream at an address.
+    pub async fn at(address: SocketAddr) -> ClusterViews {
+        let answer = reqwest::get(format!("http://{address}/console/events")).await;
         let answer = answer.expect("the node answers");
         assert_eq!(answer.status(), 200);
         ClusterViews {

@@ -38,6 +38,8 @@ pub enum Purpose {
     Passes(TokenPurpose),
     /// Names the key in logs, and is not secret.
     Fingerprint,
+    /// Authenticates a router to the nodes.
+    Router,
 }
 
 /// An access key for signing requests.
@@ -60,6 +62,7 @@ impl Purpose {
             Purpose::Passes(TokenPurpose::ConsoleLink) => "links to the console".to_owned(),
             Purpose::Passes(TokenPurpose::Console) => "sessions of the console".to_owned(),
             Purpose::Fingerprint => "fingerprint".to_owned(),
+            Purpose::Router => "router".to_owned(),
         }
     }
 }

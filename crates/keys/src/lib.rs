@@ -6,6 +6,7 @@ mod cluster_key;
 mod console_pass;
 mod hex;
 mod kms_keys;
+mod router_key;
 mod seal;
 mod secret;
 
@@ -14,5 +15,6 @@ pub use cluster_key::{AccessKey, ClusterKey, InvalidClusterKey, Purpose, ROOT_KE
 pub use console_pass::{Passes, TokenPurpose};
 pub use hex::{from_hex, to_hex};
 pub use kms_keys::{InvalidKmsKeys, KmsKey, KmsKeys, master_key_name};
+pub use router_key::RouterKey;
 pub use seal::{Sealer, UnsealError};
 pub use secret::Secret;

@@ -140,12 +140,12 @@ function connect() {
     cluster.connected = true;
     tell();
   });
-  // The browser connects again by itself, unless it was refused.
+  // At the regional address another node answers at once, and the browser would wait for seconds.
   mine.addEventListener("error", () => {
     if (events !== mine) return;
+    mine.close();
+    setTimeout(() => events === mine && connect(), cluster.connected ? 250 : 2000);
     cluster.connected = false;
     tell();
-    const again = () => events === mine && connect();
-    if (mine.readyState === EventSource.CLOSED) setTimeout(again, 2000);
   });
 }

@@ -36,6 +36,14 @@ impl FileDescriptors {
             segments,
         }
     }
+
+    /// The client connections of a router. Each needs another one to a node, whose own limit must leave room for probes.
+    pub(crate) fn clients_of_router(open_files: usize) -> usize {
+        let of_node = FileDescriptors::of(open_files).clients;
+        (open_files.saturating_sub(RESERVED) / 2)
+            .min(of_node - of_node / 10)
+            .max(1)
+    }
 }
 
 #[cfg(test)]

@@ -32,6 +32,9 @@ mod data_folder;
 mod disk_space;
 mod file_descriptors;
 
+// In front of the nodes.
+mod regional;
+
 // Topics.
 mod event_catalog;
 mod sns_signatures;
@@ -62,6 +65,8 @@ pub use fault_injection::fault::{Effect, Fault, FaultError};
 
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::Node;
+pub use regional::router::{RegionalRouter, RouterConfig};
+pub use regional::traffic::{Exchange, Traffic};
 pub use setup::definitions::{
     Attributes, Definitions, QueueDefinition, ScriptState, Setup, SetupProgress, SetupStage,
     TopicDefinition,

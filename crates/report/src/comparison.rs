@@ -1,12 +1,10 @@
 //! Shows the measurements of one run, or of several side by side.
 
-use std::collections::BTreeSet;
-
 use zonemq_plot::{Axis, Chart, Curve, escaped};
 
-use crate::figures::{millis, rounded, seconds, shown};
+use crate::figures::{millis, of_zones, rounded, seconds, shown, zones};
 use crate::html::{self, Table};
-use crate::measurements::{Gap, Period};
+use crate::measurements::Period;
 use crate::timeline::Timeline;
 
 /// Runs to compare, each with its name.
@@ -21,19 +19,18 @@ impl Comparison {
             [title.to_owned()].into_iter().chain(cells).collect()
         };
         let mut rows = vec![row("Verdict", &|run| run.verdict.name().to_owned())];
-        for figure in shown(&self.0.iter().map(|(_, run)| &run.measurements)) {
+        let runs = self.0.iter().map(|(_, run)| &run.measurements);
+        let figures = shown(&runs);
+        for figure in &figures {
             rows.push(row(figure.title, &|run| {
                 rounded((figure.value)(&run.measurements))
             }));
         }
-        let zones: BTreeSet<&String> = self
-            .0
-            .iter()
-            .flat_map(|(_, run)| run.measurements.gaps.keys())
-            .collect();
-        for zone in zones {
-            let gap = |run: &Timeline| rounded(run.measurements.gaps.get(zone).map(Gap::millis));
-            rows.push(row(&format!("Longest gap in zone {zone}, ms"), &gap));
+        for figure in of_zones(&figures) {
+            for zone in zones(runs.clone()) {
+                let value = |run: &Timeline| rounded((figure.value)(&run.measurements, zone));
+                rows.push(row(&figure.title(&format!("in zone {zone}")), &value));
+            }
         }
         let names = self.0.iter().map(|(name, _)| name.clone());
         Table {
@@ -77,15 +74,28 @@ impl Comparison {
 
 /// The figures and charts in the report of a single run, as HTML.
 pub(crate) fn single(run: &Timeline) -> String {
-    let figures = shown(&[&run.measurements].into_iter())
-        .into_iter()
-        .map(|figure| {
-            let value = rounded((figure.value)(&run.measurements));
-            format!("<div><dt>{}</dt><dd>{value}</dd></div>", figure.title)
-        });
+    let measurements = &run.measurements;
+    let figures = shown(&[measurements].into_iter());
+    let facts = figures.iter().map(|figure| {
+        let value = rounded((figure.value)(measurements));
+        format!("<div><dt>{}</dt><dd>{value}</dd></div>", figure.title)
+    });
+    let figures = of_zones(&figures);
+    let titles = figures.iter().map(|it| it.overall.title.to_owned());
+    let rows = measurements.gaps.keys().map(|zone| {
+        let cells = figures
+            .iter()
+            .map(|it| rounded((it.value)(measurements, zone)));
+        [zone.clone()].into_iter().chain(cells).collect()
+    });
+    let by_zone = Table {
+        header: ["Zone".to_owned()].into_iter().chain(titles).collect(),
+        rows: rows.collect(),
+    };
     format!(
-        "<dl class=\"facts\">{}</dl>\n<div class=\"plots\">{}</div>",
-        figures.collect::<String>(),
+        "<dl class=\"facts\">{}</dl>\n{}<div class=\"plots\">{}</div>",
+        facts.collect::<String>(),
+        by_zone.html("Figures by zone", &[]),
         charts(run, &[run])
     )
 }

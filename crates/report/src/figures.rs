@@ -1,7 +1,10 @@
 //! The figures by which runs are compared. JSON, CSV, tables and plots all take them from one list.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value, json};
 
+use crate::due_sends::Timeliness;
 use crate::measurements::{Gap, Measurements, Period};
 
 /// A number that describes a run.
@@ -14,26 +17,52 @@ pub(crate) struct Figure {
     pub(crate) value: fn(&Measurements) -> Option<f64>,
 }
 
-/// The number of figures that every run has. The others are shown only if something has happened.
-pub(crate) const COMMON: usize = 6;
+/// A figure that each zone has as well, for its own senders.
+#[derive(Clone, Copy)]
+pub(crate) struct ZoneFigure {
+    /// The same figure for all zones.
+    pub(crate) overall: Figure,
+    pub(crate) value: fn(&Measurements, &str) -> Option<f64>,
+}
 
 /// The keys of all figures.
 pub fn figure_keys() -> impl Iterator<Item = &'static str> {
-    FIGURES.iter().map(|figure| figure.key)
+    all().map(|figure| figure.key)
+}
+
+pub(crate) fn all() -> impl Iterator<Item = Figure> {
+    COMMON.into_iter().chain(RARE).chain(DUE)
 }
 
 /// The figures that are worth showing for these runs.
 pub(crate) fn shown<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone)) -> Vec<Figure> {
-    let (common, rare) = FIGURES.split_at(COMMON);
-    let has_happened = |figure: &&Figure| runs.clone().any(|run| (figure.value)(run) > Some(0.0));
-    common
-        .iter()
-        .chain(rare.iter().filter(has_happened))
-        .copied()
-        .collect()
+    let values = |figure: &Figure| runs.clone().filter_map(figure.value);
+    let due = DUE.into_iter().filter(|it| values(it).next().is_some());
+    let rare = RARE.into_iter();
+    let rare = rare.filter(|it| values(it).any(|value| value > 0.0));
+    COMMON.into_iter().chain(due).chain(rare).collect()
 }
 
-pub(crate) const FIGURES: [Figure; 8] = [
+/// Those of these figures that zones have.
+pub(crate) fn of_zones(figures: &[Figure]) -> Vec<ZoneFigure> {
+    let of_zone = |figure: &Figure| BY_ZONE.into_iter().find(|it| it.overall.key == figure.key);
+    figures.iter().filter_map(of_zone).collect()
+}
+
+/// The zones that have senders in any of these runs.
+pub(crate) fn zones<'m>(runs: impl Iterator<Item = &'m Measurements>) -> BTreeSet<&'m str> {
+    let zones = runs.flat_map(|run| run.gaps.keys());
+    zones.map(String::as_str).collect()
+}
+
+const LONGEST_GAP: Figure = Figure {
+    key: "longest_gap_millis",
+    title: "Longest gap, ms",
+    value: |run| run.gaps.values().map(Gap::millis).reduce(f64::max),
+};
+
+/// Shown for every run.
+pub(crate) const COMMON: [Figure; 6] = [
     Figure {
         key: "sends_per_second",
         title: "Sends per second",
@@ -49,11 +78,7 @@ pub(crate) const FIGURES: [Figure; 8] = [
         title: "p99 latency, ms",
         value: |run| run.total.p99.map(millis),
     },
-    Figure {
-        key: "longest_gap_millis",
-        title: "Longest gap, ms",
-        value: |run| run.gaps.values().map(Gap::millis).reduce(f64::max),
-    },
+    LONGEST_GAP,
     Figure {
         key: "unacknowledged_sends",
         title: "Unacknowledged sends",
@@ -64,6 +89,10 @@ pub(crate) const FIGURES: [Figure; 8] = [
         title: "Elections",
         value: |run| Some(float(run.elections)),
     },
+];
+
+/// Shown only if something has happened.
+pub(crate) const RARE: [Figure; 2] = [
     Figure {
         key: "failover_millis",
         title: "Failover, ms",
@@ -76,18 +105,75 @@ pub(crate) const FIGURES: [Figure; 8] = [
     },
 ];
 
+pub(crate) const AVAILABILITY: Figure = Figure {
+    key: "availability_percent",
+    title: "Availability, %",
+    value: |run| run.due.as_ref()?.total.availability(),
+};
+
+/// Shown if any send was due.
+pub(crate) const DUE: [Figure; 3] = [
+    AVAILABILITY,
+    Figure {
+        key: "due_p50_millis",
+        title: "Median from due time, ms",
+        value: |run| run.due.as_ref()?.total.p50.map(millis),
+    },
+    Figure {
+        key: "due_p99_millis",
+        title: "p99 from due time, ms",
+        value: |run| run.due.as_ref()?.total.p99.map(millis),
+    },
+];
+
+const BY_ZONE: [ZoneFigure; 4] = [
+    ZoneFigure {
+        overall: LONGEST_GAP,
+        value: |run, zone| run.gaps.get(zone).map(Gap::millis),
+    },
+    ZoneFigure {
+        overall: DUE[0],
+        value: |run, zone| run.due_in(zone)?.availability(),
+    },
+    ZoneFigure {
+        overall: DUE[1],
+        value: |run, zone| run.due_in(zone)?.p50.map(millis),
+    },
+    ZoneFigure {
+        overall: DUE[2],
+        value: |run, zone| run.due_in(zone)?.p99.map(millis),
+    },
+];
+
+impl ZoneFigure {
+    /// Its title with words such as `by zone` before the unit.
+    pub(crate) fn title(&self, words: &str) -> String {
+        let title = self.overall.title;
+        title.replacen(", ", &format!(" {words}, "), 1)
+    }
+}
+
 impl Measurements {
+    fn due_in(&self, zone: &str) -> Option<&Timeliness> {
+        self.due.as_ref()?.zones.get(zone)
+    }
+
     /// The figures as a JSON object, which is a stable format.
     pub fn figures(&self) -> Value {
-        let figures = FIGURES
+        let due = DUE.into_iter().filter(|_| self.due.is_some());
+        let all: Vec<Figure> = COMMON.into_iter().chain(RARE).chain(due).collect();
+        let figures = all
             .iter()
             .map(|figure| (figure.key.to_owned(), json!((figure.value)(self))));
         let mut figures: Map<String, Value> = figures.collect();
-        let gaps = self
-            .gaps
-            .iter()
-            .map(|(zone, gap)| json!({ "zone": zone, "longest_gap_millis": gap.millis() }));
-        figures.insert("zones".to_owned(), gaps.collect());
+        let zones = self.gaps.keys().map(|zone| {
+            let mut own = json!({ "zone": zone });
+            for figure in of_zones(&all) {
+                own[figure.overall.key] = json!((figure.value)(self, zone));
+            }
+            own
+        });
+        figures.insert("zones".to_owned(), zones.collect());
         // Typed languages read counts into integers, which cannot be written as `1.0`.
         figures.insert(
             "unacknowledged_sends".to_owned(),
@@ -100,11 +186,38 @@ impl Measurements {
 
     /// The main figures in one line.
     pub fn summary(&self) -> String {
-        let [rate, p50, p99, gap, _, elections, ..] =
-            FIGURES.map(|figure| rounded((figure.value)(self)));
+        let [rate, p50, p99, gap, _, elections] = COMMON.map(|it| rounded((it.value)(self)));
         format!(
             "{rate} sends/s, p50 {p50} ms, p99 {p99} ms, longest gap {gap} ms, elections: {elections}"
         )
+    }
+
+    /// The summary, and a table with the figures of each zone: what both engines print.
+    pub fn lines(&self) -> Vec<String> {
+        let line = |name: &str, [gap, availability, p50, p99]: [String; 4]| {
+            format!("{name:<4} {availability:>15} {p50:>17} {p99:>17} {gap:>16}")
+        };
+        let titles = [
+            "longest gap, ms",
+            "availability, %",
+            "p50 from due, ms",
+            "p99 from due, ms",
+        ];
+        let overall = BY_ZONE.map(|it| rounded((it.overall.value)(self)));
+        let zones = self.gaps.keys();
+        let zones = zones.map(|zone| line(zone, BY_ZONE.map(|it| rounded((it.value)(self, zone)))));
+        [self.summary(), line("zone", titles.map(str::to_owned))]
+            .into_iter()
+            .chain(zones)
+            .chain([line("all", overall)])
+            .collect()
+    }
+}
+
+impl Timeliness {
+    /// In percent, to three decimal places.
+    fn availability(&self) -> Option<f64> {
+        (self.due > 0).then(|| (float(self.in_time) / float(self.due) * 1e5).round() / 1e3)
     }
 }
 

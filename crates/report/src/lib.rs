@@ -33,6 +33,8 @@
 //! real browser.
 
 mod comparison;
+mod due_sends;
+mod fault_hits;
 mod figures;
 mod group_leaders;
 mod html;
@@ -42,6 +44,8 @@ mod sweep;
 mod timeline;
 
 pub use comparison::Comparison;
+pub use due_sends::DueSends;
+pub use fault_hits::FaultHits;
 pub use figures::figure_keys;
 pub use group_leaders::{GroupLeaders, LeaderChange};
 pub use html::Table;

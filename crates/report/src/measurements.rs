@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use zonemq_recording::{Role, RoleChange};
 
+use crate::due_sends::{DueMeasurements, DueSends, percentile};
 use crate::timeline::{Call, CallEnd, Fault};
 
 const MIN_INTERVAL: u64 = 200_000;
@@ -33,6 +34,9 @@ pub struct Measurements {
     /// Acknowledged messages that the judge found lost.
     #[serde(default)]
     pub lost: u64,
+    /// Missing in reports of earlier releases.
+    #[serde(default)]
+    pub(crate) due: Option<DueMeasurements>,
 }
 
 /// The sends that were acknowledged in a period. A batch counts once.
@@ -80,7 +84,13 @@ impl Measurements {
                 .filter_map(|fault| all.failover(fault, roles))
                 .max(),
             lost: 0,
+            due: None,
         }
+    }
+
+    /// Adds availability, for this deadline in microseconds, and the latency from the due time.
+    pub fn add_due_sends(&mut self, senders: &[DueSends], deadline: u64) {
+        self.due = Some(DueMeasurements::of(senders, deadline));
     }
 }
 
@@ -114,17 +124,12 @@ impl Sends {
         let within = &self.acknowledged[until(from)..until(to)];
         let mut latencies: Vec<u64> = within.iter().map(|(_, latency)| *latency).collect();
         latencies.sort_unstable();
-        // By nearest rank, so that each percentile is a latency that a client saw.
-        let percentile = |percent: usize| {
-            let rank = (latencies.len() * percent).div_ceil(100);
-            Some(latencies[rank.checked_sub(1)?])
-        };
         Period {
             from,
             to,
             acknowledged: within.len() as u64,
-            p50: percentile(50),
-            p99: percentile(99),
+            p50: percentile(&latencies, 50),
+            p99: percentile(&latencies, 99),
         }
     }
 

@@ -4,10 +4,15 @@ use std::collections::BTreeSet;
 
 use zonemq_plot::{Axis, Chart, Curve, Spread, escaped, picture};
 
-use crate::figures::{COMMON, FIGURES, Figure, float, millis, rounded, shown};
+use crate::figures::{
+    self, AVAILABILITY, COMMON, DUE, Figure, RARE, float, millis, of_zones, rounded, shown,
+};
 use crate::html::{self, Table};
 use crate::measurements::{Gap, Measurements};
 use crate::timeline::Verdict;
+
+/// Reads a figure from a run.
+type Value<'v> = dyn Fn(&Measurements) -> Option<f64> + 'v;
 
 /// The runs of a sweep.
 #[derive(Clone, Debug)]
@@ -65,27 +70,21 @@ impl Sweep {
         if self.figures.is_empty() {
             return shown(&self.runs.iter().map(|run| &run.measurements));
         }
-        let named = |key: &String| FIGURES.into_iter().find(|figure| figure.key == key);
+        let named = |key: &String| figures::all().find(|figure| figure.key == key);
         self.figures.iter().filter_map(named).collect()
+    }
+
+    fn zones(&self) -> BTreeSet<&str> {
+        figures::zones(self.runs.iter().map(|run| &run.measurements))
     }
 
     /// A row for each combination of values, with the median and range of each figure.
     pub fn table(&self) -> Table {
         let figures = self.shown();
         let rows = self.distinct(|run| &run.values).into_iter().map(|values| {
-            let cells = figures.iter().map(|figure| {
-                let Some(spread) = self.spread(figure, |run| run.values == *values) else {
-                    return rounded(None);
-                };
-                let [least, median, most] = [spread.least, spread.median, spread.most]
-                    .map(Some)
-                    .map(rounded);
-                if least == most {
-                    median
-                } else {
-                    format!("{median} ({least}–{most})")
-                }
-            });
+            let is_included = |run: &SweepRun| run.values == *values;
+            let cells = figures.iter();
+            let cells = cells.map(|it| cell(Spread::of(self.values(&it.value, is_included))));
             values.iter().cloned().chain(cells).collect()
         });
         let titles = figures.iter().map(|figure| figure.title.to_owned());
@@ -93,6 +92,27 @@ impl Sweep {
             header: self.keys.iter().cloned().chain(titles).collect(),
             rows: rows.collect(),
         }
+    }
+
+    /// The same with a row for each zone; `None` if zones have none of the figures.
+    pub fn table_by_zone(&self) -> Option<Table> {
+        let figures = of_zones(&self.shown());
+        let mut rows = Vec::new();
+        for values in self.distinct(|run| &run.values) {
+            let runs = self.runs.iter().filter(|run| run.values == *values);
+            for zone in figures::zones(runs.map(|run| &run.measurements)) {
+                let cells = figures.iter().map(|figure| {
+                    let value = |run: &Measurements| (figure.value)(run, zone);
+                    cell(Spread::of(self.values(&value, |run| run.values == *values)))
+                });
+                let first = values.iter().cloned().chain([zone.to_owned()]);
+                rows.push(first.chain(cells).collect());
+            }
+        }
+        let titles = figures.iter().map(|it| it.overall.title.to_owned());
+        let first = self.keys.iter().cloned().chain(["Zone".to_owned()]);
+        let header = first.chain(titles).collect();
+        (!figures.is_empty()).then_some(Table { header, rows })
     }
 
     /// How many runs kept all guarantees, in a sentence.
@@ -103,34 +123,35 @@ impl Sweep {
 
     /// A line for each run. The names of the columns are stable.
     pub fn csv(&self) -> String {
-        let zones: BTreeSet<&String> = self
-            .runs
-            .iter()
-            .flat_map(|run| run.measurements.gaps.keys())
-            .collect();
+        let zones = self.zones();
+        let has_due = self.runs.iter().any(|run| run.measurements.due.is_some());
+        let due = if has_due { &DUE[..] } else { &[] };
+        let by_zone = of_zones(due);
+        let by_zone = || (by_zone.iter()).flat_map(|it| zones.iter().map(move |zone| (it, zone)));
         let mut header = self.keys.clone();
         header.extend(["seed", "verdict"].map(str::to_owned));
-        // Programs may read columns by position, so these come last.
-        let (common, rare) = FIGURES.split_at(COMMON);
-        header.extend(common.iter().map(|figure| figure.key.to_owned()));
+        // Programs may read columns by position, so new ones come last.
+        header.extend(COMMON.iter().map(|figure| figure.key.to_owned()));
         header.extend(
             zones
                 .iter()
                 .map(|zone| format!("longest_gap_millis_{zone}")),
         );
         header.push("fault_delay_millis".to_owned());
-        header.extend(rare.iter().map(|figure| figure.key.to_owned()));
+        header.extend(RARE.iter().chain(due).map(|it| it.key.to_owned()));
+        header.extend(by_zone().map(|(it, zone)| format!("{}_{zone}", it.overall.key)));
         let rows = self.runs.iter().map(|run| {
             let value = |figure: &Figure| (figure.value)(&run.measurements);
             let gaps = zones
                 .iter()
                 .map(|zone| run.measurements.gaps.get(*zone).map(Gap::millis));
-            let numbers = common
+            let numbers = COMMON
                 .iter()
                 .map(value)
                 .chain(gaps)
                 .chain([Some(millis(run.measurements.fault_delay))])
-                .chain(rare.iter().map(value));
+                .chain(RARE.iter().chain(due).map(value))
+                .chain(by_zone().map(|(it, zone)| (it.value)(&run.measurements, zone)));
             let mut cells = run.values.clone();
             cells.extend([run.seed.to_string(), run.verdict.name().to_owned()]);
             cells
@@ -173,12 +194,13 @@ impl Sweep {
             rows: rows.collect(),
         };
         let links: Vec<String> = self.runs.iter().map(|run| url(&run.report)).collect();
+        let by_zone = self.table_by_zone().map(|it| it.html("By zone", &[]));
         let main = format!(
             "<p class=\"lead\">{}</p>\n<div class=\"plots\">{}</div>\n\
              <section><h2>Medians and ranges</h2>\n{}</section>\n<section><h2>All runs</h2>\n{}</section>",
             escaped(&self.teaches),
             self.charts().iter().map(Chart::element).collect::<String>(),
-            medians.html("Medians and ranges", &[]),
+            medians.html("Medians and ranges", &[]) + &by_zone.unwrap_or_default(),
             runs.html("All runs", &links),
         );
         html::page(&self.title, &self.method(), &main)
@@ -202,26 +224,32 @@ impl Sweep {
         }
     }
 
-    /// Figures that are zero in all runs have no chart.
+    /// Figures that are zero in all runs have no chart, unless that is the worst value.
     fn charts(&self) -> Vec<Chart> {
         let mut figures = self.shown();
         figures.retain(|figure| {
-            self.values(figure, |_| true)
-                .iter()
-                .any(|value| *value > 0.0)
+            let values = self.values(&figure.value, |_| true);
+            figure.key == AVAILABILITY.key || values.iter().any(|value| *value > 0.0)
         });
-        match self.plot {
-            Plot::Medians => self.medians(&figures),
-            Plot::Distributions => figures
-                .iter()
-                .map(|figure| self.distributions(figure))
-                .collect(),
+        if self.plot == Plot::Distributions {
+            return figures.iter().map(|it| self.distributions(it)).collect();
         }
+        let overall = figures.iter();
+        let overall = overall.map(|it| self.medians(it.title, self.curves(None, &it.value)));
+        let zones = self.zones();
+        let by_zone = of_zones(&figures).into_iter().filter(|_| zones.len() > 1);
+        let by_zone = by_zone.map(|figure| {
+            let curves = zones
+                .iter()
+                .flat_map(|zone| self.curves(Some(zone), &|run| (figure.value)(run, zone)));
+            self.medians(&figure.title("by zone"), curves.collect())
+        });
+        overall.chain(by_zone).collect()
     }
 
     fn distributions(&self, figure: &Figure) -> Chart {
         let curves = self.distinct(|run| &run.values).into_iter().map(|values| {
-            let mut measured = self.values(figure, |run| run.values == *values);
+            let mut measured = self.values(&figure.value, |run| run.values == *values);
             measured.sort_by(f64::total_cmp);
             let percent = |count: usize| 100.0 * float(count as u64) / float(measured.len() as u64);
             let steps = measured.iter().enumerate();
@@ -240,7 +268,7 @@ impl Sweep {
                 bars: Vec::new(),
             }
         });
-        let axis = Axis::linear(self.values(figure, |_| true));
+        let axis = Axis::linear(self.values(&figure.value, |_| true));
         Chart::new(
             &format!("{}: % of runs", figure.title),
             figure.title,
@@ -249,31 +277,41 @@ impl Sweep {
         )
     }
 
-    fn medians(&self, figures: &[Figure]) -> Vec<Chart> {
+    /// The values of the first key, if all are numbers.
+    fn numbers(&self) -> Option<Vec<f64>> {
         let names = self.distinct(SweepRun::x);
-        let numbers: Option<Vec<f64>> = names.iter().map(|name| name.parse().ok()).collect();
-        let (axis, positions) = match &numbers {
-            Some(numbers) => (Axis::linear(numbers.iter().copied()), numbers.clone()),
-            None => (
-                Axis::categories(names.iter().map(|name| (*name).to_owned())),
-                (0..names.len() as u64).map(float).collect(),
-            ),
+        names.iter().map(|name| name.parse().ok()).collect()
+    }
+
+    fn medians(&self, title: &str, curves: Vec<Curve>) -> Chart {
+        let axis = match self.numbers() {
+            Some(numbers) => Axis::linear(numbers),
+            None => Axis::categories(self.distinct(SweepRun::x).into_iter().map(str::to_owned)),
         };
-        let curve = |figure: &Figure, values: &[String]| {
+        let x_title = self.x_title.as_ref().or(self.keys.first());
+        Chart::new(title, x_title.map_or("", String::as_str), axis, curves)
+    }
+
+    /// A curve of medians for each combination of the keys after the first.
+    fn curves(&self, zone: Option<&str>, value: &Value<'_>) -> Vec<Curve> {
+        let (names, numbers) = (self.distinct(SweepRun::x), self.numbers());
+        let positions = numbers.clone();
+        let positions = positions.unwrap_or_else(|| (0..names.len() as u64).map(float).collect());
+        let curve = |values: &[String]| {
             let bars = names.iter().zip(&positions).filter_map(|(name, position)| {
-                let spread = self.spread(figure, |run| run.x() == *name && run.curve() == values);
-                Some((*position, spread?))
+                let measured = self.values(value, |run| run.x() == *name && run.curve() == values);
+                Some((*position, Spread::of(measured)?))
             });
             let mut bars: Vec<(f64, Spread)> = bars.collect();
             bars.sort_by(|one, other| one.0.total_cmp(&other.0));
             // Nothing lies between two words, so only numbers are connected.
             let points = bars.iter().filter(|_| numbers.is_some());
-            let name = self
-                .keys
-                .iter()
-                .skip(1)
-                .zip(values)
-                .map(|(key, value)| format!("{key}={value}"));
+            let settings = self.keys.iter().skip(1).zip(values);
+            let settings = settings.map(|(key, value)| format!("{key}={value}"));
+            let name = zone
+                .map(|it| format!("zone {it}"))
+                .into_iter()
+                .chain(settings);
             Curve {
                 name: name.collect::<Vec<_>>().join(", "),
                 points: points
@@ -282,29 +320,15 @@ impl Sweep {
                 bars,
             }
         };
-        let x_title = self
-            .x_title
-            .as_ref()
-            .or(self.keys.first())
-            .map_or("", String::as_str);
-        let charts = figures.iter().map(|figure| {
-            let curves = self
-                .distinct(SweepRun::curve)
-                .into_iter()
-                .map(|values| curve(figure, values));
-            Chart::new(figure.title, x_title, axis.clone(), curves.collect())
-        });
-        charts.collect()
-    }
-
-    fn spread(&self, figure: &Figure, is_included: impl Fn(&SweepRun) -> bool) -> Option<Spread> {
-        Spread::of(self.values(figure, is_included))
-    }
-
-    fn values(&self, figure: &Figure, is_included: impl Fn(&SweepRun) -> bool) -> Vec<f64> {
-        let runs = self.runs.iter().filter(|run| is_included(run));
-        runs.filter_map(|run| (figure.value)(&run.measurements))
+        self.distinct(SweepRun::curve)
+            .into_iter()
+            .map(curve)
             .collect()
+    }
+
+    fn values(&self, value: &Value<'_>, is_included: impl Fn(&SweepRun) -> bool) -> Vec<f64> {
+        let runs = self.runs.iter().filter(|run| is_included(run));
+        runs.filter_map(|run| value(&run.measurements)).collect()
     }
 
     /// The different values of a property, in the order of the runs.
@@ -315,6 +339,21 @@ impl Sweep {
             .map(property)
             .filter(|value| seen.insert(*value))
             .collect()
+    }
+}
+
+/// A median, with the range if the runs differ.
+fn cell(spread: Option<Spread>) -> String {
+    let Some(spread) = spread else {
+        return rounded(None);
+    };
+    let [least, median, most] = [spread.least, spread.median, spread.most]
+        .map(Some)
+        .map(rounded);
+    if least == most {
+        median
+    } else {
+        format!("{median} ({least}–{most})")
     }
 }
 

@@ -1,6 +1,6 @@
 //! The data of a run that the page shows.
 //!
-//! The simulator and `zonemq run` create it. Times are microseconds since the start of the run, and nodes are
+//! The simulator and `zonemq run` create it. Times are microseconds on the scenario's clock, and nodes are
 //! identified by their index in [`Timeline::nodes`].
 
 use serde::{Deserialize, Serialize};
@@ -62,6 +62,13 @@ pub struct Timeline {
 }
 
 impl Timeline {
+    /// The figures and the warnings for a terminal.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = self.measurements.lines();
+        lines.extend(self.warnings.iter().map(|it| format!("warning: {it}")));
+        lines
+    }
+
     /// Removes messages between nodes if there are too many for a page: heartbeats first, then the last ones.
     pub fn limit_rpcs(&mut self) {
         let all = self.rpcs.len();

@@ -26,7 +26,7 @@ pub use links::{InvalidLinks, Links};
 pub use plan::{Fault, Origin, Planned, RandomSource, plan};
 pub use read::{ScenarioError, load, parse, source};
 pub use scenario::{RandomFaults, RunLength, Scenario, Size, Store, TimedFault};
-pub use settings::{DiskSettings, Network, RaftSettings};
+pub use settings::{Cut, DiskSettings, Network, RaftSettings};
 pub use single::{PREFIX, of_kind};
 pub use target::{InvalidTarget, Member, Members, Target, TargetError};
 pub use validation::{ClusterNames, Impossible};

@@ -131,7 +131,8 @@ pub struct RunLength {
     /// Its length.
     #[serde(deserialize_with = "seconds")]
     pub seconds: Duration,
-    /// Whether the seed of a simulation also chooses small limits, old builds, and nodes that stay dead.
+    /// Whether the seed of a simulation also chooses small limits, old builds, nodes that stay dead, and cuts that drop
+    /// packets.
     pub surprises: bool,
     /// Whether a simulation must also make progress whenever it can.
     pub progress: bool,
@@ -236,6 +237,11 @@ pub struct RandomFaults {
 }
 
 impl Scenario {
+    /// Whether the file asks for any fault.
+    pub fn has_faults(&self) -> bool {
+        self.random.is_some() || !self.fault.is_empty()
+    }
+
     /// The kinds of faults that can happen in a run.
     pub fn kinds(&self) -> Vec<Kind> {
         let mut kinds: Vec<Kind> = self.fault.iter().map(|fault| fault.kind).collect();

@@ -36,6 +36,19 @@ pub struct Network {
     /// The most by which a packet is delayed at random, in addition.
     #[serde(deserialize_with = "millis")]
     pub jitter_millis: u64,
+    /// What faults that cut a link do with its packets, if the file says so.
+    pub cut: Option<Cut>,
+}
+
+/// What happens to the packets on a link that is cut.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cut {
+    /// They arrive when the link works again, as TCP repeats them.
+    #[default]
+    Hold,
+    /// They are lost, and their connection stays dead.
+    Drop,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -62,7 +75,7 @@ impl Network {
     pub(crate) fn with_one_slow_pair(pair: &str, millis: u64) -> Network {
         Network {
             latency_millis: Latency::Between([(pair.to_owned(), Millis(millis))].into()),
-            jitter_millis: 0,
+            ..Network::default()
         }
     }
 

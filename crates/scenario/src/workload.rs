@@ -232,6 +232,9 @@ pub struct Load {
     /// A fixed rate of all senders of a workload together, which replaces the pause.
     #[serde(deserialize_with = "rate")]
     pub sends_per_second: Option<u32>,
+    /// A send counts as available if it is acknowledged within this time after it was due.
+    #[serde(deserialize_with = "deadline")]
+    pub deadline_millis: u64,
     /// The size of message bodies; 0 for the shortest ones.
     #[serde(deserialize_with = "message_bytes")]
     pub message_bytes: usize,
@@ -255,6 +258,10 @@ pub enum Pace {
 
 fn rate<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u32>, D::Error> {
     within(from, 1..=100_000).map(|rate| u32::try_from(rate).ok())
+}
+
+fn deadline<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
+    within(from, 1..=60_000)
 }
 
 fn message_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<usize, D::Error> {
@@ -302,6 +309,7 @@ impl Default for Load {
             receivers: 2,
             send_pause_millis: 20,
             sends_per_second: None,
+            deadline_millis: 1_000,
             message_bytes: 0,
             high_throughput: false,
             message_groups: None,

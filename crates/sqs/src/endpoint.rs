@@ -39,7 +39,7 @@ impl Endpoint {
         };
         let (host, own) = match forwarded(request, FORWARDED_HOST) {
             Some(host) => (host, None),
-            None => (host(request), defaults.address),
+            None => (host(request), own_address(request, defaults)),
         };
         let host = host.to_owned();
         Endpoint::Requested { scheme, host, own }
@@ -58,6 +58,18 @@ impl fmt::Display for Endpoint {
             }
         }
     }
+}
+
+/// The port at which a router has received a request. The server stores it in the request's extensions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RouterPort(pub u16);
+
+fn own_address(request: &Request<Bytes>, defaults: &Defaults) -> Option<SocketAddr> {
+    let mut address = defaults.address?;
+    if let Some(RouterPort(port)) = request.extensions().get() {
+        address.set_port(*port);
+    }
+    Some(address)
 }
 
 /// The transport on which a request arrived. The server stores it in the request's extensions unless it is plain

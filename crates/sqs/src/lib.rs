@@ -38,7 +38,7 @@ pub use call::{Call, Denial, Failure, Unreadable, decode, decode_for, leaves_reg
 pub use caller::Identity;
 pub use caller_identity::CallerIdentity;
 pub use defaults::{Defaults, QueueNames};
-pub use endpoint::transport;
+pub use endpoint::{RouterPort, transport};
 pub use operation_name::OperationName;
 pub use other_service::OtherService;
 pub use peek::Peek;

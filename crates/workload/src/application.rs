@@ -17,6 +17,7 @@ use zonemq_world::Network;
 use crate::Phase;
 use crate::recorded_client::{CALL_TIMEOUT, CallResult, Poll, RecordedClient};
 use crate::seeded::Seeded;
+use crate::start::{SettingUp, Start};
 use crate::topic::copy_in;
 
 /// The account that gets and loses permissions.
@@ -66,6 +67,8 @@ pub struct ApplicationClient<N: Network> {
     pub(crate) client: RecordedClient<N, Seeded>,
     pub(crate) application: Application,
     pub(crate) phases: watch::Receiver<Phase>,
+    pub(crate) start: Start,
+    pub(crate) setting_up: Option<SettingUp>,
     pub(crate) is_set_up: watch::Sender<bool>,
     pub(crate) busy: watch::Sender<BTreeSet<String>>,
     /// Counts its messages and attempt ids.
@@ -75,17 +78,24 @@ pub struct ApplicationClient<N: Network> {
 impl<N: Network> ApplicationClient<N> {
     /// Works until the queues are empty. Only receivers go on when draining begins.
     pub async fn run(mut self, job: Job) {
-        if !matches!(job, Job::SetUp) {
-            // The sender lives as long as `self`.
-            let _ = self.is_set_up.subscribe().wait_for(|is_so| *is_so).await;
+        if matches!(job, Job::SetUp) {
+            self.set_up().await;
         }
+        self.setting_up = None;
+        // The sender lives as long as `self`.
+        let _ = self.is_set_up.subscribe().wait_for(|is_so| *is_so).await;
+        self.start.until_begun().await;
+        self.client.client.stay_at_home();
+        // A send or a move task can still be under way long after the faults.
+        self.note_busy(true);
         match job {
-            Job::SetUp => self.set_up().await,
+            Job::SetUp => self.jump().await,
             Job::Send => self.send().await,
             Job::Receive(queue) => self.receive(&queue).await,
             Job::ReceiveAsGuest(queue) => self.receive_as_guest(&queue).await,
             Job::Administrate(queue, feature) => self.administrate(&queue, feature).await,
         }
+        self.note_busy(false);
     }
 
     fn happens(&self, share: f64) -> bool {
@@ -117,12 +127,17 @@ impl<N: Network> ApplicationClient<N> {
             }
             for form in self.client.names.subscribing(queue) {
                 while (self.client.client.ask_topics(&form, CALL_TIMEOUT).await).is_err() {
+                    // An old build knows no topics, and only the restarts of a scenario replace it.
+                    self.setting_up = None;
                     sleep(RETRY_PAUSE).await;
                 }
             }
         }
         self.is_set_up.send_replace(true);
-        let jumps = queues.iter().any(|it| it.has(Feature::TimeJumps));
+    }
+
+    async fn jump(&mut self) {
+        let jumps = (self.application.queues.iter()).any(|it| it.has(Feature::TimeJumps));
         while jumps && self.pause(Duration::from_secs(6)).await {
             self.client.advance_clock(JUMP_MILLIS).await;
         }
@@ -227,7 +242,6 @@ impl<N: Network> ApplicationClient<N> {
         };
         let pause = Duration::from_millis(self.pick(&[pause / 3, pause]).unwrap_or(0));
         let mut quiet_since = Instant::now();
-        self.note_busy(true);
         loop {
             let is_working = self.pause(pause).await;
             let poll = Poll {

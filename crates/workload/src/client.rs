@@ -9,13 +9,17 @@ use http::{Request, header};
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
-use serde_json::Value;
-use tokio::time::{Instant, timeout_at};
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout_at};
 use zonemq_keys::AccessKey;
 use zonemq_signature::{Signature, UnixSeconds};
 use zonemq_world::Network;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause between two checks whether the node in a client's zone serves again, and their timeout.
+const CHECK_PAUSE: Duration = Duration::from_millis(500);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why a call has no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -86,6 +90,10 @@ pub struct Client<N: Network> {
     nodes: Nodes,
     /// The number of the current node.
     at: usize,
+    /// The number of the first node.
+    home: usize,
+    /// Present if it returns to the first node. Its task ends when that one serves again.
+    check_of_home: Option<JoinSet<()>>,
     connection: Option<SendRequest<Full<Bytes>>>,
     credentials: Option<Credentials>,
 }
@@ -103,9 +111,36 @@ impl<N: Network> Client<N> {
             credentials,
             network,
             at: nodes.place(first),
+            home: nodes.place(first),
+            check_of_home: None,
             nodes,
             connection: None,
         }
+    }
+
+    /// Returns to the first node now, and after each failure as soon as that node serves again.
+    pub(crate) fn stay_at_home(&mut self) {
+        self.check_of_home = Some(JoinSet::new());
+        if self.at != self.home {
+            (self.at, self.connection) = (self.home, None);
+        }
+    }
+
+    /// Checks the first node beside the calls, so that they do not wait for it.
+    fn check_home(&mut self) {
+        let Some(check) = self.check_of_home.as_mut().filter(|it| it.is_empty()) else {
+            return;
+        };
+        let (network, credentials) = (self.network.clone(), self.credentials.clone());
+        let mut probe = Client::new(network, self.nodes.clone(), self.home, credentials);
+        check.spawn(async move {
+            // The connection is kept after any response but a server error.
+            while probe.connection.is_none() {
+                sleep(CHECK_PAUSE).await;
+                let deadline = Instant::now() + CHECK_TIMEOUT;
+                let _ = (probe.attempt(To::Operation("ListQueues"), &json!({}), deadline)).await;
+            }
+        });
     }
 
     /// Calls an SQS operation and waits for the result.
@@ -141,12 +176,16 @@ impl<N: Network> Client<N> {
         input: &Value,
         within: Duration,
     ) -> Result<Value, CallError> {
+        if (self.check_of_home.as_mut()).is_some_and(|it| it.try_join_next().is_some()) {
+            self.stay_at_home();
+        }
         let deadline = Instant::now() + within;
         let result = self.attempt(to, input, deadline).await;
         if let Err(CallError::Unknown(_) | CallError::Failed(_)) = &result
             && self.connection.is_none()
         {
             self.at = self.nodes.place(self.at + 1);
+            self.check_home();
         }
         result
     }
@@ -267,7 +306,6 @@ mod tests {
     use std::io::{BufRead, BufReader, Read, Write};
     use std::net::TcpListener;
 
-    use serde_json::json;
     use zonemq_world::World;
     use zonemq_world::real::RealWorld;
 

@@ -13,15 +13,18 @@ mod descriptions;
 mod lesson_client;
 mod recorded_client;
 mod recorder;
+mod schedule;
 mod seeded;
+mod start;
 mod topic;
 mod worker;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::sync::watch;
 use zonemq_history::event::{EventKind, Operation};
+use zonemq_report::{DueSends, Measurements};
 use zonemq_scenario::{Application, Load, Workload};
 use zonemq_world::{Network, Random};
 
@@ -32,7 +35,10 @@ pub use lesson_client::{Contacts, LessonClient, deduplication_id};
 pub use recorded_client::{CallResult, Names, Permits, RecordedClient};
 pub use recorder::{Recorder, Stopwatch};
 pub use seeded::Seeded;
+pub use start::{NOT_SET_UP, SET_UP_TIMEOUT, Start};
 pub use worker::Worker;
+
+use schedule::{Schedules, micros};
 
 /// A queue is empty if nothing arrives for so long: all visibility timeouts and delays are over by then.
 pub const QUIET: Duration = Duration::from_secs(8);
@@ -59,7 +65,7 @@ pub struct ClientConfig<N, C> {
     pub network: N,
     /// The addresses of the nodes.
     pub nodes: Nodes,
-    /// Number of the first node that it uses. Numbers wrap around.
+    /// Number of the node in its zone, which it uses whenever that one serves. Numbers wrap around.
     pub first: usize,
     /// Its credentials, if it signs requests.
     pub credentials: Option<Credentials>,
@@ -75,19 +81,41 @@ pub struct ClientConfig<N, C> {
 pub struct ClientPool {
     /// Records their requests.
     pub recorder: Recorder,
+    /// When the clients begin to work.
+    pub start: Start,
+    schedules: Schedules,
     load: Load,
     phase: watch::Sender<Phase>,
     /// Whether the queues and topics of a drawn application exist.
     is_set_up: watch::Sender<bool>,
-    /// The receivers of a drawn application that have not found their queue empty since the faults ended.
+    /// The clients of a drawn application that still work, except receivers that have found their queue empty since the
+    /// faults ended.
     busy: watch::Sender<BTreeSet<String>>,
 }
 
 impl ClientPool {
-    /// Creates a pool without clients.
+    /// Creates a pool whose clients create their queues, and then wait for [`ClientPool::begin`]. Until then, the
+    /// recorder's clock shows zero.
+    pub fn waiting(load: &Load, recorder: Recorder) -> ClientPool {
+        recorder.set_origin(None);
+        ClientPool {
+            start: Start::new(false),
+            ..ClientPool::new(load, recorder)
+        }
+    }
+
+    /// Starts the scenario's clock at this time of the recorder's stopwatch, and lets the clients work.
+    pub fn begin(&self, now: Duration) {
+        self.recorder.set_origin(Some(now));
+        self.start.begin();
+    }
+
+    /// Creates a pool whose clients work as soon as they have their queues.
     pub fn new(load: &Load, recorder: Recorder) -> ClientPool {
         ClientPool {
             recorder,
+            start: Start::new(true),
+            schedules: Schedules::default(),
             load: load.clone(),
             phase: watch::Sender::new(Phase::Work),
             is_set_up: watch::Sender::new(false),
@@ -102,7 +130,8 @@ impl ClientPool {
         config: ClientConfig<N, C>,
     ) -> Worker<N, C> {
         let client = self.recorded(config);
-        Worker::new(client, workload, self.phase.subscribe(), &self.load)
+        let shared = (self.start.clone(), self.schedules.clone());
+        Worker::new(client, workload, self.phase.subscribe(), shared, &self.load)
     }
 
     /// Creates a client of a drawn application. It starts working in [`ApplicationClient::run`].
@@ -115,6 +144,8 @@ impl ClientPool {
             client: self.recorded(config),
             application: application.clone(),
             phases: self.phase.subscribe(),
+            start: self.start.clone(),
+            setting_up: Some(self.start.setting_up()),
             is_set_up: self.is_set_up.clone(),
             busy: self.busy.clone(),
             number: 0,
@@ -143,6 +174,23 @@ impl ClientPool {
     pub fn begin_drain(&self, quiet: Duration) {
         self.recorder.note(EventKind::Healed);
         self.phase.send_replace(Phase::Drain { quiet });
+    }
+
+    /// Adds the figures of the sends that were due in a run of this length. `zones` has the zone of each client.
+    pub fn measure_due_sends(
+        &self,
+        measurements: &mut Measurements,
+        zones: &BTreeMap<String, String>,
+        length: Duration,
+    ) {
+        let deadline = Duration::from_millis(self.load.deadline_millis);
+        // The fate of later sends depends on how the run ends.
+        let until = length.saturating_sub(deadline);
+        let senders = self.schedules.senders().into_iter().map(|name| DueSends {
+            zone: zones.get(&name).cloned().unwrap_or_default(),
+            ..self.schedules.due_sends(&name, self.load.pace(), until)
+        });
+        measurements.add_due_sends(&senders.collect::<Vec<_>>(), micros(deadline));
     }
 
     /// Records that all queues are empty.

@@ -29,8 +29,9 @@ pub struct Recorder {
     recorded: Arc<Mutex<Recorded>>,
 }
 
-#[derive(Default)]
 struct Recorded {
+    /// The time of the stopwatch at which the scenario began. Everything before that is recorded at time zero.
+    origin: Option<Duration>,
     events: Vec<Event>,
     calls: u64,
 }
@@ -38,15 +39,29 @@ struct Recorded {
 impl Recorder {
     /// Creates an empty history.
     pub fn new(stopwatch: Stopwatch) -> Recorder {
+        let recorded = Recorded {
+            origin: Some(Duration::ZERO),
+            events: Vec::new(),
+            calls: 0,
+        };
         Recorder {
             stopwatch,
-            recorded: Arc::default(),
+            recorded: Arc::new(Mutex::new(recorded)),
         }
     }
 
-    /// The time since the run began.
+    pub(crate) fn set_origin(&self, origin: Option<Duration>) {
+        self.locked().origin = origin;
+    }
+
+    /// The time since the scenario began.
     pub fn elapsed(&self) -> Duration {
-        self.stopwatch.elapsed()
+        self.scenario_time(self.stopwatch.elapsed())
+    }
+
+    /// Converts a time of the stopwatch.
+    pub fn scenario_time(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.locked().origin.unwrap_or(now))
     }
 
     fn locked(&self) -> MutexGuard<'_, Recorded> {
@@ -55,12 +70,12 @@ impl Recorder {
 
     /// Records an event that is not part of a call.
     pub fn note(&self, kind: EventKind) {
-        self.note_at(self.elapsed(), kind);
+        self.note_at(self.stopwatch.elapsed(), kind);
     }
 
     /// The same for a caller that knows the time better than the stopwatch.
     pub fn note_at(&self, now: Duration, kind: EventKind) {
-        let now = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
+        let now = u64::try_from(self.scenario_time(now).as_micros()).unwrap_or(u64::MAX);
         let mut recorded = self.locked();
         // Between two steps of a simulation, no host has a clock.
         let last = recorded.events.last().map_or(0, |event| event.at);

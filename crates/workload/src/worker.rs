@@ -4,13 +4,15 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use zonemq_history::event::{Delivery, NewMessage};
 use zonemq_scenario::{Load, Pace, Role, Workload};
 use zonemq_world::{Network, Random};
 
 use crate::Phase;
 use crate::recorded_client::{CallResult, RecordedClient};
+use crate::schedule::Schedules;
+use crate::start::{SettingUp, Start};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum number of successive requests to a queue that returns messages.
@@ -31,11 +33,14 @@ pub struct Worker<N: Network, C> {
     client: RecordedClient<N, C>,
     workload: Workload,
     phases: watch::Receiver<Phase>,
+    start: Start,
+    setting_up: Option<SettingUp>,
+    schedules: Schedules,
     pace: Pace,
     high_throughput: bool,
     message_groups: Option<u64>,
-    /// The time of the next send at a fixed rate.
-    next_send: Option<Instant>,
+    /// When the next send is due at a fixed rate, on the scenario's clock.
+    next_send: Option<Duration>,
 }
 
 impl<N: Network, C: Random> Worker<N, C> {
@@ -43,6 +48,7 @@ impl<N: Network, C: Random> Worker<N, C> {
         client: RecordedClient<N, C>,
         workload: Workload,
         phases: watch::Receiver<Phase>,
+        (start, schedules): (Start, Schedules),
         load: &Load,
     ) -> Self {
         Worker {
@@ -50,6 +56,9 @@ impl<N: Network, C: Random> Worker<N, C> {
             client,
             workload,
             phases,
+            setting_up: Some(start.setting_up()),
+            start,
+            schedules,
             pace: load.pace(),
             high_throughput: load.high_throughput,
             message_groups: load.message_groups,
@@ -83,6 +92,9 @@ impl<N: Network, C: Random> Worker<N, C> {
 
     /// Works until the queues are empty. Senders stop when draining begins.
     pub async fn run(mut self, role: Role) {
+        if role == Role::Sender {
+            self.schedules.add(&self.client.name);
+        }
         for (queue, mut settings) in self.workload.queues() {
             settings.deduplicates_by_group = settings.fifo && self.high_throughput;
             while self.client.create_queue(queue, &settings).await != CallResult::Done {
@@ -96,9 +108,14 @@ impl<N: Network, C: Random> Worker<N, C> {
             while self.is_working()
                 && self.client.subscribe(topic, &queues, missing).await != CallResult::Done
             {
+                // Only the restarts of the scenario bring that upgrade.
+                self.setting_up = None;
                 sleep(RETRY_PAUSE).await;
             }
         }
+        self.setting_up = None;
+        self.start.until_begun().await;
+        self.client.client.stay_at_home();
         match role {
             Role::Sender if self.workload.has_topic() => self.publish().await,
             Role::Sender => self.send().await,
@@ -107,19 +124,24 @@ impl<N: Network, C: Random> Worker<N, C> {
         }
     }
 
-    /// Waits until the next send is due. At a fixed rate, a sender that is late catches up.
-    async fn pause(&mut self) {
+    /// Notes the result of a send, and waits until the next one is due. Returns that time of the scenario. At a fixed
+    /// rate, a sender that is late catches up.
+    async fn pause(&mut self, result: CallResult) -> Duration {
+        let (name, recorder) = (&self.client.name, self.client.recorder.clone());
+        (self.schedules).end(name, recorder.elapsed(), result == CallResult::Done);
         match self.pace {
-            Pace::Pause(pause) => sleep(pause).await,
+            Pace::Pause(pause) => {
+                sleep(pause).await;
+                recorder.elapsed()
+            }
             Pace::Interval(interval) => {
                 // A random phase, so that the senders do not all send at the same moment.
-                let phase = || {
-                    Instant::now() + interval * (self.client.random.next_u64() % 1000) as u32 / 1000
-                };
+                let phase = || interval * (self.client.random.next_u64() % 1000) as u32 / 1000;
                 let due = self.next_send.unwrap_or_else(phase);
                 self.next_send = Some(due + interval);
                 let over = self.phases.wait_for(|phase| *phase != Phase::Work);
-                let _ = tokio::time::timeout_at(due, over).await;
+                let _ = timeout(due.saturating_sub(recorder.elapsed()), over).await;
+                due
             }
         }
     }
@@ -131,8 +153,9 @@ impl<N: Network, C: Random> Worker<N, C> {
 
     async fn publish(&mut self) {
         let (topic, queues) = (self.workload.target(), self.names());
-        let mut number = 0_u64;
+        let (mut number, mut due) = (0_u64, Duration::ZERO);
         while self.is_working() {
+            self.schedules.begin(&self.client.name, due);
             number += 1;
             let message = self.message(number);
             let mut result = self.client.publish(topic, &queues, &message).await;
@@ -145,16 +168,17 @@ impl<N: Network, C: Random> Worker<N, C> {
                 retries += 1;
                 result = self.client.publish(topic, &queues, &message).await;
             }
-            self.pause().await;
+            due = self.pause(result).await;
         }
     }
 
     async fn send(&mut self) {
         let queue = self.workload.target();
-        let mut number = 0_u64;
+        let (mut number, mut due) = (0_u64, Duration::ZERO);
         let mut sent = VecDeque::new();
         let is_fifo = self.workload.groups().is_some();
         while self.is_working() {
+            self.schedules.begin(&self.client.name, due);
             if is_fifo && self.happens(0.1) {
                 // The same message again, as if the sender had forgotten the first request.
                 if let Some(again) = sent.pop_front() {
@@ -177,7 +201,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             if result == CallResult::Done {
                 sent.extend(messages);
             }
-            self.pause().await;
+            due = self.pause(result).await;
         }
     }
 
@@ -290,7 +314,7 @@ impl<N: Network, C: Random> Worker<N, C> {
         };
         loop {
             let over = self.phases.wait_for(|phase| *phase != Phase::Work);
-            if tokio::time::timeout(pause, over).await.is_ok() {
+            if timeout(pause, over).await.is_ok() {
                 return;
             }
             match self.workload {

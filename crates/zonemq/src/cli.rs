@@ -35,6 +35,7 @@ use crate::operate::up::UpArgs;
 use crate::operate::with::WithArgs;
 use crate::options::{ClusterArgs, DataArgs, EndpointArgs};
 use crate::server::args::NodeArgs;
+use crate::server::router::RouterArgs;
 
 /// Version, commit and build profile, for people.
 const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("ZONEMQ_BUILD"), ")");
@@ -49,7 +50,7 @@ pub(crate) const GROUPS: [(&str, &str); 7] = [
         "for inspecting a cluster",
         "status top health console peek trace events",
     ),
-    ("for running a cluster", "node member scale spread"),
+    ("for running a cluster", "node router member scale spread"),
     ("for security", "cluster-key keys policy ca"),
     (
         "for backup and recovery",
@@ -102,6 +103,8 @@ pub(crate) enum Command {
     Recover(RecoverArgs),
     /// Run one node of a cluster, or a single node
     Node(Box<NodeArgs>),
+    /// Serve one address that passes requests to a working node
+    Router(RouterArgs),
     /// Add, replace, drain and remove nodes
     Member(MemberArgs),
     /// Turn queue groups on in a running cluster, so that more nodes make it faster, even for one queue

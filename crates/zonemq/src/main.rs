@@ -5,7 +5,7 @@
 //!
 //! - `lab`: for experiments: faults, scenarios, lessons, load, and the verdict on a history
 //! - `operate`: for people who run a cluster
-//! - `server`: the node itself
+//! - `server`: the node itself, and the router
 //! - `client`: requests to nodes
 //! - `local`: the local cluster, its folder and its processes
 //! - `options`, `terminal`, `files`: what all of them need
@@ -51,6 +51,7 @@ fn main() -> ExitCode {
     };
     let runtime = match &command {
         Command::Node(args) => server::threads::runtime(args.threads),
+        Command::Router(args) => server::threads::runtime(args.threads),
         Command::Container(args) => server::threads::runtime(args.threads),
         _ => Runtime::new(),
     };
@@ -90,6 +91,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Down(args) => operate::down::run(args).await,
         Command::Recover(args) => operate::recover::run(args).await,
         Command::Node(args) => Box::pin(server::run(*args)).await,
+        Command::Router(args) => server::router::run(args).await,
         Command::Member(args) => operate::member::run(args).await,
         Command::Scale(args) => operate::scale::scale(args).await,
         Command::Spread(args) => operate::scale::spread(args).await,
@@ -117,6 +119,9 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Compare(args) => lab::compare::run(&args),
         Command::Sweep(args) => return Ok(lab::sweep::run(args).await),
         Command::Run(args) => return Ok(lab::run::run(args).await),
+        Command::With(args) if args.scenario.is_some() => {
+            return Box::pin(lab::application::run(args)).await;
+        }
         Command::With(args) => return operate::with::run(args).await,
     };
     done.map(|()| ExitCode::SUCCESS)

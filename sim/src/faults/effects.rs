@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
-use zonemq_scenario::{Fault, Kind, Links, Members, Network};
+use zonemq_scenario::{Cut, Fault, Kind, Links, Members, Network};
 use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::injector::Injector;
@@ -89,9 +89,12 @@ impl Injector {
 }
 
 impl Injector {
-    /// Blocked packets are either retransmitted later, or lost with the connection.
+    /// Unless the scenario says which, blocked packets are retransmitted later, or lost with the connection.
     fn cut(&self) -> LinkRule {
-        let is_lost = self.random.draw(|rng| rng.random_bool(0.25));
+        let is_lost = match self.network.cut {
+            Some(cut) => cut == Cut::Drop,
+            None => self.random.draw(|rng| rng.random_bool(0.25)),
+        };
         LinkRule::passing(if is_lost {
             Passage::Swallowed
         } else {
@@ -116,6 +119,15 @@ impl Injector {
             .map(|(from, to)| (ips(from), ips(to), rule));
         ruled.collect()
     }
+}
+
+/// Whether a fault of this kind affects no link, although that is all it does.
+pub(super) fn affects_no_link(kind: Kind, links: &[LinkFault]) -> bool {
+    let connects = |(from, to, _): &LinkFault| from.iter().any(|it| to.iter().any(|to| to != it));
+    let is_of_links = kind.applies_to_links()
+        || kind == Kind::Ring
+        || (!links.is_empty() && kind != Kind::SlowNode);
+    is_of_links && !links.iter().any(connects)
 }
 
 /// A link without faults. Clients are not affected by the distances between zones.

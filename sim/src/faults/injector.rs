@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
-use zonemq_scenario::Network;
-use zonemq_scenario::{Kind, Planned};
+use zonemq_report::FaultHits;
+use zonemq_scenario::{Kind, Network, Planned};
 use zonemq_world::World;
 
-use super::effects::healthy_link;
-use super::effects::{LinkFault, disk_faults, millis, whole};
+use super::effects::{LinkFault, affects_no_link, disk_faults, healthy_link, millis, whole};
 use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::observer::micros;
@@ -48,6 +47,8 @@ pub(super) struct Active {
 /// Injects and undoes faults.
 #[derive(Debug)]
 pub(crate) struct Injector {
+    /// The simulated time at which the scenario began. The plan, `log` and `faults` count from there.
+    pub(crate) origin: Option<Duration>,
     pub(super) waiting: VecDeque<Planned>,
     pub(super) active: Vec<Active>,
     pub(super) random: SimRandom,
@@ -66,19 +67,21 @@ pub(crate) struct Injector {
     pub(crate) log: Vec<LogLine>,
     /// All injected faults, for reports.
     pub(crate) faults: Vec<zonemq_report::Fault>,
+    pub(crate) hits: FaultHits,
     pub(crate) violations: Vec<String>,
     links_are_stale: bool,
     /// The links between zones without faults.
-    network: Network,
+    pub(super) network: Network,
     /// Earlier states of disks, if one will be rolled back.
     pub(super) disk_histories: Option<DiskHistories>,
 }
 
 impl Injector {
-    pub(crate) fn new(plan: Vec<Planned>, seed: u64, network: &Network) -> Injector {
+    pub(crate) fn new(plan: Vec<Planned>, seed: u64, network: Network) -> Injector {
         let goes_back = |planned: &Planned| planned.fault.kind == Kind::DiskRolledBack;
         Injector {
             disk_histories: plan.iter().any(goes_back).then(DiskHistories::default),
+            origin: None,
             waiting: plan.into(),
             active: Vec::new(),
             random: SimRandom::new(seed, "faults"),
@@ -90,10 +93,16 @@ impl Injector {
             kills_leader_in_joint: false,
             log: Vec::new(),
             faults: Vec::new(),
+            hits: FaultHits::default(),
             violations: Vec::new(),
-            links_are_stale: *network != Network::default(),
-            network: network.clone(),
+            links_are_stale: network != Network::default(),
+            network,
         }
+    }
+
+    /// A simulated time on the scenario's clock.
+    pub(crate) fn scenario_time(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.origin.unwrap_or(now))
     }
 
     /// Nodes that refuse to start with their data.
@@ -117,14 +126,10 @@ impl Injector {
         for (index, end) in ended {
             self.note_end(cluster, index, &end);
         }
-        while self
-            .waiting
-            .front()
-            .is_some_and(|planned| planned.at <= now)
+        while let Some(origin) = self.origin
+            && let Some(planned) = self.waiting.pop_front_if(|it| origin + it.at <= now)
         {
-            if let Some(planned) = self.waiting.pop_front() {
-                self.begin(cluster, planned);
-            }
+            self.begin(cluster, planned);
         }
         if let Some(disk_histories) = &mut self.disk_histories {
             disk_histories.keep(cluster);
@@ -150,6 +155,7 @@ impl Injector {
 
     pub(crate) fn note(&mut self, at: Duration, what: String) {
         tracing::info!(what, "fault");
+        let at = self.scenario_time(at);
         self.log.push(LogLine { at, what });
     }
 
@@ -224,18 +230,25 @@ impl Injector {
             kind: fault.kind.to_string(),
             words: what.clone(),
             nodes: hosts.iter().map(|host| host.0).collect(),
-            from: micros(now),
-            to: micros(now + lasts),
+            from: micros(self.scenario_time(now)),
+            to: micros(self.scenario_time(now + lasts)),
         });
         self.note(now, what);
+        let kind = fault.kind.to_string();
         if hosts.is_empty() {
-            return;
+            let why = format!("no node is {} at that moment", fault.target);
+            return self.hits.miss(number, &kind, &why);
         }
-        cluster.coverage.add(&format!("fault: {}", fault.kind), 1);
+        let links = self.links(cluster, &fault, &hosts, &members);
+        if affects_no_link(fault.kind, &links) {
+            return self.hits.miss(number, &kind, "there is no such link");
+        }
+        self.hits.hit(number);
+        cluster.coverage.add(&format!("fault: {kind}"), 1);
         let mut active = Active {
             number,
             kind: fault.kind,
-            links: self.links(cluster, &fault, &hosts, &members),
+            links,
             disk: disk_faults(fault.kind, fault.amount),
             down: Vec::new(),
             next_restart: None,
@@ -348,9 +361,10 @@ impl Injector {
             format!("[{}] {} is over", fault.number, fault.kind),
         );
         self.links_are_stale |= !fault.links.is_empty();
+        let now = micros(self.scenario_time(cluster.now()));
         let spans = self.faults.iter_mut();
         for span in spans.filter(|span| span.number == fault.number) {
-            span.to = micros(cluster.now());
+            span.to = now;
         }
         match fault.kind {
             Kind::Kill if !fault.pause.is_zero() => {

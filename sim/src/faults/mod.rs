@@ -11,8 +11,19 @@ use zonemq_scenario::{Planned, Scenario};
 use zonemq_workload::Seeded;
 
 pub(crate) use self::injector::{Injector, LogLine};
+use crate::case::Case;
 
-/// All faults of a run, in the order of their times: they follow from the seed alone.
-pub(crate) fn plan(scenario: &Scenario, seed: u64) -> Vec<Planned> {
-    zonemq_scenario::plan(scenario, &mut Seeded::for_plan(seed))
+/// The faults of a run, in the order of their times: they follow from the seed alone.
+pub(crate) fn plan(scenario: &Scenario, case: &Case) -> Vec<Planned> {
+    let mut plan = zonemq_scenario::plan(scenario, &mut Seeded::for_plan(case.seed));
+    let kept = case.faults.as_ref();
+    plan.retain(|planned| kept.is_none_or(|kept| kept.contains(&planned.number)));
+    plan
+}
+
+/// Whether a run without any fault misses its purpose. A case may leave all faults out, and a swarm all kinds.
+pub(crate) fn are_wanted(scenario: &Scenario, case: &Case, plan: &[Planned]) -> bool {
+    let may_have_none =
+        case.faults.is_some() || scenario.random.as_ref().is_some_and(|it| it.swarm);
+    scenario.has_faults() && !(may_have_none && plan.is_empty())
 }

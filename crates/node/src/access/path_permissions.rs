@@ -38,7 +38,7 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 54] = [
+pub(crate) const PATHS: [(&str, Access); 56] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -47,6 +47,8 @@ pub(crate) const PATHS: [(&str, Access); 54] = [
     ("/metrics", Access::Public),
     ("/admin/status", Access::Public),
     ("/admin/ca", Access::Public),
+    ("/admin/router", Access::Public),
+    ("/admin/router/certificate", Access::Public),
     ("/{certificate}", Access::Public),
     ("/console/enter", Access::ConsoleLink),
     ("/admin/keys", Access::Operator),

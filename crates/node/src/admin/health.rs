@@ -29,21 +29,9 @@ pub(crate) async fn live() -> &'static str {
 pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
     let disk_monitor = &node.disk_monitor;
     let group = node.cluster().status();
-    let leader_hears_majority = disk_monitor.leader_hears_majority();
-    let has_leader = leader_problem(&group, leader_hears_majority).is_none();
+    let has_leader = leader_problem(&group, disk_monitor.leader_hears_majority()).is_none();
     let routes = node.groups.queue_groups();
-    // Other queue groups continue without the cluster's own group. A node that has just started may yet find its leader.
-    let serves_without_leader = !has_leader
-        && group.copy != CopyState::Empty
-        && node.reports.are_complete()
-        && routes.iter().any(|route| route.current_report().is_some());
-    let reason = health_problem(&group, leader_hears_majority).filter(|_| !serves_without_leader);
-    // A node with a full disk gets no entries, but passes requests on like any other.
-    let reason = reason.filter(|reason| *reason != CATCHING_UP || !disk_monitor.disk().is_full);
-    let reason = reason.or_else(|| queue_groups::health_problem(&node));
-    let reason = reason.or_else(|| is_file_pending(&node).then_some(FILE_IS_PENDING));
-    let is_stopping = node.is_stopping.load(Ordering::Relaxed);
-    let reason = is_stopping.then_some("this node is stopping").or(reason);
+    let reason = problem(&node, &group);
     let status = if reason.is_some() {
         StatusCode::SERVICE_UNAVAILABLE
     } else {
@@ -69,6 +57,29 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
         lines.extend(groups.map(ToString::to_string));
     }
     (status, lines.join("\n") + "\n").into_response()
+}
+
+/// Whether a router should pass requests to this node. Under load, a node is often catching up for a moment.
+pub(crate) fn can_serve<W: World>(node: &NodeState<W>, group: &GroupStatus) -> bool {
+    problem(node, group).is_none_or(|reason| reason == CATCHING_UP)
+}
+
+/// Why this node is not healthy. `group` is the cluster's own.
+fn problem<W: World>(node: &NodeState<W>, group: &GroupStatus) -> Option<&'static str> {
+    let leader_hears_majority = node.disk_monitor.leader_hears_majority();
+    let routes = node.groups.queue_groups();
+    // Other queue groups continue without the cluster's own group. A node that has just started may yet find its leader.
+    let serves_without_leader = leader_problem(group, leader_hears_majority).is_some()
+        && group.copy != CopyState::Empty
+        && node.reports.are_complete()
+        && routes.iter().any(|route| route.current_report().is_some());
+    let reason = health_problem(group, leader_hears_majority).filter(|_| !serves_without_leader);
+    // A node with a full disk gets no entries, but passes requests on like any other.
+    let reason = reason.filter(|it| *it != CATCHING_UP || !node.disk_monitor.disk().is_full);
+    let reason = reason.or_else(|| queue_groups::health_problem(node));
+    let reason = reason.or_else(|| is_file_pending(node).then_some(FILE_IS_PENDING));
+    let is_stopping = node.is_stopping.load(Ordering::Relaxed);
+    is_stopping.then_some("this node is stopping").or(reason)
 }
 
 /// Why a node with this status cannot serve requests.

@@ -1,5 +1,6 @@
 //! HTTP endpoints of the API port: some paths belong to the node, all others to SQS and SNS.
 
+use std::error::Error;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
+use zonemq_keys::RouterKey;
 use zonemq_world::World;
 
 use super::handler;
@@ -28,7 +30,7 @@ use crate::sns_signatures::certificate_endpoint;
 use crate::sns_signatures::key::PATH_PREFIX;
 use crate::tls::certificate_authority;
 use crate::tls::plain_http::PLAIN_HTTP_PATHS;
-use crate::{event_catalog, fault_injection, membership, setup, spread};
+use crate::{event_catalog, fault_injection, membership, regional, setup, spread};
 
 /// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.
 const OWN_PREFIXES: [&str; 8] = [
@@ -49,28 +51,37 @@ pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
 pub(crate) struct Endpoints<W: World> {
     node: Arc<NodeState<W>>,
     own: TowerToHyperService<Router>,
+    router_keys: Vec<RouterKey>,
 }
 
 impl<W: World> Endpoints<W> {
     pub(crate) fn new(node: Arc<NodeState<W>>, console: Router) -> Endpoints<W> {
         let own = TowerToHyperService::new(own_endpoints(&node, console));
-        Endpoints { node, own }
+        let router_keys = node.config.cluster_keys.iter().map(RouterKey::new);
+        Endpoints {
+            router_keys: router_keys.collect(),
+            node,
+            own,
+        }
     }
 
     /// Responds to a request.
     pub(crate) async fn answer(
         self: Arc<Self>,
-        caller: SocketAddr,
+        peer: SocketAddr,
         mut request: Request<Incoming>,
     ) -> ApiResponse {
+        let caller = match regional::caller::restore(&mut request, peer, &self.router_keys) {
+            Ok(caller) => caller,
+            Err(error) => return forbidden(&error),
+        };
         if is_browser_at_root(&request) {
             return Redirect::to("/console").into_response().map(Either::Right);
         }
         if self.node.config.setup.is_for_tests && is_probe_of_root(&request) {
             *request.uri_mut() = Uri::from_static("/health");
         }
-        let path = request.uri().path();
-        if !OWN_PREFIXES.iter().any(|own| path.starts_with(own)) {
+        if !is_own_path(request.uri().path()) {
             // Without the HTTP router, since nearly all requests come here.
             let faults = self.node.config.faults.as_ref();
             apply_request_faults(faults).await;
@@ -83,20 +94,28 @@ impl<W: World> Endpoints<W> {
             .origin_check
             .check_host(request.uri(), request.headers())
         {
-            let refusal = (StatusCode::FORBIDDEN, format!("{error}\n"));
-            return refusal.into_response().map(Either::Right);
+            return forbidden(&error);
         }
         let plain_http = node.config.plain_http;
         if !PLAIN_HTTP_PATHS.contains(&request.uri().path())
             && let Err(heard) = plain_http.check(caller.ip(), request.extensions())
         {
-            let refusal = (StatusCode::FORBIDDEN, format!("{heard}\n"));
-            return refusal.into_response().map(Either::Right);
+            return forbidden(&heard);
         }
         request.extensions_mut().insert(ConnectInfo(caller));
         let Ok(answer) = self.own.call(request).await;
         answer.map(Either::Right)
     }
+}
+
+/// Whether a path is the node's own, and not one of SQS and SNS.
+pub(crate) fn is_own_path(path: &str) -> bool {
+    OWN_PREFIXES.iter().any(|own| path.starts_with(own))
+}
+
+fn forbidden(why: &dyn Error) -> ApiResponse {
+    let refusal = (StatusCode::FORBIDDEN, format!("{why}\n"));
+    refusal.into_response().map(Either::Right)
 }
 
 /// Whether a browser opened the address that `zonemq up` prints, where SQS has nothing to show.
@@ -133,6 +152,7 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router 
         .merge(membership::endpoints::routes(node))
         .merge(spread::endpoints::routes(node))
         .merge(certificate_authority::routes(node))
+        .merge(regional::probe::routes(node))
         .merge(clock::routes(node))
         .merge(reset::routes(node))
         .merge(recovery::routes(node))

@@ -155,7 +155,7 @@ impl Keyring {
     }
 }
 
-fn nonce(random: &impl Random) -> [u8; 12] {
+pub(crate) fn nonce(random: &impl Random) -> [u8; 12] {
     let random = random.next_u128().to_le_bytes();
     std::array::from_fn(|index| random[index])
 }

@@ -75,6 +75,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         body.map(Collected::to_bytes)
             .map_err(|error| error.to_string())
     }
+
+    /// Reads the next part of a response body; `None` at its end.
+    pub(crate) async fn read_part(&mut self, body: &mut Incoming) -> Option<Result<Bytes, String>> {
+        let frame = driven(&mut self.driver, body.frame()).await?;
+        let part = frame.map(|frame| frame.into_data().unwrap_or_default());
+        Some(part.map_err(|error| error.to_string()))
+    }
 }
 
 /// Waits for a future that needs the connection's I/O.

@@ -7,8 +7,10 @@ mod disks;
 pub(crate) mod node_names;
 pub(crate) mod predict;
 pub(crate) mod queue_groups;
+mod regional;
 
 pub use cluster_view::{ClusterView, ClusterViewNode, ProcessState};
 pub use node_names::names;
 pub use predict::{Leadership, Prediction, ZoneOutlook, predict};
 pub use queue_groups::{GroupView, describe_groups};
+pub use regional::describe_regional;

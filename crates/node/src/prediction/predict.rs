@@ -447,7 +447,7 @@ fn why_not(after: &ClusterView, id: u64) -> String {
 }
 
 /// `n2 or n3`.
-fn either(ids: &[u64]) -> String {
+pub(super) fn either(ids: &[u64]) -> String {
     match ids {
         [] => String::new(),
         [one] => format!("n{one}"),

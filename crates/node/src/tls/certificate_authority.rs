@@ -18,6 +18,7 @@ use rcgen::{
     Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
 use tokio::time::sleep;
+use zonemq_keys::Secret;
 use zonemq_world::{Host, World};
 
 use super::certificate::{Certificate, CertificateError, ShownCertificate};
@@ -77,18 +78,25 @@ impl Authority {
         node: u64,
         names: Vec<SanType>,
     ) -> Result<Certificate, AuthorityError> {
+        let pem = self.issue_pem(&format!("n{node}"), names)?;
+        let pem = pem.expose().as_bytes();
+        Ok(Certificate::from_pem(pem, pem)?)
+    }
+
+    /// A certificate, followed by its private key.
+    fn issue_pem(
+        &self,
+        owner: &str,
+        names: Vec<SanType>,
+    ) -> Result<Secret<String>, AuthorityError> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-        let mut parameters = parameters(format!("zonemq n{node}"));
+        let mut parameters = parameters(format!("zonemq {owner}"));
         parameters.subject_alt_names = names;
         parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         parameters.use_authority_key_identifier_extension = true;
         let certificate = parameters.signed_by(&key, &self.issuer)?.pem();
-        let key = key.serialize_pem();
-        Ok(Certificate::from_pem(
-            certificate.as_bytes(),
-            key.as_bytes(),
-        )?)
+        Ok(Secret::new(certificate + &key.serialize_pem()))
     }
 }
 
@@ -199,16 +207,31 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
 }
 
 async fn root_certificate<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+    let kind = [(header::CONTENT_TYPE, "application/x-pem-file")];
+    let authority = served_authority(&node).await;
+    authority.map(|it| (kind, it.certificate)).into_response()
+}
+
+/// A certificate with the names of this node, and its private key, in PEM form.
+pub(crate) async fn issue_for_router<W: World>(
+    node: &NodeState<W>,
+) -> Result<Secret<String>, Refusal> {
+    let authority = served_authority(node).await?;
+    let issued = authority.issue_pem("router", names(&node.config));
+    issued.map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")))
+}
+
+/// The status and the text of a response.
+type Refusal = (StatusCode, String);
+
+async fn served_authority<W: World>(node: &NodeState<W>) -> Result<Authority, Refusal> {
     if !matches!(node.config.tls, ClientTls::Auto) {
         let why = "this node has no certificate of the cluster's own authority: start it with --tls auto\n";
-        return (StatusCode::NOT_FOUND, why).into_response();
+        return Err((StatusCode::NOT_FOUND, why.to_owned()));
     }
-    match cluster_authority(&node).await {
-        Ok(Some(authority)) => {
-            let kind = [(header::CONTENT_TYPE, "application/x-pem-file")];
-            (kind, authority.certificate).into_response()
-        }
-        Ok(None) => (StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_YET}\n")).into_response(),
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
+    match cluster_authority(node).await {
+        Ok(Some(authority)) => Ok(authority),
+        Ok(None) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_YET}\n"))),
+        Err(error) => Err((StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n"))),
     }
 }

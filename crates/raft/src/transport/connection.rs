@@ -120,12 +120,12 @@ impl<N: Network> Connector<N> {
     /// Runs until the client is dropped.
     pub(crate) async fn run(self, mut waiting: mpsc::Receiver<Frame>) {
         while let Some(first) = waiting.recv().await {
-            // Only a new RPC justifies a new connection: the others have ended with the previous one.
-            if !matches!(
+            // Only a new RPC or a ping justifies a new connection: the other RPCs have ended with the previous one.
+            let is_new = matches!(
                 first.content,
                 FrameContent::Open(..) | FrameContent::Call(..)
-            ) || !self.pending.locked().contains_key(&first.rpc_id)
-            {
+            ) && self.pending.locked().contains_key(&first.rpc_id);
+            if !is_new && !matches!(first.content, FrameContent::Ping) {
                 continue;
             }
             let peer = self.peer_addresses.borrow().clone();
@@ -290,7 +290,7 @@ impl<N: Network> Connector<N> {
     /// Adds a frame to the next write, unless its RPC has ended with an earlier connection.
     fn add(&self, frame: &Frame, outgoing: &mut WriteBuffer) {
         let open = self.pending.locked().contains_key(&frame.rpc_id);
-        if open || matches!(frame.content, FrameContent::Reset(_)) {
+        if open || matches!(frame.content, FrameContent::Reset(_) | FrameContent::Ping) {
             frame.write_to(outgoing);
         }
     }

@@ -342,6 +342,15 @@ impl Peers {
         })
     }
 
+    /// Pings a peer, and returns whether it has answered the earlier pings within this time. Regular calls notice a cut
+    /// link sooner than Raft does, whose idle groups leave out heartbeats.
+    pub fn answers_pings(&self, node: NodeId, limit: Duration) -> bool {
+        self.client(node, Service::Heartbeat).is_ok_and(|client| {
+            client.ping();
+            client.reach.answers_within(limit)
+        })
+    }
+
     /// All known nodes, including those that have only called.
     pub fn nodes(&self) -> Vec<NodeId> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);

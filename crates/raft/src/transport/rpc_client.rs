@@ -121,6 +121,17 @@ impl RpcClient {
         }
     }
 
+    /// Asks the peer for a sign of life, which [`Reachability`] notes.
+    pub(crate) fn ping(&self) {
+        // Waiting frames ask for one as well, and pings must not pile up while there is no connection.
+        if self.frames.capacity() == WAITING_FRAMES {
+            let _ = self.frames.try_send(Frame {
+                rpc_id: 0,
+                content: FrameContent::Ping,
+            });
+        }
+    }
+
     fn note(&self, step: MessageStep, service: Service, group: GroupId, number: (u64, u32)) {
         let recorder = &self.recorder.of_group(group.0);
         message_trace::note(recorder, step, self.node, service, number);

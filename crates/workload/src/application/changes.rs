@@ -68,11 +68,18 @@ impl<N: Network> ApplicationClient<N> {
         let call = recorder.invoke(&client.name, change.operation.clone());
         let mut is_unknown = false;
         for _ in 0..ATTEMPTS {
-            match (client
+            let attempt = format!("{} attempt", client.name);
+            let attempt = recorder.invoke(&attempt, change.operation.clone());
+            let result = (client
                 .client
                 .call(change.action, &change.input, CALL_TIMEOUT))
-            .await
-            {
+            .await;
+            match &result {
+                // This attempt may take effect even after a later one.
+                Err(CallError::Unknown(why)) => recorder.unknown(attempt, why.clone()),
+                _ => recorder.failed(attempt, "its call has the result".to_owned()),
+            }
+            match result {
                 Ok(_) => return recorder.ok(call, Outcome::Done),
                 Err(CallError::Failed(why))
                     if change.already_done.is_some_and(|it| why.contains(it)) =>
@@ -81,13 +88,7 @@ impl<N: Network> ApplicationClient<N> {
                 }
                 Err(CallError::Failed(why)) if !is_unknown => return recorder.failed(call, why),
                 Err(CallError::Failed(_)) => {}
-                Err(CallError::Unknown(why)) => {
-                    // This attempt may take effect even after a later one.
-                    let attempt = recorder
-                        .invoke(&format!("{} again", client.name), change.operation.clone());
-                    recorder.unknown(attempt, why);
-                    is_unknown = true;
-                }
+                Err(CallError::Unknown(_)) => is_unknown = true,
             }
             sleep(RETRY_PAUSE).await;
         }

@@ -1,6 +1,7 @@
 //! The status of all nodes, which are asked in parallel, and advice that follows from it.
 
 mod disks;
+pub(crate) mod faults;
 pub(crate) mod queue_groups;
 pub(crate) mod queue_names;
 pub(crate) mod scale;

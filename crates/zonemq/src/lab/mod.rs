@@ -1,5 +1,6 @@
 //! Commands for experiments: faults, scenarios, lessons, load, and the judge.
 
+pub(crate) mod application;
 pub(crate) mod bench;
 pub(crate) mod check;
 pub(crate) mod compare;

@@ -151,10 +151,12 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
             report_file::write(&page, &sweep.page())?;
         }
     }
-    let medians = sweep.table();
-    // One word in each line keeps the table narrow.
-    let mut table = table::with_header(medians.header.iter().map(|title| title.replace(' ', "\n")));
-    print_line!("{}\n{}", table.add_rows(medians.rows), sweep.verdicts());
+    for medians in [sweep.table()].into_iter().chain(sweep.table_by_zone()) {
+        // One word in each line keeps the table narrow.
+        let mut table = table::with_header(medians.header.iter().map(|it| it.replace(' ', "\n")));
+        print_line!("{}\n", table.add_rows(medians.rows));
+    }
+    print_line!("{}", sweep.verdicts());
     print_line!(
         "The results are in {}, {} and {}.",
         page.display(),

@@ -8,6 +8,7 @@ use tokio::task::JoinSet;
 
 use crate::local::cluster::{Cluster, DataFolder, LocalNode};
 use crate::local::launch::{self, Lifetime};
+use crate::local::router;
 
 #[derive(Debug)]
 pub(crate) struct Children {
@@ -62,6 +63,7 @@ impl Children {
         cluster: &Cluster,
     ) -> anyhow::Result<()> {
         launch::stop(folder, &cluster.nodes).await?;
+        router::stop(folder).await?;
         drop(self.let_live);
         self.processes.join_all().await;
         Ok(())

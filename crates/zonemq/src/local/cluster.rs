@@ -63,6 +63,9 @@ pub(crate) struct Cluster {
     /// Whether its data is deleted when it stops.
     #[serde(default)]
     pub(crate) temporary: bool,
+    /// The regional address. Temporary clusters have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) regional: Option<SocketAddr>,
     /// Ordered by id.
     pub(crate) nodes: Vec<LocalNode>,
 }
@@ -163,6 +166,7 @@ impl Cluster {
             service: service.clone(),
             audience: Audience::default(),
             temporary: false,
+            regional: None,
             nodes,
         })
     }
@@ -194,10 +198,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Moves the cluster to consecutive ports. With 0, they stay.
+    /// Moves the cluster to consecutive ports, and its regional address with them. With 0, they stay.
     pub(crate) fn on_port(mut self, first: Option<u16>) -> Result<Cluster, Failure> {
         if let Some(first) = first.filter(|first| *first != 0) {
             let ports = ports_from(first, self.nodes.len())?;
+            let stays = self.first_address().port() == first;
+            self.regional = self.regional.filter(|_| stays);
             for (node, port) in self.nodes.iter_mut().zip(ports) {
                 node.api.set_port(port);
                 node.peer.set_port(port + PEER_PORT_OFFSET);
@@ -211,26 +217,32 @@ impl Cluster {
         self.temporary && self.service.auth != Some(Auth::On)
     }
 
-    /// The URL of the first node, for clients.
-    pub(crate) fn endpoint(&self) -> String {
-        let first = self.nodes.first().map(|node| node.api.to_string());
+    /// The address of the first node, for clients.
+    pub(crate) fn first_address(&self) -> SocketAddr {
+        let first = self.nodes.first();
+        first.map_or(SocketAddr::new(HOST, DEFAULT_PORT), |node| node.api)
+    }
+
+    /// The URL of one of its addresses, for clients.
+    pub(crate) fn endpoint(&self, address: SocketAddr) -> String {
         let scheme = match self.service.tls {
             Some(Tls::Auto) => "https",
             None => "http",
         };
-        format!("{scheme}://{}", first.unwrap_or_default())
+        format!("{scheme}://{address}")
     }
 
-    /// Environment variables for AWS SDKs and the AWS CLI.
+    /// Environment variables that lead AWS SDKs and the AWS CLI to one of its addresses.
     pub(crate) fn sdk_variables(
         &self,
         folder: &DataFolder,
+        address: SocketAddr,
     ) -> Result<Vec<(&'static str, String)>, Failure> {
         let (key, secret) = match self.credentials(folder)? {
             Some(Credentials { key, .. }) => (key.id, key.secret.expose().clone()),
             None => (ANY_KEY.to_owned(), ANY_KEY.to_owned()),
         };
-        let (region, endpoint) = (&self.service.region, self.endpoint());
+        let (region, endpoint) = (&self.service.region, self.endpoint(address));
         let mut variables = vec![
             ("AWS_ENDPOINT_URL_SQS", endpoint.clone()),
             ("AWS_ENDPOINT_URL_SNS", endpoint.clone()),
@@ -283,7 +295,7 @@ fn ports_from(first: u16, count: usize) -> Result<Vec<u16>, Failure> {
 }
 
 /// `count` consecutive API ports that are free, like their peer ports.
-fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
+pub(super) fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
     const TRIES: usize = 100;
     let world = RealWorld::new();
     let room = u64::from(PICKED_PORTS.end - PICKED_PORTS.start);

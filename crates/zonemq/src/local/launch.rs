@@ -1,6 +1,6 @@
 //! Starts node processes, sends them signals, and waits until they have ended.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZero;
 use std::path::PathBuf;
@@ -53,17 +53,9 @@ pub(crate) fn start(
 
     // Cooldowns slow tests down.
     let cooldowns = cluster.service.aws_cooldowns.unwrap_or(Switch::Off);
-    let program = std::env::current_exe().context("cannot find the zonemq program")?;
-    let mut command = Command::new(program);
-    // Environment variables of this command must not override the options of its nodes.
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        if text.starts_with("ZONEMQ_") && text != "ZONEMQ_LOG" {
-            command.env_remove(&name);
-        }
-    }
+    let mut command = server("node", folder, log, lifetime)?;
     command
-        .args(["node", "--enable-faults"])
+        .arg("--enable-faults")
         .args(["--cluster", &cluster.name])
         .args(["--id", &node.id.to_string()])
         .arg("--data")
@@ -77,8 +69,7 @@ pub(crate) fn start(
             "--request-timeout",
             &cluster.service.request_timeout.to_string(),
         ])
-        .args(["--scrub-pause", &cluster.service.scrub_pause.to_string()])
-        .args(["--threads", &threads_per_node().to_string()]);
+        .args(["--scrub-pause", &cluster.service.scrub_pause.to_string()]);
     if let Some(groups) = cluster.service.queue_groups {
         command.args(["--queue-groups", &groups.to_string()]);
     }
@@ -123,21 +114,42 @@ pub(crate) fn start(
     if !cluster.formed && node.id == cluster.nodes[0].id {
         command.arg("--bootstrap");
     }
-    if lifetime == Lifetime::FollowsUp {
-        command.arg("--stop-with").arg(folder.up_lock());
-    }
     if !faults.is_empty() {
         let faults = serde_json::to_string(faults).context("faults cannot be written")?;
         command.args(["--active-faults", &faults]);
     }
     command
+        .spawn()
+        .with_context(|| format!("{} cannot be started", node.name()))
+}
+
+/// The subcommand of this program that runs a node or a router, with the options that both have.
+pub(super) fn server(
+    subcommand: &str,
+    folder: &DataFolder,
+    log: File,
+    lifetime: Lifetime,
+) -> anyhow::Result<Command> {
+    let program = std::env::current_exe().context("cannot find the zonemq program")?;
+    let mut command = Command::new(program);
+    // Environment variables of this command must not override the options of its servers.
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("ZONEMQ_") && text != "ZONEMQ_LOG" {
+            command.env_remove(&name);
+        }
+    }
+    command.args([subcommand, "--threads", &threads_per_node().to_string()]);
+    if lifetime == Lifetime::FollowsUp {
+        command.arg("--stop-with").arg(folder.up_lock());
+    }
+    command
         .stdin(Stdio::null())
         .stdout(log.try_clone().context("the log file cannot be shared")?)
         .stderr(log)
-        // Ctrl-C in the terminal must reach only `up`, which stops the nodes gracefully.
-        .process_group(0)
-        .spawn()
-        .with_context(|| format!("{} cannot be started", node.name()))
+        // Ctrl-C in the terminal must reach only `up`, which stops the servers gracefully.
+        .process_group(0);
+    Ok(command)
 }
 
 /// Number of threads for each node of a cluster on one machine. The leader does about as much work as all others

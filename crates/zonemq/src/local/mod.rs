@@ -3,9 +3,11 @@
 pub(crate) mod children;
 pub(crate) mod cluster;
 pub(crate) mod launch;
+pub(crate) mod open_files;
 pub(crate) mod parent_process;
 pub(crate) mod ports;
 pub(crate) mod processes;
+pub(crate) mod router;
 pub(crate) mod sdk_environment;
 pub(crate) mod stopped_nodes;
 pub(crate) mod temporary_cluster;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::net::SocketAddr;
 
 use tokio::process::Command;
 use zonemq_keys::ROOT_KEY_PREFIX;
@@ -27,8 +28,12 @@ const STS: &str = "AWS_ENDPOINT_URL_STS";
 pub(crate) struct SdkEnvironment(BTreeMap<&'static str, OsString>);
 
 impl SdkEnvironment {
-    pub(crate) fn of(folder: &DataFolder, cluster: &Cluster) -> Result<SdkEnvironment, Failure> {
-        let variables = cluster.sdk_variables(folder)?.into_iter();
+    pub(crate) fn of(
+        folder: &DataFolder,
+        cluster: &Cluster,
+        address: SocketAddr,
+    ) -> Result<SdkEnvironment, Failure> {
+        let variables = cluster.sdk_variables(folder, address)?.into_iter();
         let variables = variables.chain(without_proxy(|name| std::env::var(name).ok()));
         let mut environment =
             SdkEnvironment(variables.map(|(name, it)| (name, it.into())).collect());

@@ -7,8 +7,7 @@ use nix::sys::signal::Signal;
 
 use crate::failure::Failure;
 use crate::local::cluster::DataFolder;
-use crate::local::launch;
-use crate::local::stopped_nodes;
+use crate::local::{launch, router, stopped_nodes};
 use crate::options::DataArgs;
 use crate::terminal::output::{print_error, print_line};
 
@@ -33,6 +32,7 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
     }
     stopped_nodes::forget(&folder)?;
     let killed = launch::stop(&folder, &cluster.nodes).await?;
+    router::stop(&folder).await?;
     for name in &killed {
         print_error!("{name} did not stop in time and was killed");
     }

@@ -94,7 +94,7 @@ impl ScriptRunner {
                 .into_iter()
                 .chain(std::env::split_paths(&path)),
         );
-        let mut environment = SdkEnvironment::of(folder, cluster)?;
+        let mut environment = SdkEnvironment::of(folder, cluster, cluster.first_address())?;
         environment.set(
             "PATH",
             path.context("the data folder cannot be added to PATH")?,
@@ -107,7 +107,10 @@ impl ScriptRunner {
         environment.set("LOCALSTACK_HOSTNAME", "localhost");
         environment.set("EDGE_PORT", cluster.nodes[0].api.port().to_string());
         if std::env::var_os("AWS_ENDPOINT_URL").is_none_or(|it| it.is_empty()) {
-            environment.set("AWS_ENDPOINT_URL", cluster.endpoint());
+            environment.set(
+                "AWS_ENDPOINT_URL",
+                cluster.endpoint(cluster.first_address()),
+            );
         }
         for name in REGION_VARIABLES {
             // A server for tests has the environment that LocalStack had. Other clusters tell their clients the region.

@@ -24,4 +24,5 @@ pub(crate) mod test_server;
 pub(crate) mod top;
 pub(crate) mod trace;
 pub(crate) mod up;
+mod welcome;
 pub(crate) mod with;

@@ -9,9 +9,12 @@ use zonemq_node::diagnosis::GroupState;
 
 use crate::client::status::queue_groups::{members, state};
 use crate::client::status::queue_names::add_queue_names;
-use crate::client::status::{ClusterStatus, ask_all};
+use crate::client::status::{ClusterStatus, ask_all, faults};
 use crate::client::view::View;
 use crate::failure::Failure;
+use crate::http::Client;
+use crate::local::cluster::{Cluster, DataFolder};
+use crate::local::router;
 use crate::options::EndpointArgs;
 use crate::terminal::diagnosis;
 use crate::terminal::output::{print_line, styled_text};
@@ -28,8 +31,19 @@ pub(crate) struct StatusArgs {
 }
 
 pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
+    let (local, data_option) = (
+        DataFolder::named_by(&args.cluster),
+        args.cluster.data.as_option(),
+    );
+    let same_cluster =
+        (args.cluster.endpoint.as_ref()).map_or(data_option, |it| format!(" --endpoint {it}"));
     let view = View::of(&args.cluster.into()).await?;
-    let mut status = ask_all(&view).await?;
+    let beside = async {
+        let folder = local.as_ref().map(|(folder, _)| folder);
+        tokio::join!(faults::active(&view, folder), regional(local.as_ref()))
+    };
+    let (status, (faults, regional)) = tokio::join!(ask_all(&view), beside);
+    let mut status = status?;
     add_queue_names(&view, &mut status.diagnosis).await;
     status.add_spread_names(&view).await;
     status.add_names_of_troubled_spread_queues(&view).await;
@@ -42,12 +56,42 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
             print_line!("{}\n", table_of_groups(&status));
         }
         print_line!("{}.", status.diagnosis.describe().summary);
+        if !faults.is_empty() {
+            let (faults, heal) = (
+                faults.join("; "),
+                format!("zonemq fault heal{same_cluster}"),
+            );
+            print_line!(
+                "{}",
+                for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them."))
+            );
+        }
         diagnosis::print(&status.diagnosis);
-        for sentence in remarks(&status) {
+        for sentence in regional.into_iter().chain(remarks(&status)) {
             print_line!("{}", for_terminal(&sentence));
         }
     }
     Ok(())
+}
+
+/// Where the router of a running local cluster passes requests, in a sentence.
+async fn regional(local: Option<&(DataFolder, Cluster)>) -> Option<String> {
+    let (folder, cluster) = local?;
+    let address = cluster.regional?;
+    let state = if router::running(folder, cluster).is_some() {
+        match Client::default().status(address).await {
+            Ok(node) => format!("passes requests to n{}", node.id),
+            Err(_) => "reaches no node".to_owned(),
+        }
+    } else if folder.living(&cluster.nodes).ok()?.is_empty() {
+        return None;
+    } else {
+        "has no router: `zonemq down` and `zonemq up` start it again".to_owned()
+    };
+    Some(format!(
+        "The regional address {} {state}.",
+        cluster.endpoint(address)
+    ))
 }
 
 /// What is to be said besides the diagnosis.

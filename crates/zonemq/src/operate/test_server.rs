@@ -65,6 +65,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
             nodes_per_zone: None,
             port: Some(args.port),
         },
+        regional_port: None,
         fresh: false,
         detach: false,
         setup: image::with_mounted_files(args.setup)?,

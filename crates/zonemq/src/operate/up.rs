@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use zonemq_node::Setup;
@@ -16,24 +15,24 @@ use zonemq_node::chaos::Behaviour;
 
 use crate::client::chaos;
 use crate::client::operator::local_client;
-use crate::client::status::{self, ClusterStatus};
+use crate::client::status;
 use crate::failure::Failure;
-use crate::http;
 use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode, ShapeArgs};
 use crate::local::launch::{self, Lifetime};
 use crate::local::parent_process;
 use crate::local::ports;
+use crate::local::router;
 use crate::local::stopped_nodes;
 use crate::operate::ca;
 use crate::operate::init_scripts::ScriptRunner;
 use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
+use crate::operate::welcome::{print_json, print_next, print_welcome};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
 use crate::terminal::confirmation::name_cluster;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
-use crate::terminal::table;
 
 #[derive(Args, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command")]
@@ -42,6 +41,10 @@ pub(crate) struct UpArgs {
     pub(crate) data: DataArgs,
     #[command(flatten)]
     pub(crate) shape: ShapeArgs,
+    /// Port of the regional address, which outlasts the loss of any zone. 0 selects a free one [default: 555 above
+    /// that of the first node, or as in the existing cluster]
+    #[arg(long, value_name = "PORT")]
+    pub(crate) regional_port: Option<u16>,
     /// Delete the data of the existing cluster first
     #[arg(long)]
     pub(crate) fresh: bool,
@@ -112,8 +115,7 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
     let _held = folder
         .lock_for_up()?
         .ok_or_else(|| already_running(&folder))?;
-    let mut cluster = prepare_cluster(&args, &plan, &folder)?;
-    ports::are_free(&cluster).await?;
+    let mut cluster = prepare_cluster(&args, &plan, &folder).await?;
     stopped_nodes::forget(&folder)?;
     folder.save(&cluster)?;
     folder.make_key()?;
@@ -143,6 +145,11 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
             ca::save(&folder, &cluster).await?;
         }
         set_up(&folder, &cluster, &plan, setup).await?;
+        if let Some(address) = cluster.regional
+            && let Err(error) = router::start(&folder, &cluster, address, lifetime).await
+        {
+            print_error!("there is no regional address, so use those of the nodes: {error:#}");
+        }
         match args.chaos {
             Some(behaviour) => chaos::switch_on(&folder, &cluster, behaviour).await,
             None => Ok(()),
@@ -177,7 +184,7 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
         if cluster.audience.is_of_tests() {
             print_line!("{READY_LINE}");
         } else {
-            print_next(&cluster, &args.data.as_option(), lifetime);
+            print_next(&folder, &cluster, &args.data.as_option(), lifetime);
         }
     }
     // Programs expect a single line.
@@ -249,8 +256,8 @@ fn keep_logs(folder: &DataFolder, cluster: &Cluster) -> std::io::Result<()> {
     Ok(())
 }
 
-/// The existing cluster in the folder, or a new one. No node is running yet.
-fn prepare_cluster(
+/// The existing cluster in the folder, or a new one, with free ports. No node is running yet.
+async fn prepare_cluster(
     args: &UpArgs,
     plan: &SetupPlan,
     folder: &DataFolder,
@@ -261,6 +268,8 @@ fn prepare_cluster(
     {
         return Err(already_running(folder));
     }
+    // It is left if all nodes were killed.
+    router::stop(folder).await?;
     let (audience, mut service) = (args.audience(), args.service());
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
     let stored = stored.map(|it| [&it.service.region, &it.service.account]);
@@ -278,12 +287,19 @@ fn prepare_cluster(
             Cluster::plan(&args.shape, &service)?
         }
     };
-    Ok(Cluster {
+    let mut cluster = Cluster {
         service,
         audience,
         temporary: args.temporary,
         ..cluster
-    })
+    };
+    ports::are_free(&cluster).await?;
+    if !args.temporary {
+        let (address, warning) = router::choose_address(&cluster, args.regional_port)?;
+        cluster.regional = Some(address);
+        warning.inspect(|warning| print_error!("{warning}"));
+    }
+    Ok(cluster)
 }
 
 fn already_running(folder: &DataFolder) -> Failure {
@@ -354,77 +370,6 @@ fn start_failure(folder: &DataFolder, node: &LocalNode, how: ExitStatus) -> Fail
     }
 }
 
-fn print_welcome(
-    folder: &DataFolder,
-    cluster: &Cluster,
-    status: &ClusterStatus,
-    took: Duration,
-) -> Result<(), Failure> {
-    let mut table = table::with_header(["node", "zone", "API address", "role", "data folder"]);
-    for (node, state) in cluster.nodes.iter().zip(&status.nodes) {
-        table.add_row([
-            node.name(),
-            node.zone.clone(),
-            format!("http://{}", node.api),
-            state.shown_role().to_owned(),
-            folder.node_folder(node).display().to_string(),
-        ]);
-    }
-    print_line!("{table}");
-    print_line!(
-        "Ready in {:.2} s. For AWS SDKs and the AWS CLI (version 1 also needs --endpoint-url):\n",
-        took.as_secs_f64()
-    );
-    let variables = cluster.sdk_variables(folder)?;
-    let variables: Vec<String> = variables
-        .iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
-    let (endpoints, others) = variables.split_at(3);
-    for line in endpoints.chunks(1).chain(others.chunks(2)) {
-        print_line!("export {}", line.join(" "));
-    }
-    print_line!("");
-    Ok(())
-}
-
-/// Suggests the next commands.
-fn print_next(cluster: &Cluster, data_option: &str, lifetime: Lifetime) {
-    match lifetime {
-        Lifetime::Detached => print_line!("Stop it with `zonemq down{data_option}`."),
-        Lifetime::FollowsUp => print_line!("Stop it with Ctrl-C."),
-    }
-    let shown = if cluster.service.auth == Some(Auth::On) {
-        format!("To open the console in a browser, run `zonemq console{data_option}`")
-    } else {
-        let first = cluster.nodes[0].api;
-        format!("Open the console at http://{first}/console")
-    };
-    print_line!(
-        "{shown}. To watch the cluster here, run `zonemq top{data_option}`; for lessons, `zonemq learn{data_option}`."
-    );
-}
-
-/// Prints one line of JSON, which is a stable format.
-fn print_json(folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<()> {
-    let nodes = cluster.nodes.iter().map(|node| {
-        json!({
-            "id": node.id,
-            "zone": node.zone,
-            "endpoint": http::url(node.api, ""),
-        })
-    });
-    let output = json!({
-        "endpoint": http::url(cluster.nodes[0].api, ""),
-        "region": cluster.service.region,
-        "account": cluster.service.account,
-        "data": folder.path(),
-        "nodes": nodes.collect::<Vec<_>>(),
-    });
-    print_line!("{}", serde_json::to_string(&output)?);
-    Ok(())
-}
-
 /// Reports nodes that end. Returns after the last one if the data folder was removed, because no node can be
 /// restarted then.
 async fn supervise(
@@ -465,5 +410,5 @@ async fn stop_all(folder: &DataFolder, cluster: &Cluster) -> Result<(), Failure>
     for name in launch::stop(folder, nodes).await? {
         print_error!("{name} did not stop in time and was killed");
     }
-    Ok(())
+    Ok(router::stop(folder).await?)
 }

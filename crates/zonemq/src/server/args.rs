@@ -263,7 +263,7 @@ fn read_setup(file: &str) -> anyhow::Result<Setup> {
     Ok(serde_json::from_reader(file)?)
 }
 
-fn threads(count: &str) -> Result<NonZero<usize>, String> {
+pub(super) fn threads(count: &str) -> Result<NonZero<usize>, String> {
     count
         .parse()
         .map_err(|_| "expected a number of at least 1".to_owned())

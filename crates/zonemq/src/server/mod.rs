@@ -4,21 +4,17 @@ pub(crate) mod args;
 mod certificate_expiry;
 mod certificate_files;
 mod joining;
-mod open_files;
+mod log;
 mod peer_keys;
+pub(crate) mod router;
 pub(crate) mod threads;
 
-use std::io;
 use std::mem::ManuallyDrop;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context;
-use tracing::level_filters::LevelFilter;
 use tracing::{error, info, warn};
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::layer::{Layer, SubscriberExt};
-use tracing_subscriber::util::SubscriberInitExt;
 use zonemq_keys::ClusterKey;
 use zonemq_node::{
     ActiveFaults, Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand,
@@ -29,10 +25,11 @@ use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
 use zonemq_world::{Clock, World};
 
-use self::args::{LogFormat, NodeArgs, api_at, peers_at};
+use self::args::{NodeArgs, api_at, peers_at};
 use crate::failure::Failure;
 use crate::files::identity::Identity;
 use crate::files::node_folder::{lock_folder, store_folder, test_server_file};
+use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
 use crate::options::members::MemberArg;
 use crate::options::{Auth, Switch};
@@ -53,7 +50,7 @@ struct Keys {
 }
 
 pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
-    start_log(args.log_format);
+    log::start(args.log_format);
     let world = RealWorld::new();
     let held = match args.join {
         // Joining writes to the folder immediately, so it must be locked first.
@@ -145,37 +142,6 @@ async fn stop_requested(node: &Node, stop: &mut StopSignal, delay: Duration) {
         info!(?delay, "reporting 503 on /health before stopping");
         let _ = tokio::time::timeout(delay, stop.received()).await;
     }
-}
-
-fn start_log(format: LogFormat) {
-    let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
-    let lines = match format {
-        LogFormat::Text => lines
-            .with_ansi(io::IsTerminal::is_terminal(&io::stderr()))
-            .boxed(),
-        LogFormat::Json => lines.json().boxed(),
-    };
-    tracing_subscriber::registry()
-        .with(lines)
-        .with(log_levels())
-        .init();
-}
-
-/// Log levels from the first of two variables that is set and valid.
-fn log_levels() -> Targets {
-    ["ZONEMQ_LOG", "RUST_LOG"]
-        .into_iter()
-        .filter_map(|name| std::env::var(name).ok())
-        .filter(|value| !value.is_empty())
-        .find_map(|value| value.parse().ok())
-        .unwrap_or_else(|| {
-            // openraft warns about each unanswered heartbeat, and reports errors when its parts stop in order. This
-            // node logs unreachable and failed nodes itself, once.
-            Targets::new()
-                .with_default(LevelFilter::INFO)
-                .with_target("openraft", LevelFilter::OFF)
-                .with_target("openraft::core::raft_core", LevelFilter::ERROR)
-        })
 }
 
 /// Whether clients must sign requests. By default they must in a new cluster that other machines can reach.

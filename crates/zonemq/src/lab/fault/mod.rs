@@ -15,7 +15,8 @@ mod target_cluster;
 use nix::sys::signal::Signal;
 use serde::Serialize;
 use zonemq_node::Fault;
-use zonemq_node::prediction::{Prediction, describe_groups, names, predict};
+use zonemq_node::prediction::{Prediction, describe_groups, describe_regional, names, predict};
+use zonemq_scenario::Cut;
 
 pub(crate) use self::args::{
     ChangeFlags, FaultArgs, FaultCommand, FaultOptions, GroupArgs, Slowdown,
@@ -24,8 +25,11 @@ pub(crate) use self::heal::{heal_quietly, undo_quietly};
 use self::observe::{Observation, Watch};
 use self::plan::{Action, Plan, plan};
 use self::target_cluster::{ClusterState, TargetCluster};
-use crate::client::status::queue_groups;
+use crate::client::status::{faults, queue_groups};
+use crate::client::view::View;
 use crate::failure::Failure;
+use crate::local::cluster::DataFolder;
+use crate::local::router;
 use crate::local::stopped_nodes::{self, StopKind, Stopped};
 use crate::options::{DataArgs, DurationArg};
 use crate::terminal::output::print_line;
@@ -112,13 +116,17 @@ pub(crate) struct InjectedFault {
     pub(crate) nodes: Vec<u64>,
 }
 
-/// Injects a fault without output.
+/// Injects a fault without output. `cut` applies if it cuts links.
 pub(crate) async fn inject(
     command: &FaultCommand,
+    cut: Cut,
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
-    let (before, plan) = planned(&target, command, &GroupArgs::default()).await?;
+    let (before, mut plan) = planned(&target, command, &GroupArgs::default()).await?;
+    if cut == Cut::Drop {
+        plan.action.drop_held_packets();
+    }
     let outcome = act(&target, &before, &plan).await?;
     Ok(InjectedFault {
         number: outcome.number,
@@ -129,13 +137,8 @@ pub(crate) async fn inject(
 
 /// Descriptions of all active faults.
 pub(crate) async fn active(data: &DataArgs) -> Result<Vec<String>, Failure> {
-    let target = TargetCluster::local(data)?;
-    let state = target.state().await?;
-    let injected = state.active.into_values().map(|active| active.fault.words);
-    let stopped = target.stopped().into_iter();
-    Ok(injected
-        .chain(stopped.map(|stopped| stopped.words))
-        .collect())
+    let (folder, cluster) = DataFolder::existing(&data.data)?;
+    Ok(faults::active(&View::local(&folder, &cluster)?, Some(&folder)).await)
 }
 
 /// Reads the state of the cluster, and plans the command for it.
@@ -168,6 +171,13 @@ async fn change(
     let lasts = plan.lasts.map(|lasts| lasts.0);
     let restarted = plan.action.restarted();
     let mut prediction = predict(&after, restarted, target.request_timeout(), lasts);
+    // The router follows the cluster's own group.
+    if let (Ok(local), 0) = (target.processes(), before.group)
+        && router::running(&local.folder, &local.cluster).is_some()
+    {
+        let regional = describe_regional(&prediction, &after);
+        prediction.says.push(regional);
+    }
     let groups: Vec<_> = before
         .queue_groups
         .iter()

@@ -57,6 +57,21 @@ impl Action {
         nodes
     }
 
+    /// Lets the links that it cuts lose their packets.
+    pub(super) fn drop_held_packets(&mut self) {
+        let Action::Inject(effects) = self else {
+            return;
+        };
+        let passages = effects.iter_mut().flat_map(|effect| match effect {
+            Effect::Link { rule, .. } => vec![&mut rule.passage],
+            Effect::Clients { rule, .. } => vec![&mut rule.requests, &mut rule.answers],
+            Effect::Disk { .. } | Effect::Chaos { .. } => Vec::new(),
+        });
+        for passage in passages.filter(|it| **it == Passage::Held) {
+            *passage = Passage::Swallowed;
+        }
+    }
+
     /// Nodes that hand over leadership before they stop.
     pub(super) fn restarted(&self) -> &[u64] {
         match self {

@@ -2,6 +2,7 @@
 
 use anyhow::Context;
 use zonemq_lessons::{Action, EntryNode, Fault, MESSAGE_GROUP, Queue, Receive};
+use zonemq_scenario::Cut;
 use zonemq_workload::deduplication_id;
 
 use super::runner::LessonRunner;
@@ -118,7 +119,7 @@ pub(super) async fn perform(act: &Action, runner: &mut LessonRunner) -> Result<(
             }
             FaultCommand::Undo { number, .. } => fault::undo_quietly(number, &runner.data).await?,
             command => {
-                let injected = fault::inject(&command, &runner.data).await?;
+                let injected = fault::inject(&command, Cut::Hold, &runner.data).await?;
                 if runner.first_fault.is_none() {
                     runner.first_fault = injected.number;
                     runner.notes.behind = injected.nodes.first().copied();

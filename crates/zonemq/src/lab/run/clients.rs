@@ -32,7 +32,7 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// Starts all clients. `names` maps the queues of the scenario to those in the cluster.
+    /// Starts all clients, which wait for the pool to begin. `names` maps the queues of the scenario to those in the cluster.
     pub(super) fn start(
         load: &Load,
         test_cluster: &TestCluster,
@@ -44,7 +44,7 @@ impl Clients {
             cluster, folder, ..
         } = test_cluster;
         let credentials = cluster.credentials(folder)?;
-        let pool = ClientPool::new(load, recorder);
+        let pool = ClientPool::waiting(load, recorder);
         let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.api).collect();
         let nodes = Nodes::from(nodes);
         let mut working = JoinSet::new();
@@ -56,7 +56,7 @@ impl Clients {
             let config = ClientConfig {
                 network: RealWorld::new().network().clone(),
                 nodes: nodes.clone(),
-                // Each client starts with the node in its zone.
+                // The node in its zone.
                 first: number,
                 credentials: credentials.clone(),
                 random: Seeded::new(seed, &name),

@@ -1,144 +1,150 @@
 //! Injects the faults of a scenario at their times, and records the results.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tokio::time::sleep;
 use zonemq_history::event::EventKind;
-use zonemq_scenario::{Kind, Origin, Scenario};
-use zonemq_workload::Recorder;
+use zonemq_report::FaultHits;
+use zonemq_scenario::{Kind, Scenario, plan};
+use zonemq_workload::{Recorder, Seeded};
 
-use super::steps::Step;
+use super::steps::{self, Step};
 use super::test_cluster::TestCluster;
-use crate::lab::fault::{self, InjectedFault};
+use crate::failure::Failure;
+use crate::lab::fault::{self, FaultCommand, InjectedFault};
 
 /// A command with the fault that it belongs to.
 #[derive(Debug)]
-pub(super) struct ScheduledStep {
+struct ScheduledStep {
     /// Number of the fault in the plan.
-    pub(super) number: usize,
-    pub(super) kind: Kind,
-    pub(super) origin: Origin,
-    pub(super) step: Step,
+    number: usize,
+    kind: Kind,
+    step: Step,
 }
 
 /// A command that was executed.
 #[derive(Debug)]
-pub(super) struct ExecutedStep {
-    pub(super) number: usize,
-    pub(super) kind: Kind,
-    pub(super) origin: Origin,
+pub(in crate::lab) struct ExecutedStep {
+    pub(in crate::lab) number: usize,
+    pub(in crate::lab) kind: Kind,
     /// When it should have begun.
-    pub(super) planned_at: Duration,
+    pub(in crate::lab) planned_at: Duration,
     /// When it was done.
-    pub(super) at: Duration,
-    pub(super) lasts: Duration,
+    pub(in crate::lab) at: Duration,
+    pub(in crate::lab) lasts: Duration,
     /// The injected fault, or the reason why there is none.
-    pub(super) done: Result<InjectedFault, String>,
+    pub(in crate::lab) done: Result<InjectedFault, String>,
 }
 
-/// Executes all commands that begin before the end, each at its time. Calls `announce` for each one, and returns all of
-/// them.
-pub(super) async fn run_steps(
+impl ExecutedStep {
+    /// Describes it in one line.
+    pub(in crate::lab) fn describe(&self) -> String {
+        match &self.done {
+            Ok(set) => {
+                let lasts = self.lasts.as_secs_f64();
+                format!("[{}] {} for {lasts:.2} s", self.number, set.words)
+            }
+            Err(why) => format!("[{}] {} was not possible: {why}", self.number, self.kind),
+        }
+    }
+}
+
+/// The faults of a scenario in a cluster.
+pub(in crate::lab) struct FaultDriver<'d> {
+    scenario: &'d Scenario,
+    test_cluster: &'d TestCluster,
     schedule: Vec<ScheduledStep>,
-    end: Duration,
-    test_cluster: &TestCluster,
-    recorder: &Recorder,
-    announce: impl Fn(&ExecutedStep),
-) -> Vec<ExecutedStep> {
-    let mut all = Vec::new();
-    for scheduled in schedule
-        .into_iter()
-        .filter(|scheduled| scheduled.step.at < end)
-    {
-        tokio::time::sleep(scheduled.step.at.saturating_sub(recorder.elapsed())).await;
+    pub(in crate::lab) executed: Vec<ExecutedStep>,
+    pub(in crate::lab) hits: FaultHits,
+}
 
-        let done = fault::inject(&scheduled.step.command, &test_cluster.data).await;
-        let step = ExecutedStep {
-            number: scheduled.number,
-            kind: scheduled.kind,
-            origin: scheduled.origin,
-            planned_at: scheduled.step.at,
-            at: recorder.elapsed(),
-            lasts: scheduled.step.lasts,
+impl<'d> FaultDriver<'d> {
+    /// Plans the faults, and puts the distances of the scenario between the zones.
+    pub(in crate::lab) async fn prepare(
+        scenario: &'d Scenario,
+        seed: u64,
+        test_cluster: &'d TestCluster,
+    ) -> Result<FaultDriver<'d>, Failure> {
+        let (members, data) = (test_cluster.members(), &test_cluster.data);
+        let mut rng = Seeded::new(seed, "targets");
+        let (mut schedule, mut hits) = (Vec::new(), FaultHits::default());
+        for planned in plan(scenario, &mut Seeded::for_plan(seed)) {
+            let (number, kind) = (planned.number, planned.fault.kind);
+            let steps = steps::steps(&planned, &members, &mut rng, data);
+            if steps.is_empty() && planned.at < scenario.run.seconds {
+                let why = "the cluster is too small for it, or it lasts no time";
+                hits.miss(number, &kind.to_string(), why);
+            }
+            schedule.extend(
+                steps
+                    .into_iter()
+                    .map(|step| ScheduledStep { number, kind, step }),
+            );
+        }
+        schedule.retain(|scheduled| scheduled.step.at < scenario.run.seconds);
+        schedule.sort_by_key(|scheduled| scheduled.step.at);
+        let driver = FaultDriver {
+            scenario,
+            test_cluster,
+            schedule,
+            executed: Vec::new(),
+            hits,
+        };
+        for command in steps::distances(&scenario.network, &test_cluster.places().zones, data) {
+            driver.inject(&command).await?;
+        }
+        Ok(driver)
+    }
+
+    async fn inject(&self, command: &FaultCommand) -> Result<InjectedFault, Failure> {
+        let cut = self.scenario.network.cut.unwrap_or_default();
+        fault::inject(command, cut, &self.test_cluster.data).await
+    }
+
+    /// Executes each command at its time on the recorder's clock, and calls `announce` for it. Returns at the end of the
+    /// scenario.
+    pub(in crate::lab) async fn run(
+        &mut self,
+        recorder: &Recorder,
+        announce: impl Fn(&ExecutedStep),
+    ) {
+        for ScheduledStep { number, kind, step } in &self.schedule {
+            sleep(step.at.saturating_sub(recorder.elapsed())).await;
             // This is no error: without a leader, `kill leader` has no target.
-            done: done.map_err(|failure| failure.to_string()),
-        };
-        if let Ok(set) = &step.done {
-            recorder.note(EventKind::Note {
-                text: set.words.clone(),
-            });
+            let done = self
+                .inject(&step.command)
+                .await
+                .map_err(|it| it.to_string());
+            match &done {
+                Ok(set) => {
+                    self.hits.hit(*number);
+                    let text = set.words.clone();
+                    recorder.note(EventKind::Note { text });
+                }
+                Err(why) => self.hits.miss(*number, &kind.to_string(), why),
+            }
+            let step = ExecutedStep {
+                number: *number,
+                kind: *kind,
+                planned_at: step.at,
+                at: recorder.elapsed(),
+                lasts: step.lasts,
+                done,
+            };
+            announce(&step);
+            self.executed.push(step);
         }
-        announce(&step);
-        all.push(step);
-    }
-    all
-}
-
-/// Returns why the run does not test what the scenario describes: a fault that it names did not happen, or there was
-/// none at all. A randomly chosen fault can have no target left.
-pub(super) fn missing_faults(scenario: &Scenario, all: &[ExecutedStep]) -> Option<String> {
-    let happened = |number: usize| {
-        let mut step = all.iter().filter(|step| step.number == number);
-        step.any(|step| step.done.is_ok())
-    };
-    let missed = all.iter().find_map(|step| {
-        let why = step.done.as_ref().err()?;
-        let is_missed = step.origin == Origin::Named && !happened(step.number);
-        is_missed.then(|| format!("[{}] {} did not happen: {why}", step.number, step.kind))
-    });
-    let wants_faults = scenario.random.is_some() || !scenario.fault.is_empty();
-    let none = || "no fault happened: let the run last longer".to_owned();
-    let is_none = wants_faults && all.iter().all(|step| step.done.is_err());
-    missed.or_else(|| is_none.then(none))
-}
-
-#[cfg(test)]
-mod tests {
-    use zonemq_scenario::parse;
-
-    use super::*;
-
-    fn executed(number: usize, origin: Origin, done: Result<(), &str>) -> ExecutedStep {
-        let set = InjectedFault {
-            number: Some(1),
-            words: "kill n1".to_owned(),
-            nodes: vec![1],
-        };
-        ExecutedStep {
-            number,
-            kind: Kind::Kill,
-            origin,
-            planned_at: Duration::ZERO,
-            at: Duration::ZERO,
-            lasts: Duration::ZERO,
-            done: done.map(|()| set).map_err(str::to_owned),
-        }
+        sleep(self.scenario.run.seconds.saturating_sub(recorder.elapsed())).await;
     }
 
-    #[test]
-    fn scenario_fault_that_could_not_be_injected_is_reported() {
-        let scenario = |faults: &str| {
-            parse("mine.toml", &format!("teaches = \"\"\n{faults}")).expect("a scenario")
-        };
-        let named = scenario("[[fault]]\nkind = \"kill\"\ntarget = \"n1\"\nat = 1.0");
-        let random = scenario("[random]\npause_millis = [1, 2]\nlasts_millis = [1, 2]");
-        let (yes, no) = (Ok(()), Err("nobody leads"));
-        let missed =
-            |scenario: &Scenario, all: &[ExecutedStep]| missing_faults(scenario, all).is_some();
-        assert!(!missed(&named, &[executed(0, Origin::Named, yes)]));
-        assert!(missed(&named, &[executed(0, Origin::Named, no)]));
-        // One of its words was enough.
-        let words = [
-            executed(0, Origin::Named, no),
-            executed(0, Origin::Named, yes),
-        ];
-        assert!(!missed(&named, &words));
-        let drawn = [
-            executed(0, Origin::Drawn, no),
-            executed(1, Origin::Drawn, yes),
-        ];
-        assert!(!missed(&random, &drawn));
-        assert!(missed(&random, &drawn[..1]));
-        assert!(missed(&random, &[]));
-        assert!(!missed(&scenario(""), &[]));
+    /// The number of faults of which no command was executed, because [`FaultDriver::run`] was cancelled.
+    pub(in crate::lab) fn not_reached(&self) -> usize {
+        let later = self.schedule[self.executed.len()..].iter();
+        let mut numbers: BTreeSet<usize> = later.map(|step| step.number).collect();
+        for step in &self.executed {
+            numbers.remove(&step.number);
+        }
+        numbers.len()
     }
 }

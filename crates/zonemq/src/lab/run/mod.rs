@@ -6,7 +6,7 @@
 
 mod args;
 mod clients;
-mod fault_driver;
+pub(super) mod fault_driver;
 mod messages;
 mod observer;
 mod report;
@@ -14,7 +14,7 @@ mod results;
 mod simulator;
 mod steps;
 mod supported;
-mod test_cluster;
+pub(super) mod test_cluster;
 
 use std::fs::OpenOptions;
 use std::path::Path;
@@ -22,15 +22,16 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
+use tokio::time::timeout;
 use zonemq_history::{Verdict as Judged, judge};
 use zonemq_report::{Timeline, Verdict, Violation};
-use zonemq_scenario::{BUNDLED, Scenario, ScenarioError, plan};
-use zonemq_workload::{Names, Recorder, Seeded, Stopwatch};
+use zonemq_scenario::{BUNDLED, Scenario, ScenarioError};
+use zonemq_workload::{NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Stopwatch};
 use zonemq_world::{Random, World, real::RealWorld};
 
 pub(crate) use self::args::{DEFAULT_SEED, Engine, PlantArgs, RunArgs};
 use self::clients::Clients;
-use self::fault_driver::{ExecutedStep, ScheduledStep};
+use self::fault_driver::{ExecutedStep, FaultDriver};
 use self::observer::Observer;
 use self::report::FinishedRun;
 pub(crate) use self::results::exit_code;
@@ -139,6 +140,7 @@ async fn on_processes(
         TestCluster::build(
             scenario.cluster,
             args.queue_groups.or(scenario.cluster.queue_groups),
+            &[],
             stop,
         )
         .await?
@@ -189,38 +191,25 @@ async fn play(
     test_cluster: &TestCluster,
     names: &Names,
 ) -> Result<(Timeline, Vec<ExecutedStep>), Failure> {
-    for command in steps::distances(
-        &scenario.network,
-        &test_cluster.places().zones,
-        &test_cluster.data,
-    ) {
-        fault::inject(&command, &test_cluster.data).await?;
-    }
-    let began = Instant::now();
-    let recorder = Recorder::new(Stopwatch::new(move || began.elapsed()));
+    let mut faults = FaultDriver::prepare(scenario, seed, test_cluster).await?;
+    let started = Instant::now();
+    let recorder = Recorder::new(Stopwatch::new(move || started.elapsed()));
     let announce = |what: &str| {
         if !args.json {
             results::happened(recorder.elapsed(), what);
         }
     };
     let nodes = &test_cluster.cluster.nodes;
-    let observer = Observer::begin(&test_cluster.folder, nodes, &recorder);
     let load = &scenario.workload;
     let mut clients = Clients::start(load, test_cluster, seed, names, recorder.clone())?;
+    let observer = Observer::begin(&test_cluster.folder, nodes, &recorder);
+    let set_up = timeout(SET_UP_TIMEOUT, clients.pool.start.until_set_up()).await;
+    clients.pool.begin(started.elapsed());
     let (many, of) = (clients.zones.len(), nodes.len());
     announce(&format!("{many} clients are working on {of} nodes"));
-
-    let end = scenario.run.seconds;
-    let log_step = |step: &ExecutedStep| announce(&results::describe(step));
-    let all = fault_driver::run_steps(
-        schedule(scenario, seed, test_cluster),
-        end,
-        test_cluster,
-        &recorder,
-        log_step,
-    )
-    .await;
-    tokio::time::sleep(end.saturating_sub(recorder.elapsed())).await;
+    faults
+        .run(&recorder, |step| announce(&step.describe()))
+        .await;
 
     let mut violations = crashed_nodes(test_cluster)?;
     match fault::heal_quietly(&test_cluster.data).await {
@@ -246,8 +235,10 @@ async fn play(
         0
     };
     let (verdict, summary) = judged(verdict, violations);
-    let verdict = match fault_driver::missing_faults(scenario, &all) {
-        Some(reason) if verdict == Verdict::Pass => Verdict::Unknown { reason },
+    let verdict = match faults.hits.why_untested() {
+        Some(reason) if verdict == Verdict::Pass && scenario.has_faults() => {
+            Verdict::Unknown { reason }
+        }
         _ => verdict,
     };
     let ended = FinishedRun {
@@ -257,17 +248,19 @@ async fn play(
         events: recorder.events(),
         seen: observer.end(),
         rpcs,
-        zones: std::mem::take(&mut clients.zones),
+        zones: clients.zones.clone(),
         took: recorder.elapsed(),
     };
     let title = format!(
         "{} on real processes, with faults of seed {seed}",
         args.name()
     );
-    Ok((
-        report::timeline(title, scenario, test_cluster, ended, &all),
-        all,
-    ))
+    let mut timeline = report::timeline(title, scenario, test_cluster, ended, &faults.executed);
+    let length = scenario.run.seconds;
+    (clients.pool).measure_due_sends(&mut timeline.measurements, &clients.zones, length);
+    timeline.warnings.extend(faults.hits.warnings());
+    (timeline.warnings).extend(set_up.is_err().then(|| NOT_SET_UP.to_owned()));
+    Ok((timeline, faults.executed))
 }
 
 /// Names of queues. In the user's cluster, they have a unique prefix.
@@ -282,24 +275,6 @@ fn names(test_cluster: &TestCluster) -> Names {
         region: test_cluster.cluster.service.region.clone(),
         prefix,
     }
-}
-
-/// All commands of a run, ordered by time.
-fn schedule(scenario: &Scenario, seed: u64, test_cluster: &TestCluster) -> Vec<ScheduledStep> {
-    let members = test_cluster.members();
-    let mut rng = Seeded::new(seed, "targets");
-    let mut schedule = Vec::new();
-    for planned in plan(scenario, &mut Seeded::for_plan(seed)) {
-        let steps = steps::steps(&planned, &members, &mut rng, &test_cluster.data);
-        schedule.extend(steps.into_iter().map(|step| ScheduledStep {
-            number: planned.number,
-            kind: planned.fault.kind,
-            origin: planned.origin,
-            step,
-        }));
-    }
-    schedule.sort_by_key(|scheduled| scheduled.step.at);
-    schedule
 }
 
 /// A node must not stop by itself, whatever the effect on clients.

@@ -50,17 +50,6 @@ pub(super) fn happened(at: Duration, what: &str) {
     print_line!("{:>7.2} s  {what}", at.as_secs_f64());
 }
 
-/// Describes an executed command in one line.
-pub(super) fn describe(step: &ExecutedStep) -> String {
-    match &step.done {
-        Ok(set) => {
-            let lasts = step.lasts.as_secs_f64();
-            format!("[{}] {} for {lasts:.2} s", step.number, set.words)
-        }
-        Err(why) => format!("[{}] {} was not possible: {why}", step.number, step.kind),
-    }
-}
-
 /// Prints the verdict and the figures. Returns the exit code.
 pub(super) fn print_results(
     args: &RunArgs,
@@ -84,10 +73,7 @@ pub(crate) fn exit_code(verdict: &Verdict) -> ExitCode {
 }
 
 fn print_text(args: &RunArgs, timeline: &Timeline) {
-    print_line!("{}", timeline.measurements.summary());
-    for warning in &timeline.warnings {
-        print_line!("warning: {warning}");
-    }
+    print_line!("{}", timeline.lines().join("\n"));
     let summary = &timeline.summary;
     match &timeline.verdict {
         Verdict::Pass => print_line!("pass: {summary}"),

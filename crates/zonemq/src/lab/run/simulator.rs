@@ -26,6 +26,7 @@ pub(super) async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
         "engine": "sim",
         "seed": timeline.seed,
         "verdict": timeline.verdict.name(),
+        "warnings": timeline.warnings,
         "figures": timeline.measurements.figures(),
         "says": printed.lines().collect::<Vec<_>>(),
         "report": args.report,
@@ -38,7 +39,9 @@ pub(super) async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
 pub(super) async fn run_captured(args: &RunArgs) -> Result<(Timeline, String), Failure> {
     let temporary = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
     let report = args.report.as_deref().unwrap_or(temporary.path());
-    let printed = simulator::capture(command(args, Some(report))?).await?;
+    let mut command = command(args, Some(report))?;
+    command.arg("--brief");
+    let printed = simulator::capture(command).await?;
     Ok((report_file::read(report)?, printed))
 }
 

@@ -1,5 +1,6 @@
 //! The cluster in which a scenario runs: a temporary one, or the user's own.
 
+use std::ffi::OsString;
 use std::path::Path;
 
 use zonemq_scenario::{ClusterNames, Member, Size};
@@ -14,24 +15,27 @@ use crate::terminal::stop_signal::StopSignal;
 /// Shorter than the timeout of clients, so that they receive the error.
 const REQUEST_TIMEOUT: &str = "5s";
 
-pub(super) struct TestCluster {
-    pub(super) data: DataArgs,
-    pub(super) folder: DataFolder,
-    pub(super) cluster: Cluster,
+pub(in crate::lab) struct TestCluster {
+    pub(in crate::lab) data: DataArgs,
+    pub(in crate::lab) folder: DataFolder,
+    pub(in crate::lab) cluster: Cluster,
     own: Option<TemporaryCluster>,
 }
 
 impl TestCluster {
-    /// Starts a temporary cluster on free ports. If this fails or is interrupted, the cluster is removed.
-    pub(super) async fn build(
+    /// Starts a temporary cluster on free ports. `more` are options of `zonemq up`. If this fails or is interrupted,
+    /// the cluster is removed.
+    pub(in crate::lab) async fn build(
         size: Size,
         queue_groups: Option<u32>,
+        more: &[OsString],
         stop: &mut StopSignal,
     ) -> Result<TestCluster, Failure> {
         let groups = queue_groups.map(|count| format!("--queue-groups={count}"));
         let spreading = (groups.is_some() && size.spreads_busy_queues)
             .then(|| "--spread-queues=busy".to_owned());
         let arguments = arguments(size).into_iter().chain(groups).chain(spreading);
+        let arguments = arguments.map(OsString::from).chain(more.iter().cloned());
         let (own, cluster) = TemporaryCluster::start(arguments, stop).await?;
         let data = own.data().to_owned();
         Ok(TestCluster {
@@ -43,7 +47,7 @@ impl TestCluster {
     }
 
     /// Uses a running cluster.
-    pub(super) fn enter(data: &Path) -> Result<TestCluster, Failure> {
+    pub(in crate::lab) fn enter(data: &Path) -> Result<TestCluster, Failure> {
         let (folder, cluster) = DataFolder::existing(data)?;
         if folder.living(&cluster.nodes)?.is_empty() {
             return Err(Failure::Usage(format!(
@@ -62,11 +66,11 @@ impl TestCluster {
     }
 
     /// Whether the cluster exists only for this run.
-    pub(super) fn is_temporary(&self) -> bool {
+    pub(in crate::lab) fn is_temporary(&self) -> bool {
         self.own.is_some()
     }
 
-    pub(super) fn members(&self) -> Vec<Member> {
+    pub(in crate::lab) fn members(&self) -> Vec<Member> {
         let nodes = self.cluster.nodes.iter();
         let member = nodes.map(|node| Member {
             id: node.id,
@@ -77,7 +81,7 @@ impl TestCluster {
     }
 
     /// The names of its nodes and zones.
-    pub(super) fn places(&self) -> ClusterNames {
+    pub(in crate::lab) fn places(&self) -> ClusterNames {
         let nodes = self.cluster.nodes.iter();
         ClusterNames {
             nodes: nodes.clone().map(|node| format!("n{}", node.id)).collect(),
@@ -86,7 +90,7 @@ impl TestCluster {
     }
 
     /// Nodes that have ended without being stopped.
-    pub(super) fn crashed_nodes(&self) -> anyhow::Result<Vec<String>> {
+    pub(in crate::lab) fn crashed_nodes(&self) -> anyhow::Result<Vec<String>> {
         let stopped = stopped_nodes::stopped_nodes(&self.folder);
         let mut fallen = Vec::new();
         for node in &self.cluster.nodes {
@@ -98,7 +102,7 @@ impl TestCluster {
     }
 
     /// Stops and removes a temporary cluster.
-    pub(super) async fn close(self) -> Result<(), Failure> {
+    pub(in crate::lab) async fn close(self) -> Result<(), Failure> {
         match self.own {
             Some(own) => Ok(own.end().await?),
             None => Ok(()),

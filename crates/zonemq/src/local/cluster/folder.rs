@@ -15,6 +15,7 @@ use crate::files::durable_file;
 use crate::files::key_file;
 use crate::files::lock::{self, Held};
 use crate::files::node_folder::{self, holder};
+use crate::options::EndpointArgs;
 
 /// The data folder of a local cluster.
 #[derive(Clone, Debug)]
@@ -42,6 +43,12 @@ impl DataFolder {
                 folder.path.display()
             ))),
         }
+    }
+
+    /// The local cluster that the options mean, if they mean one.
+    pub(crate) fn named_by(args: &EndpointArgs) -> Option<(DataFolder, Cluster)> {
+        let local = DataFolder::existing(&args.data.data).ok();
+        local.filter(|_| args.endpoint.is_none())
     }
 
     /// Creates the folder. An existing one must be empty or contain a cluster.
@@ -94,6 +101,8 @@ impl DataFolder {
             self.faults_file(),
             self.faults_lock(),
             self.fault_change_lock(),
+            self.router_lock(),
+            self.router_log(),
         ];
         for file in beside_them {
             if file.exists() {
@@ -164,6 +173,19 @@ impl DataFolder {
     /// The `up` process that supervises this cluster.
     pub(crate) fn up_pid(&self) -> anyhow::Result<Option<Pid>> {
         holder(&self.up_lock())
+    }
+
+    /// The process of the router, if it is running.
+    pub(crate) fn router_pid(&self) -> anyhow::Result<Option<Pid>> {
+        holder(&self.router_lock())
+    }
+
+    pub(crate) fn router_lock(&self) -> PathBuf {
+        self.path.join("router.pid")
+    }
+
+    pub(crate) fn router_log(&self) -> PathBuf {
+        self.path.join("router.log")
     }
 
     /// The process of a node, if it is running.

@@ -10,7 +10,9 @@ use zonemq_world::{Random, World};
 
 use crate::client::operator_request::ask_at;
 use crate::failure::Failure;
-use crate::http::now;
+use crate::http::{now, url};
+use crate::local::cluster::DataFolder;
+use crate::local::router;
 use crate::options::{ClusterArgs, account};
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::table;
@@ -180,7 +182,11 @@ pub(crate) fn link_to_console(operator: &ClusterArgs) -> Result<(), Failure> {
     let links = Passes::new(&operator.key()?, TokenPurpose::ConsoleLink);
     let pass = links.issue(now().0 + LINK_SECONDS);
     let nodes = operator.nodes()?;
-    let first = nodes.first().context("the cluster has no node")?;
+    let regional = DataFolder::named_by(&operator.at)
+        .and_then(|(folder, cluster)| router::running(&folder, &cluster));
+    let regional = regional.map(|address| url(address, ""));
+    let first =
+        (regional.or(nodes.first().map(ToString::to_string))).context("the cluster has no node")?;
     print_line!("{first}/console/enter?pass={pass}");
     Ok(())
 }

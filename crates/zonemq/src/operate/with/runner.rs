@@ -11,14 +11,16 @@ use anyhow::{Context, anyhow};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
+use tokio::sync::mpsc;
+use zonemq_node::Traffic;
 use zonemq_node::chaos::{Behaviour, Report};
 
 use crate::client::chaos;
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
-use crate::local::launch;
 use crate::local::sdk_environment::SdkEnvironment;
 use crate::local::temporary_cluster::TemporaryCluster;
+use crate::local::{launch, router};
 use crate::terminal::output::print_error;
 use crate::terminal::stop_signal::{Stop, StopSignal};
 
@@ -32,14 +34,22 @@ const ENDED_BY_SIGNAL: i32 = 128;
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A command and the options of its cluster.
-pub(super) struct Runner {
-    up: Vec<OsString>,
+pub(crate) struct Runner {
+    pub(crate) up: Vec<OsString>,
     command: Vec<OsString>,
-    stop: StopSignal,
+    entry: Entry,
+    pub(crate) stop: StopSignal,
+}
+
+/// The address that the command gets.
+pub(crate) enum Entry {
+    FirstNode,
+    /// That of a router in this process, which may report the requests.
+    Regional(Option<mpsc::Sender<Traffic>>),
 }
 
 /// A run that nobody watches.
-pub(super) struct Unattended {
+pub(crate) struct Unattended {
     /// Gets everything that the command prints.
     pub(super) output: File,
     /// The command and its children are killed after this time.
@@ -61,9 +71,18 @@ impl Run {
 }
 
 impl Runner {
-    pub(super) fn new(up: Vec<OsString>, command: Vec<OsString>) -> anyhow::Result<Runner> {
+    pub(crate) fn new(
+        up: Vec<OsString>,
+        command: Vec<OsString>,
+        entry: Entry,
+    ) -> anyhow::Result<Runner> {
         let stop = StopSignal::catch().context("cannot handle signals")?;
-        Ok(Runner { up, command, stop })
+        Ok(Runner {
+            up,
+            command,
+            entry,
+            stop,
+        })
     }
 
     /// Runs the command without chaos, and returns its exit code.
@@ -106,10 +125,27 @@ impl Runner {
         run
     }
 
-    async fn run_command(
+    /// Runs the command in a cluster that is ready. Returns its exit code; `None` if it was killed after its time limit.
+    pub(crate) async fn run_command(
         &mut self,
         folder: &DataFolder,
         cluster: &Cluster,
+        unattended: Option<Unattended>,
+    ) -> Result<Option<u8>, Failure> {
+        let Entry::Regional(traffic) = &self.entry else {
+            let environment = SdkEnvironment::of(folder, cluster, cluster.first_address())?;
+            return self.run_in(&environment, unattended).await;
+        };
+        let router = router::start_here(folder, cluster, traffic.clone()).await?;
+        let environment = SdkEnvironment::of(folder, cluster, router.address())?;
+        let code = self.run_in(&environment, unattended).await;
+        router.shutdown().await;
+        code
+    }
+
+    async fn run_in(
+        &mut self,
+        environment: &SdkEnvironment,
         unattended: Option<Unattended>,
     ) -> Result<Option<u8>, Failure> {
         let Some((program, arguments)) = self.command.split_first() else {
@@ -117,7 +153,7 @@ impl Runner {
         };
         let mut command = Command::new(program);
         command.args(arguments);
-        SdkEnvironment::of(folder, cluster)?.apply(&mut command);
+        environment.apply(&mut command);
         if let Some(Unattended { output, .. }) = &unattended {
             let shared = || {
                 output

@@ -1,0 +1,28 @@
+//! The key with which a router proves to a node who has called it.
+
+use ring::hmac;
+
+use crate::cluster_key::{ClusterKey, Purpose};
+use crate::hex::{from_hex, to_hex};
+
+/// Signs and verifies what a router says about a caller.
+#[derive(Clone, Debug)]
+pub struct RouterKey(hmac::Key);
+
+impl RouterKey {
+    /// Derives it from the cluster key.
+    pub fn new(key: &ClusterKey) -> RouterKey {
+        let secret = key.derive(Purpose::Router);
+        RouterKey(hmac::Key::new(hmac::HMAC_SHA256, secret.expose()))
+    }
+
+    /// The HMAC of a text, in hexadecimal digits.
+    pub fn sign(&self, text: &str) -> String {
+        to_hex(hmac::sign(&self.0, text.as_bytes()).as_ref())
+    }
+
+    /// Whether this key has signed the text.
+    pub fn has_signed(&self, text: &str, signature: &str) -> bool {
+        from_hex(signature).is_some_and(|mac| hmac::verify(&self.0, text.as_bytes(), &mac).is_ok())
+    }
+}

@@ -1,0 +1,48 @@
+//! What a fault means for clients at the regional address.
+
+use super::cluster_view::ClusterView;
+use super::predict::{Prediction, either};
+
+/// Where the router passes requests after a fault, in a sentence.
+pub fn describe_regional(prediction: &Prediction, after: &ClusterView) -> String {
+    let zones = prediction.zones.iter();
+    let mut serving: Vec<u64> = zones
+        .flat_map(|zone| zone.served_by.iter().chain(&zone.perhaps_by))
+        .copied()
+        .collect();
+    serving.sort_unstable();
+    let leaders = prediction.leadership.leaders();
+    if !leaders.is_empty() && leaders.iter().all(|id| serving.contains(id)) {
+        serving = leaders.to_vec();
+    }
+    let where_to = match (&serving[..], after.leader) {
+        ([], _) => return "The regional address has no node that could serve it.".to_owned(),
+        ([only], Some(before)) if *only == before => "goes on with",
+        _ => "moves within a second to",
+    };
+    format!("The regional address {where_to} {}.", either(&serving))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::prediction::cluster_view::ProcessState;
+    use crate::prediction::predict::predict;
+
+    #[test]
+    fn the_regional_address_follows_the_leader_as_long_as_there_is_one() {
+        for (killed, expected) in [
+            (&[3][..], "goes on with n1."),
+            (&[1], "moves within a second to n2 or n3."),
+            (&[1, 2], "has no node that could serve it."),
+        ] {
+            let before = ClusterView::of_zones(["a", "b", "c"], Some(1));
+            let after = before.with_state(killed, ProcessState::Down);
+            let prediction = predict(&after, &[], Duration::from_secs(10), None);
+            let sentence = describe_regional(&prediction, &after);
+            assert_eq!(sentence, format!("The regional address {expected}"));
+        }
+    }
+}

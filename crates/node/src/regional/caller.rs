@@ -1,0 +1,139 @@
+//! The header in which a router tells a node who has called it.
+//!
+//! ```text
+//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER HMAC
+//! ```
+//!
+//! Its name marks a request as proxied. So a node that cannot verify it, because it has no cluster key, never takes the
+//! router for a caller on its own machine.
+
+use std::net::SocketAddr;
+
+use axum::http::{HeaderName, HeaderValue, Request};
+use zonemq_keys::RouterKey;
+use zonemq_queue::cluster::requester::Transport;
+use zonemq_sqs::RouterPort;
+
+const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
+
+/// What a node would see of a caller if there were no router.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Caller {
+    pub(super) address: SocketAddr,
+    pub(super) transport: Transport,
+    /// The port that it has called.
+    pub(super) port: u16,
+}
+
+/// A request names a caller, but not with the signature of a router.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the header {HEADER} is not signed with the key of this cluster: start the router with the --cluster-key of the \
+     nodes"
+)]
+pub(crate) struct UnknownRouter;
+
+impl Caller {
+    /// Adds the header, in place of any that the caller has sent.
+    pub(super) fn add_to<B>(self, request: &mut Request<B>, key: Option<&RouterKey>) {
+        let transport = match self.transport {
+            Transport::Tls => "tls",
+            Transport::Plain => "plain",
+        };
+        let claim = format!("{} {transport} {}", self.address, self.port);
+        let signature = key.map_or_else(|| "unsigned".to_owned(), |key| key.sign(&claim));
+        // Addresses and digits are valid in a header. No node would accept the other value.
+        let value = HeaderValue::try_from(format!("{claim} {signature}"));
+        let value = value.unwrap_or(HeaderValue::from_static("invalid"));
+        request.headers_mut().insert(HEADER, value);
+    }
+
+    fn verified(header: &HeaderValue, keys: &[RouterKey]) -> Option<Caller> {
+        let (claim, signature) = header.to_str().ok()?.rsplit_once(' ')?;
+        keys.iter().find(|key| key.has_signed(claim, signature))?;
+        let mut words = claim.split(' ');
+        Some(Caller {
+            address: words.next()?.parse().ok()?,
+            transport: match words.next()? {
+                "tls" => Transport::Tls,
+                _ => Transport::Plain,
+            },
+            port: words.next()?.parse().ok()?,
+        })
+    }
+}
+
+/// Makes a request of a router look as it did before the router, and returns its caller's address. The header is
+/// removed, so that no error message repeats it. Other requests come from `peer`.
+pub(crate) fn restore<B>(
+    request: &mut Request<B>,
+    peer: SocketAddr,
+    keys: &[RouterKey],
+) -> Result<SocketAddr, UnknownRouter> {
+    let Some(header) = request.headers().get(HEADER).filter(|_| !keys.is_empty()) else {
+        return Ok(peer);
+    };
+    let caller = Caller::verified(header, keys).ok_or(UnknownRouter)?;
+    request.headers_mut().remove(HEADER);
+    request.extensions_mut().insert(caller.transport);
+    request.extensions_mut().insert(RouterPort(caller.port));
+    Ok(caller.address)
+}
+
+#[cfg(test)]
+mod tests {
+    use zonemq_keys::ClusterKey;
+
+    use super::*;
+    use crate::access::local_request::check_direct;
+
+    fn key(byte: u8) -> RouterKey {
+        RouterKey::new(&ClusterKey::new([byte; 32]))
+    }
+
+    fn router() -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], 5))
+    }
+
+    /// A request that has passed a router, with a header of its own.
+    fn routed(key: Option<&RouterKey>) -> Request<()> {
+        let request = Request::builder().header(HEADER, "127.0.0.1:1 tls 1 00");
+        let mut request = request.body(()).unwrap();
+        let caller = Caller {
+            address: "[2001:db8::7]:9".parse().unwrap(),
+            transport: Transport::Tls,
+            port: 80,
+        };
+        caller.add_to(&mut request, key);
+        request
+    }
+
+    #[test]
+    fn a_node_sees_the_caller_of_a_router_that_has_any_of_its_keys() {
+        let mut request = routed(Some(&key(2)));
+        let caller = restore(&mut request, router(), &[key(1), key(2)]);
+        assert_eq!(caller.unwrap().to_string(), "[2001:db8::7]:9");
+        assert_eq!(zonemq_sqs::transport(&request), Transport::Tls);
+        assert!(request.headers().is_empty());
+    }
+
+    #[test]
+    fn a_caller_without_the_signature_of_a_router_is_rejected() {
+        let mut changed = routed(Some(&key(1)));
+        let local = changed.headers()[HEADER].to_str().unwrap();
+        let local = local.replace("2001:db8::7", "::1").parse().unwrap();
+        changed.headers_mut().insert(HEADER, local);
+        for mut request in [changed, routed(Some(&key(2))), routed(None)] {
+            let caller = restore(&mut request, router(), &[key(1)]);
+            assert_eq!(caller, Err(UnknownRouter));
+        }
+    }
+
+    #[test]
+    fn a_node_without_a_key_takes_a_router_for_any_proxy() {
+        let mut request = routed(Some(&key(1)));
+        assert_eq!(restore(&mut request, router(), &[]), Ok(router()));
+        assert_eq!(zonemq_sqs::transport(&request), Transport::Plain);
+        assert!(check_direct(request.headers()).is_err());
+    }
+}

@@ -1,0 +1,206 @@
+//! Probes all nodes for a router, and follows the members of the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::header::HOST;
+use axum::http::{HeaderValue, Request, Uri};
+use http_body_util::Full;
+use serde::de::DeserializeOwned;
+use tokio::sync::{mpsc, watch};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout};
+use zonemq_keys::{ClusterKey, RouterKey};
+use zonemq_queue::cluster::requester::Transport;
+use zonemq_world::{Address, Network};
+
+use super::caller::Caller;
+use super::probe::{CERTIFICATE_PATH, REPORT_PATH, SealedCertificate};
+use super::ranking::{Observation, Ranking, Reach};
+use super::upstream::Upstream;
+use crate::http::client::Connection;
+use crate::tls::certificate::ShownCertificate;
+
+const PROBE_PAUSE: Duration = Duration::from_millis(100);
+/// With the pause before a probe and the grace after it, a node is left within a second.
+const SILENT_AFTER: Duration = Duration::from_millis(500);
+/// A probe that takes this much longer may be lost, and gets a new connection.
+const LOST_AFTER: Duration = Duration::from_secs(1);
+/// Far more than a report or a certificate.
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
+/// Far more than a cluster has.
+const MAX_MEMBERS: usize = 256;
+
+/// Where requests go.
+pub(super) struct Choice<N: Network> {
+    /// The best node first.
+    pub(super) nodes: Vec<Arc<Upstream<N>>>,
+    /// What is wrong with the nodes that do not report.
+    pub(super) problems: String,
+}
+
+/// The task that keeps a [`Choice`] up to date.
+pub(super) struct Monitor<N: Network> {
+    pub(super) network: N,
+    /// Probed for ever, since all members that the router has learned of may go away.
+    pub(super) first_nodes: Vec<Address>,
+    pub(super) key: Option<RouterKey>,
+    pub(super) choice: watch::Sender<Choice<N>>,
+}
+
+impl<N: Network> Monitor<N> {
+    /// Runs until it is dropped.
+    pub(super) async fn run(self) {
+        let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
+        let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
+        let mut nodes: BTreeMap<Address, (Arc<Upstream<N>>, AbortHandle)> = BTreeMap::new();
+        let mut members = Vec::new();
+        loop {
+            let wanted: BTreeSet<&Address> = (self.first_nodes.iter())
+                .chain(members.iter().take(MAX_MEMBERS))
+                .collect();
+            for (_, (node, probe)) in nodes.extract_if(.., |it, _| !wanted.contains(it)) {
+                probe.abort();
+                node.set_left(Some(Reach::Nowhere));
+            }
+            while probes.try_join_next().is_some() {}
+            ranking.retain(|node| wanted.contains(node));
+            for address in wanted {
+                nodes.entry(address.clone()).or_insert_with(|| {
+                    let node = Arc::new(Upstream::new(self.network.clone(), address.clone()));
+                    let probing = keep_probing(node.clone(), self.key.clone(), observe.clone());
+                    (node, probes.spawn(probing))
+                });
+            }
+            self.publish(&ranking, &nodes);
+            // `observe` keeps the channel open.
+            let Some((address, observation)) = observations.recv().await else {
+                return;
+            };
+            ranking.note(address, observation, Instant::now());
+            members = ranking.members().unwrap_or(members);
+        }
+    }
+
+    fn publish(
+        &self,
+        ranking: &Ranking,
+        nodes: &BTreeMap<Address, (Arc<Upstream<N>>, AbortHandle)>,
+    ) {
+        let (order, now) = (ranking.order(), Instant::now());
+        let first = order.first().copied();
+        let choice = Choice {
+            nodes: (order
+                .iter()
+                .filter_map(|it| Some(nodes.get(*it)?.0.clone())))
+            .collect(),
+            problems: ranking.problems(),
+        };
+        // First, so that a client that retries at once gets another node.
+        let before = self.choice.send_replace(choice);
+        if let Some(node) = first.filter(|_| before.nodes.first().map(|it| &it.address) != first) {
+            tracing::info!(%node, "requests go to this node");
+        }
+        for (address, (node, _)) in nodes {
+            node.close_idle(first == Some(address));
+            let left = ranking.left(address, now);
+            if node.set_left(left) && left.is_some() {
+                let problems = ranking.problems();
+                tracing::warn!(node = %address, problems, "left a node that is down or cut off");
+            }
+        }
+    }
+}
+
+async fn keep_probing<N: Network>(
+    node: Arc<Upstream<N>>,
+    key: Option<RouterKey>,
+    observe: mpsc::Sender<(Address, Observation)>,
+) {
+    let mut connection = None;
+    // An error means that the monitor has ended, which ends this task too.
+    let announce =
+        async |observation| drop(observe.send((node.address.clone(), observation)).await);
+    loop {
+        let mut probe = pin!(get(&node, &mut connection, key.as_ref(), REPORT_PATH));
+        let result = if let Ok(result) = timeout(SILENT_AFTER, &mut probe).await {
+            result
+        } else {
+            let silent = Observation::Silent("it does not respond".to_owned());
+            announce(silent.clone()).await;
+            timeout(LOST_AFTER, probe).await.unwrap_or(Err(silent))
+        };
+        announce(result.map_or_else(|problem| problem, Observation::Reported)).await;
+        sleep(PROBE_PAUSE).await;
+    }
+}
+
+/// Reads one of the paths for routers. Afterwards, `kept` has the connection if it can be used again.
+async fn get<N: Network, T: DeserializeOwned>(
+    node: &Upstream<N>,
+    kept: &mut Option<Connection<N::Stream>>,
+    key: Option<&RouterKey>,
+    path: &'static str,
+) -> Result<T, Observation> {
+    let mut request = Request::new(Full::default());
+    *request.uri_mut() = Uri::from_static(path);
+    (request.headers_mut()).insert(HOST, HeaderValue::from_static("localhost"));
+    // An address without privileges. A node that requires TLS must answer too.
+    let nobody = Caller {
+        address: SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
+        transport: Transport::Tls,
+        port: 0,
+    };
+    nobody.add_to(&mut request, key);
+    kept.take_if(|connection| !connection.is_open());
+    let mut connection = match kept.take() {
+        Some(connection) => connection,
+        None => node.connect().await.map_err(Observation::Silent)?,
+    };
+    let response = connection.send(request).await;
+    let (head, body) = response.map_err(Observation::Silent)?.into_parts();
+    let body = connection.read(body, MAX_RESPONSE_BYTES).await;
+    let body = body.map_err(Observation::Silent)?;
+    *kept = Some(connection);
+    let read = serde_json::from_slice(&body).ok();
+    read.filter(|_| head.status.is_success()).ok_or_else(|| {
+        let text: String = String::from_utf8_lossy(&body).chars().take(200).collect();
+        Observation::Refused(format!(
+            "it answers {path} with {}: {}",
+            head.status,
+            text.trim()
+        ))
+    })
+}
+
+/// Asks the best node for a certificate until there is one, and serves it.
+pub(super) async fn fetch_certificate<N: Network>(
+    choice: watch::Receiver<Choice<N>>,
+    key: ClusterKey,
+    shown: ShownCertificate,
+) {
+    let (router_key, mut logged) = (RouterKey::new(&key), None);
+    loop {
+        let first = choice.borrow().nodes.first().cloned();
+        if let Some(node) = first {
+            let mut connection = None;
+            let asking = get(&node, &mut connection, Some(&router_key), CERTIFICATE_PATH);
+            let sealed: Result<SealedCertificate, _> = tokio::select! {
+                sealed = asking => sealed,
+                () = node.until_left(Reach::Majority) => Err(Observation::Silent(String::new())),
+            };
+            match sealed.map(|sealed| sealed.open(&key)) {
+                Ok(Some(certificate)) => return shown.show(certificate),
+                Err(Observation::Refused(why)) if logged.as_ref() != Some(&why) => {
+                    tracing::warn!(node = %node.address, why, "TLS is not available yet");
+                    logged = Some(why);
+                }
+                _ => {}
+            }
+        }
+        sleep(PROBE_PAUSE).await;
+    }
+}

@@ -1,0 +1,225 @@
+//! Which node gets new requests, and at which nodes the router stops waiting for responses. Pure.
+//!
+//! Nodes are only compared with each other. If all are slow, or none has a majority, no request is given up.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use zonemq_world::Address;
+
+use super::probe::Report;
+
+/// A node is left when another one has been better for this long. Longer than the pause between two probes, so that
+/// all nodes were asked after a change.
+const GRACE: Duration = Duration::from_millis(150);
+
+/// The result of a probe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Observation {
+    Reported(Report),
+    /// There is no connection, or no response in time.
+    Silent(String),
+    /// It is no node of this cluster, or none that knows routers.
+    Refused(String),
+}
+
+/// How far a request would get, from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Reach {
+    Nowhere,
+    /// To the node, which is cut off from the majority.
+    Node,
+    Majority,
+}
+
+#[derive(Debug)]
+struct Known {
+    latest: Observation,
+    /// Whether it has reported since it last refused. Only such nodes get requests.
+    is_ours: bool,
+    /// Since when another node has been better.
+    worse_since: Option<Instant>,
+}
+
+impl Known {
+    fn report(&self) -> Option<&Report> {
+        match &self.latest {
+            Observation::Reported(report) => Some(report),
+            Observation::Silent(_) | Observation::Refused(_) => None,
+        }
+    }
+
+    fn reach(&self) -> Reach {
+        match self.report() {
+            Some(report) if report.reaches_majority => Reach::Majority,
+            Some(_) => Reach::Node,
+            None => Reach::Nowhere,
+        }
+    }
+}
+
+/// The latest observations of all nodes.
+#[derive(Debug, Default)]
+pub(super) struct Ranking(BTreeMap<Address, Known>);
+
+impl Ranking {
+    pub(super) fn note(&mut self, node: Address, latest: Observation, now: Instant) {
+        let before = self.0.remove(&node);
+        let is_ours = match latest {
+            Observation::Reported(_) => true,
+            Observation::Silent(_) => before.as_ref().is_some_and(|it| it.is_ours),
+            Observation::Refused(_) => false,
+        };
+        let known = Known {
+            latest,
+            is_ours,
+            worse_since: before.and_then(|it| it.worse_since),
+        };
+        self.0.insert(node, known);
+        let best = self.0.values().map(Known::reach).max();
+        for known in self.0.values_mut() {
+            let is_worse = Some(known.reach()) < best;
+            known.worse_since = is_worse.then(|| known.worse_since.unwrap_or(now));
+        }
+    }
+
+    pub(super) fn retain(&mut self, is_kept: impl Fn(&Address) -> bool) {
+        self.0.retain(|node, _| is_kept(node));
+    }
+
+    /// The nodes in the order in which a request tries to connect to them.
+    pub(super) fn order(&self) -> Vec<&Address> {
+        let mut nodes: Vec<_> = self.0.iter().filter(|(_, it)| it.is_ours).collect();
+        nodes.sort_by_key(|(_, known)| {
+            let role = known.report().map(|it| (it.can_serve, it.term, it.leads));
+            Reverse((known.reach(), role))
+        });
+        nodes.into_iter().map(|(node, _)| node).collect()
+    }
+
+    /// The reach of a node, if it is to be left.
+    pub(super) fn left(&self, node: &Address, now: Instant) -> Option<Reach> {
+        let known = self.0.get(node)?;
+        (now >= known.worse_since? + GRACE).then(|| known.reach())
+    }
+
+    /// The members according to the first node, if it reaches a majority. Others may have missed a change.
+    pub(super) fn members(&self) -> Option<Vec<Address>> {
+        let report = self.0.get(*self.order().first()?)?.report()?;
+        let known = self.0.keys().filter(|_| !report.reaches_majority).cloned();
+        let reported = report.members.iter().filter_map(|it| it.parse().ok());
+        Some(reported.chain(known).collect())
+    }
+
+    /// Why nodes do not report, for an error message.
+    pub(super) fn problems(&self) -> String {
+        let problems = self
+            .0
+            .iter()
+            .filter_map(|(node, known)| match &known.latest {
+                Observation::Reported(_) => None,
+                Observation::Silent(why) | Observation::Refused(why) => {
+                    Some(format!("{node}: {why}"))
+                }
+            });
+        problems.collect::<Vec<_>>().join("; ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(port: u16) -> Address {
+        format!("n:{port}").parse().unwrap()
+    }
+
+    fn follower(term: u64) -> Report {
+        Report {
+            reaches_majority: true,
+            can_serve: true,
+            term,
+            ..Report::default()
+        }
+    }
+
+    fn leader(term: u64) -> Report {
+        Report {
+            leads: true,
+            ..follower(term)
+        }
+    }
+
+    fn cut_off() -> Observation {
+        Observation::Reported(Report {
+            reaches_majority: false,
+            ..leader(1)
+        })
+    }
+
+    fn silent() -> Observation {
+        Observation::Silent("no response".to_owned())
+    }
+
+    /// Node 2 leads.
+    fn three(now: Instant) -> Ranking {
+        let mut ranking = Ranking::default();
+        for (port, report) in [(1, follower(1)), (2, leader(1)), (3, follower(1))] {
+            ranking.note(node(port), Observation::Reported(report), now);
+        }
+        ranking
+    }
+
+    fn ports(ranking: &Ranking) -> Vec<u16> {
+        ranking.order().iter().map(|node| node.port).collect()
+    }
+
+    #[test]
+    fn requests_go_to_the_leader_of_the_latest_term() {
+        let now = Instant::now();
+        let mut ranking = three(now);
+        assert_eq!(ports(&ranking), [2, 1, 3]);
+        ranking.note(node(3), Observation::Reported(leader(2)), now);
+        assert_eq!(ports(&ranking), [3, 2, 1]);
+    }
+
+    #[test]
+    fn a_silent_or_isolated_node_gets_no_new_requests_and_is_left_after_the_grace() {
+        for (observation, reach) in [(silent(), Reach::Nowhere), (cut_off(), Reach::Node)] {
+            let now = Instant::now();
+            let mut ranking = three(now);
+            ranking.note(node(2), observation, now);
+            assert_eq!(ports(&ranking), [1, 3, 2]);
+            assert_eq!(ranking.left(&node(2), now + GRACE / 2), None);
+            assert_eq!(ranking.left(&node(2), now + GRACE), Some(reach));
+            ranking.note(node(2), Observation::Reported(follower(2)), now + GRACE);
+            assert_eq!(ranking.left(&node(2), now + GRACE), None);
+        }
+    }
+
+    #[test]
+    fn no_node_is_left_if_all_are_as_bad() {
+        for observation in [silent(), cut_off()] {
+            let now = Instant::now();
+            let mut ranking = three(now);
+            for port in 1..=3 {
+                ranking.note(node(port), observation.clone(), now);
+            }
+            let later = now + 100 * GRACE;
+            assert!((1..=3).all(|port| ranking.left(&node(port), later).is_none()));
+            assert_eq!(ports(&ranking).len(), 3);
+        }
+    }
+
+    #[test]
+    fn a_server_of_another_cluster_gets_no_request_even_if_it_falls_silent() {
+        let now = Instant::now();
+        let mut ranking = three(now);
+        ranking.note(node(1), Observation::Refused("wrong key".to_owned()), now);
+        assert_eq!(ranking.problems(), "n:1: wrong key");
+        ranking.note(node(1), silent(), now);
+        assert_eq!(ports(&ranking), [2, 3]);
+    }
+}

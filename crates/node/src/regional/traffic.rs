@@ -1,0 +1,82 @@
+//! The requests of SQS and SNS that pass a router, for whoever tests an application behind it.
+
+use std::time::Duration;
+
+use axum::http::{Request, StatusCode};
+use bytes::Bytes;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+/// What a router reports of a request.
+#[derive(Debug)]
+pub enum Traffic {
+    /// It has arrived.
+    Began,
+    /// It is over.
+    Ended(Box<Exchange>),
+}
+
+/// A request with its response.
+#[derive(Debug)]
+pub struct Exchange {
+    /// As the client has sent it.
+    pub request: Request<Bytes>,
+    /// When it had arrived completely.
+    pub began: Instant,
+    /// From then until the response, or until the client hung up.
+    pub took: Duration,
+    /// The status and the body; `None` if the client hung up before.
+    pub response: Option<(StatusCode, Bytes)>,
+}
+
+/// A request that waits for its response. If it is dropped, the client has hung up.
+pub(super) struct Pending {
+    exchange: Option<Box<Exchange>>,
+    traffic: mpsc::Sender<Traffic>,
+}
+
+impl Pending {
+    /// Nothing is reported once the receiver is gone.
+    pub(super) async fn begin(
+        traffic: &mpsc::Sender<Traffic>,
+        request: &Request<Bytes>,
+    ) -> Pending {
+        let _ = traffic.send(Traffic::Began).await;
+        let exchange = Exchange {
+            request: request.clone(),
+            began: Instant::now(),
+            took: Duration::ZERO,
+            response: None,
+        };
+        Pending {
+            exchange: Some(Box::new(exchange)),
+            traffic: traffic.clone(),
+        }
+    }
+
+    fn take(&mut self, response: Option<(StatusCode, Bytes)>) -> Option<Traffic> {
+        let mut exchange = self.exchange.take()?;
+        (exchange.took, exchange.response) = (exchange.began.elapsed(), response);
+        Some(Traffic::Ended(exchange))
+    }
+
+    pub(super) async fn end(mut self, status: StatusCode, body: Bytes) {
+        let traffic = self.traffic.clone();
+        if let Ok(room) = traffic.reserve().await
+            && let Some(ended) = self.take(Some((status, body)))
+        {
+            room.send(ended);
+        }
+    }
+}
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        if let Some(ended) = self.take(None) {
+            let traffic = self.traffic.clone();
+            if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+                runtime.spawn(async move { traffic.send(ended).await });
+            }
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! A node as a router uses it: its idle connections, and whether to stop waiting for it.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+use zonemq_world::{Address, Network};
+
+use super::ranking::Reach;
+use crate::http::client::Connection;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Shorter than any time after which a node closes an idle connection. A request that crosses the close would fail.
+const MAX_IDLE: Duration = Duration::from_secs(5);
+
+/// The most recently used one is last. There are at most as many as clients have had requests open at once.
+type Idle<N> = Vec<(Instant, Connection<<N as Network>::Stream>)>;
+
+pub(super) struct Upstream<N: Network> {
+    pub(super) address: Address,
+    network: N,
+    idle: Mutex<Idle<N>>,
+    /// Its reach, while the router has left it.
+    left: watch::Sender<Option<Reach>>,
+}
+
+impl<N: Network> Upstream<N> {
+    pub(super) fn new(network: N, address: Address) -> Upstream<N> {
+        Upstream {
+            address,
+            network,
+            idle: Mutex::default(),
+            left: watch::Sender::new(None),
+        }
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Idle<N>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// An idle connection, or a new one.
+    pub(super) async fn connection(&self) -> Result<Connection<N::Stream>, String> {
+        let next_idle = || self.idle().pop();
+        while let Some((_, mut connection)) = next_idle() {
+            if connection.is_open() {
+                return Ok(connection);
+            }
+        }
+        Box::pin(self.connect()).await
+    }
+
+    pub(super) async fn connect(&self) -> Result<Connection<N::Stream>, String> {
+        let connecting = timeout(CONNECT_TIMEOUT, self.network.connect(&self.address));
+        let stream = connecting.await.map_err(|_| "no connection in time")?;
+        Connection::open(stream.map_err(|error| error.to_string())?).await
+    }
+
+    /// Keeps a connection whose response has ended.
+    pub(super) fn keep(&self, connection: Connection<N::Stream>) {
+        self.idle().push((Instant::now(), connection));
+    }
+
+    /// Closes the idle connections that will not be used.
+    pub(super) fn close_idle(&self, gets_requests: bool) {
+        let is_kept = |since: &Instant| gets_requests && since.elapsed() < MAX_IDLE;
+        self.idle().retain(|(since, _)| is_kept(since));
+    }
+
+    /// Returns whether this is news. Only then are waiting requests woken.
+    pub(super) fn set_left(&self, reach: Option<Reach>) -> bool {
+        (self.left).send_if_modified(|left| std::mem::replace(left, reach) != reach)
+    }
+
+    /// Resolves when the node is left, and has less than the reach that a request needs.
+    pub(super) async fn until_left(&self, needed: Reach) {
+        let is_lacking = |left: &Option<Reach>| left.is_some_and(|reach| reach < needed);
+        // The sender lives as long as `self`.
+        let _ = self.left.subscribe().wait_for(is_lacking).await;
+    }
+}

@@ -1,0 +1,29 @@
+//! The injected faults that are active in a cluster.
+
+use std::collections::BTreeMap;
+
+use tokio::task::JoinSet;
+use zonemq_node::responses::FaultList;
+
+use crate::client::view::{Process, View};
+use crate::local::cluster::DataFolder;
+use crate::local::stopped_nodes;
+
+/// Their descriptions, oldest first. Only the folder of a local cluster tells of stopped processes. Nodes that do not
+/// respond, or do not allow faults, add nothing.
+pub(crate) async fn active(view: &View, folder: Option<&DataFolder>) -> Vec<String> {
+    let nodes = view.nodes.iter().filter(|it| it.process != Process::Ended);
+    let lists = nodes.map(|node| {
+        let (client, url) = (view.client.clone(), node.url("/admin/faults"));
+        async move { client.get(&url).await.ok()?.json::<FaultList>().ok() }
+    });
+    let lists = lists.collect::<JoinSet<_>>().join_all().await;
+    let injected = lists.into_iter().flatten().flat_map(|list| list.faults);
+    let stopped = folder
+        .into_iter()
+        .flat_map(|it| stopped_nodes::read(it).stopped);
+    let all: BTreeMap<u64, String> = (injected.map(|it| (it.number, it.words)))
+        .chain(stopped.map(|it| (it.number, it.words)))
+        .collect();
+    all.into_values().collect()
+}

@@ -1,0 +1,132 @@
+//! The account of a command under a scenario, in words.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::ledger::{Failures, Ledger, MAX_REQUESTS, is_send};
+use crate::lab::run::fault_driver::{ExecutedStep, FaultDriver};
+
+/// A fault that ends at once, such as a restart, still has its effect for about this long.
+const MIN_EFFECT: Duration = Duration::from_millis(500);
+/// The most faults, and the most queues, that are named.
+const MAX_NAMED: usize = 20;
+
+/// The messages in a queue.
+#[derive(Debug, Deserialize)]
+pub(super) struct QueueCount {
+    name: String,
+    visible: u64,
+    in_flight: u64,
+    delayed: u64,
+}
+
+pub(super) struct Account<'a> {
+    pub(super) faults: &'a FaultDriver<'a>,
+    pub(super) ledger: &'a Ledger,
+    /// The queues at the end, or why they are unknown.
+    pub(super) left: Result<Vec<QueueCount>, String>,
+}
+
+impl Account<'_> {
+    pub(super) fn lines(&self) -> Vec<String> {
+        let (ledger, executed) = (self.ledger, &self.faults.executed);
+        if ledger.spans.is_empty() {
+            let why =
+                "the command made no request. It must take its endpoint from AWS_ENDPOINT_URL_SQS";
+            return vec![format!("Nothing was tested: {why}.")];
+        }
+        let mut lines = vec!["Faults, from the command's first request:".to_owned()];
+        lines.extend(executed.iter().take(MAX_NAMED).map(|step| {
+            let (at, met) = (step.at.as_secs_f64(), self.met(std::slice::from_ref(step)));
+            format!(
+                "{at:>7.2} s  {}; requests meanwhile: {met}",
+                step.describe()
+            )
+        }));
+        match executed.len() {
+            0 => lines.push("  none".to_owned()),
+            count if count > MAX_NAMED => lines.push(format!("  and {} more", count - MAX_NAMED)),
+            _ => {}
+        }
+        let mut warnings = self.faults.hits.warnings();
+        if let count @ 1.. = self.faults.not_reached() {
+            warnings.push(format!("the command ended before {count} of the faults"));
+        }
+        if ledger.left_out > 0 {
+            warnings.push(format!(
+                "only the first {MAX_REQUESTS} requests are in this account"
+            ));
+        }
+        lines.extend(warnings.iter().map(|it| format!("warning: {it}")));
+        let met = self.met(executed);
+        let failed: usize = ledger.failures.values().map(|it| it.requests).sum();
+        lines.push(format!(
+            "Requests: {}. During a fault: {met}. Failed: {failed}. Rejected as invalid: {}.",
+            ledger.spans.len(),
+            ledger.refused
+        ));
+        lines.extend(ledger.failures.iter().map(|(name, it)| describe(name, it)));
+        lines.push(format!(
+            "Messages delivered: {}. Delivered twice or more: {}. Stored twice by a repeated send: {}.",
+            ledger.delivered(),
+            ledger.delivered_again(),
+            ledger.stored_twice()
+        ));
+        lines.push(format!("Left behind: {}.", self.left_behind()));
+        let open: usize = ledger.failures.values().map(|it| it.open.len()).sum();
+        lines.push(match (met, failed, open) {
+            (0, ..) => {
+                "Nothing was tested: no request met a fault. Let the command work for longer."
+                    .to_owned()
+            }
+            (_, 0, _) => "No request failed, so the command's retries were not needed.".to_owned(),
+            (.., 0) => "The command repeated each failed request until it succeeded.".to_owned(),
+            _ => format!(
+                "The command gave up on {open} of its calls: let it retry after status 503."
+            ),
+        });
+        lines
+    }
+
+    /// The number of requests that were open while any of these faults was active.
+    fn met(&self, steps: &[ExecutedStep]) -> usize {
+        let injected = steps.iter().filter(|step| step.done.is_ok());
+        let times: Vec<(Duration, Duration)> = injected
+            .map(|step| (step.planned_at, step.at + step.lasts.max(MIN_EFFECT)))
+            .collect();
+        let meets = |(began, ended): &&(Duration, Duration)| {
+            times.iter().any(|(from, to)| from <= ended && began <= to)
+        };
+        self.ledger.spans.iter().filter(meets).count()
+    }
+
+    fn left_behind(&self) -> String {
+        let queues = match &self.left {
+            Ok(queues) => queues.iter(),
+            Err(why) => return format!("unknown, because {why}"),
+        };
+        let counts = queues.map(|it| (it.visible + it.in_flight + it.delayed, it));
+        let mut parts: Vec<String> = (counts.filter(|(count, _)| *count > 0))
+            .map(|(count, it)| format!("{count} in {} ({} in flight)", it.name, it.in_flight))
+            .collect();
+        if parts.len() > MAX_NAMED {
+            parts.truncate(MAX_NAMED);
+            parts.push("and more in other queues".to_owned());
+        }
+        if parts.is_empty() {
+            return "no message".to_owned();
+        }
+        parts.join(", ")
+    }
+}
+
+fn describe(operation: &str, failures: &Failures) -> String {
+    let fate = match failures.open.len() {
+        0 => "all were repeated with success".to_owned(),
+        open if is_send(operation) => format!("never acknowledged, and perhaps lost: {open}"),
+        open => format!("never repeated with success: {open}"),
+    };
+    let (count, first) = (failures.requests, failures.first.as_secs_f64());
+    format!("  {operation}: {count} failed, the first at {first:.2} s; {fate}")
+}

@@ -1,0 +1,158 @@
+//! The router of a local cluster, which serves its regional address.
+
+use std::fs::OpenOptions;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use nix::sys::signal::Signal;
+use tokio::sync::mpsc;
+use zonemq_node::{RegionalRouter, RouterConfig, Traffic};
+use zonemq_world::real::RealWorld;
+
+use crate::failure::Failure;
+use crate::files::{durable_file, key_file};
+use crate::http::{self, Client};
+use crate::local::cluster::{Cluster, DataFolder, PEER_PORT_OFFSET, free_ports};
+use crate::local::launch::{self, Lifetime};
+use crate::local::open_files;
+
+/// From the port of the first node. It is no round number, at which people start a second cluster.
+const PORT_OFFSET: u16 = 555;
+/// The nodes are ready, and have to answer a probe.
+const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// Running requests get three seconds.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The regional address of a cluster, if its router runs.
+pub(crate) fn running(folder: &DataFolder, cluster: &Cluster) -> Option<SocketAddr> {
+    let is_running = matches!(folder.router_pid(), Ok(Some(_)));
+    cluster.regional.filter(|_| is_running)
+}
+
+/// Chooses the regional address: with the given port, the stored one or the usual one, or else any free one. Returns a
+/// warning too, if that port is taken.
+pub(crate) fn choose_address(
+    cluster: &Cluster,
+    given: Option<u16>,
+) -> Result<(SocketAddr, Option<String>), Failure> {
+    // Nodes that join take the next ports.
+    let is_of_nodes = |port: u16| {
+        let mut distances = cluster
+            .nodes
+            .iter()
+            .map(|it| port.checked_sub(it.api.port()));
+        distances.any(|distance| distance.is_some_and(|it| it < 2 * PEER_PORT_OFFSET))
+    };
+    if let Some(port) = given.filter(|port| is_of_nodes(*port)) {
+        return Err(Failure::Usage(format!(
+            "--regional-port {port} is among the 200 ports from that of a node on, which nodes use: choose another one"
+        )));
+    }
+    let usual = || cluster.nodes.first()?.api.port().checked_add(PORT_OFFSET);
+    let wanted = given
+        .or(cluster.regional.map(|it| it.port()))
+        .or_else(usual);
+    let wanted = wanted.filter(|port| *port != 0);
+    let is_free =
+        |port: &u16| !is_of_nodes(*port) && TcpListener::bind(listened(cluster, *port)).is_ok();
+    let mut port = wanted.unwrap_or(0);
+    while port == 0 || !is_free(&port) {
+        port = free_ports(1)?[0];
+    }
+    let warning = wanted.filter(|wanted| *wanted != port).map(|wanted| {
+        format!("port {wanted} is taken, so the regional address has port {port} from now on; --regional-port sets another one")
+    });
+    Ok((SocketAddr::from((Ipv4Addr::LOCALHOST, port)), warning))
+}
+
+/// The router listens where the nodes do.
+fn listened(cluster: &Cluster, port: u16) -> SocketAddr {
+    let ip = if cluster.audience.is_remote() {
+        Ipv4Addr::UNSPECIFIED
+    } else {
+        Ipv4Addr::LOCALHOST
+    };
+    SocketAddr::new(IpAddr::V4(ip), port)
+}
+
+/// Starts the router as a process, and waits until it passes requests on.
+pub(crate) async fn start(
+    folder: &DataFolder,
+    cluster: &Cluster,
+    address: SocketAddr,
+    lifetime: Lifetime,
+) -> anyhow::Result<()> {
+    let log_file = folder.router_log();
+    let log = durable_file::open_or_create(OpenOptions::new().append(true), &log_file)
+        .with_context(|| format!("{} cannot be written", log_file.display()))?;
+    let mut command = launch::server("router", folder, log, lifetime)?;
+    command
+        .args(["--listen", &listened(cluster, address.port()).to_string()])
+        .arg("--cluster-key")
+        .arg(folder.key_file())
+        .arg("--lock")
+        .arg(folder.router_lock())
+        .args(cluster.nodes.iter().map(|it| format!("--node={}", it.api)))
+        .args(cluster.service.tls.map(|_| "--tls=auto"));
+    let mut child = command.spawn().context("the router cannot be started")?;
+    let started = tokio::select! {
+        started = until_it_serves(address) => started,
+        ended = child.wait() => Err(ended.map_or_else(anyhow::Error::from, |how| anyhow!("it ended ({how})"))),
+    };
+    if started.is_err() {
+        // An error means that it has ended.
+        let _ = child.kill().await;
+    }
+    started.with_context(|| format!("its log is {}", log_file.display()))
+}
+
+/// Starts a router in this process, on a free port. It reports to `traffic`.
+pub(crate) async fn start_here(
+    folder: &DataFolder,
+    cluster: &Cluster,
+    traffic: Option<mpsc::Sender<Traffic>>,
+) -> Result<RegionalRouter, Failure> {
+    let config = RouterConfig {
+        address: listened(cluster, 0),
+        nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
+        key: Some(key_file::read_file(&folder.key_file())?),
+        tls: cluster.service.tls.is_some(),
+        open_files: open_files::raise_limit()?,
+        traffic,
+    };
+    let router = RegionalRouter::start(RealWorld::new(), config).await;
+    let router = router.context("the router cannot be started")?;
+    until_it_serves(router.address()).await?;
+    Ok(router)
+}
+
+async fn until_it_serves(address: SocketAddr) -> anyhow::Result<()> {
+    let (client, url) = (Client::default(), http::url(address, "/health/live"));
+    let asking = async {
+        while !client
+            .get(&url)
+            .await
+            .is_ok_and(|it| it.status.is_success())
+        {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let served = tokio::time::timeout(START_TIMEOUT, asking).await;
+    served.context("the router reaches no node")
+}
+
+/// Stops the router's process, if there is one.
+pub(crate) async fn stop(folder: &DataFolder) -> anyhow::Result<()> {
+    for signals in [&[Signal::SIGTERM, Signal::SIGCONT][..], &[Signal::SIGKILL]] {
+        let Some(pid) = folder.router_pid()? else {
+            break;
+        };
+        for signal in signals {
+            launch::signal(pid, *signal)?;
+        }
+        launch::wait_until(STOP_TIMEOUT, || Ok(folder.router_pid()?.is_none())).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,118 @@
+//! `zonemq router`: serves a regional address until it receives a stop signal.
+
+use std::net::SocketAddr;
+use std::num::NonZero;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+use clap::Args;
+use tracing::info;
+use zonemq_node::{RegionalRouter, RouterConfig};
+use zonemq_world::Address;
+use zonemq_world::real::RealWorld;
+
+use super::args::{LogFormat, threads};
+use super::log;
+use crate::failure::Failure;
+use crate::files::{key_file, lock};
+use crate::local::open_files;
+use crate::local::parent_process::parent_ended;
+use crate::options::Tls;
+use crate::terminal::stop_signal::StopSignal;
+
+/// How often a router checks whether its lock file still exists.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Args, Debug)]
+#[command(
+    after_help = "It talks to the nodes over plain HTTP, so run it on their machine or in their private network."
+)]
+pub(crate) struct RouterArgs {
+    /// Address for clients of a node, for example `10.0.0.1:9324`. Name one in each zone: the router learns of the
+    /// others from them
+    #[arg(
+        long = "node",
+        value_name = "ADDRESS",
+        required = true,
+        value_delimiter = ',',
+        env = "ZONEMQ_NODES"
+    )]
+    nodes: Vec<Address>,
+    /// Address on which to listen for clients
+    #[arg(
+        long,
+        value_name = "ADDRESS",
+        default_value = "127.0.0.1:9879",
+        env = "ZONEMQ_LISTEN"
+    )]
+    listen: SocketAddr,
+    /// File with the cluster key, if the nodes have one. With it, they judge each caller as if there were no router
+    #[arg(long, value_name = "FILE", env = "ZONEMQ_CLUSTER_KEY")]
+    cluster_key: Option<PathBuf>,
+    /// Accept TLS too, with a certificate from nodes that have --tls auto
+    #[arg(long, value_name = "AUTO", env = "ZONEMQ_TLS")]
+    tls: Option<Tls>,
+    /// Number of threads that serve requests [default: one less than the number of CPU cores, and at least one]
+    #[arg(long, value_name = "COUNT", value_parser = threads, env = "ZONEMQ_THREADS")]
+    pub(crate) threads: Option<NonZero<usize>>,
+    /// Format of the log on standard error
+    #[arg(long, value_enum, default_value_t = LogFormat::Text, env = "ZONEMQ_LOG_FORMAT")]
+    log_format: LogFormat,
+    /// Hold the lock of this file, and stop when the file is removed
+    #[arg(long, hide = true, value_name = "FILE")]
+    lock: Option<PathBuf>,
+    /// Stop when no process holds the lock of this file
+    #[arg(long, hide = true, value_name = "FILE")]
+    stop_with: Option<PathBuf>,
+}
+
+pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
+    log::start(args.log_format);
+    let key = args.cluster_key.as_deref().map(key_file::read_first);
+    let key = key.transpose()?.flatten();
+    if args.tls.is_some() && key.is_none() {
+        return Err(Failure::Usage(
+            "--tls auto needs the cluster key, which protects the certificate on its way: add --cluster-key".to_owned(),
+        ));
+    }
+    let mut stop = StopSignal::catch().context("cannot handle signals")?;
+    let _held = args.lock.as_deref().map(hold).transpose()?;
+    let config = RouterConfig {
+        address: args.listen,
+        nodes: args.nodes,
+        key,
+        tls: args.tls.is_some(),
+        open_files: open_files::raise_limit()?,
+        traffic: None,
+    };
+    let router = RegionalRouter::start(RealWorld::new(), config).await;
+    let router = router.map_err(|error| Failure::Usage(error.to_string()))?;
+    info!(address = %router.address(), "started");
+    let reason = tokio::select! {
+        () = stop.received() => "signal",
+        () = parent_ended(args.stop_with) => "the parent process ended",
+        () = removed(args.lock.as_deref()) => "its folder was removed",
+    };
+    info!(reason, "stopping");
+    router.shutdown().await;
+    Ok(())
+}
+
+fn hold(file: &Path) -> anyhow::Result<lock::Held> {
+    let held = lock::take(file).with_context(|| format!("{} cannot be locked", file.display()))?;
+    held.with_context(|| format!("another router holds {}", file.display()))
+}
+
+/// Resolves when the file was removed or replaced; never if there is none.
+async fn removed(file: Option<&Path>) {
+    let Some(file) = file else {
+        return std::future::pending().await;
+    };
+    let inode = || file.metadata().map(|it| it.ino()).ok();
+    let first = inode();
+    while first.is_some() && inode() == first {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

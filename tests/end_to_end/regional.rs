@@ -1,0 +1,158 @@
+//! The regional address of `zonemq up`. `tests/regional` has other SDKs and all kinds of faults.
+
+use std::net::{TcpListener, TcpStream};
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use zonemq_tests::client::{connect, connect_with_retries, create_queue};
+use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::console_events::ClusterViews;
+use zonemq_tests::queue::Queue;
+use zonemq_tests::raw_http::{Api, JSON};
+
+/// Waits until a field of the queue `orders` has this value.
+async fn until_orders_have(cluster: &TestCluster, field: &str, value: u64) {
+    let deadline = Instant::now() + Duration::from_mins(1);
+    loop {
+        let queue = cluster.get_json(cluster.leader().await, "/admin/queues/orders");
+        let queue = queue.await;
+        if queue[field] == value {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{field} is not {value}: {queue}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed() {
+    let cluster = TestCluster::start();
+    let (regional, leader) = (cluster.regional(), cluster.leader().await);
+    let client = connect_with_retries(regional);
+    let url = create_queue(&client, "orders").await;
+    assert!(url.starts_with(&format!("http://{regional}/")), "{url}");
+    let receive = client.receive_message().queue_url(&url);
+    let receiver = tokio::spawn(receive.wait_time_seconds(20).send());
+    until_orders_have(&cluster, "waiting_receivers", 1).await;
+    ClusterViews::at(regional).await.next().await;
+
+    let printed = cluster.stdout(&["fault", "kill", "leader"]);
+    assert!(printed.contains("The regional address moves"), "{printed}");
+    let send = client.send_message().queue_url(&url).message_body("after");
+    send.send().await.expect("acknowledged");
+    let received = receiver.await.expect("no panic").expect("received");
+    assert_eq!(received.messages()[0].body(), Some("after"));
+    assert_ne!(
+        ClusterViews::at(regional).await.next().await["from"],
+        leader
+    );
+    let status = cluster.stdout(&["status"]);
+    let fault = format!("kill leader (n{leader}).");
+    for part in [&fault, "zonemq fault heal", "passes requests to n"] {
+        assert!(status.replace('\n', " ").contains(part), "{status}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn request_whose_response_is_lost_gets_503_and_is_not_repeated_by_the_router() {
+    let cluster = TestCluster::start();
+    let regional = cluster.regional();
+    let orders = Queue::create(&connect(regional), "orders", &[]).await;
+    let receive = json!({"QueueUrl": orders.url, "WaitTimeSeconds": 20, "VisibilityTimeout": 0});
+    let receiver =
+        tokio::spawn(async move { Api::at(regional).call("ReceiveMessage", &receive).await });
+    until_orders_have(&cluster, "waiting_receivers", 1).await;
+
+    let leader = cluster.leader().await;
+    cluster.fault("lose-responses", &format!("n{leader}"));
+    let other = &cluster.clients_except(leader)[0];
+    let send = other
+        .send_message()
+        .queue_url(&orders.url)
+        .message_body("one");
+    send.send().await.expect("acknowledged");
+    // At another node, it would have got the message, which is visible again at once.
+    let answer = receiver.await.expect("no panic");
+    assert_eq!(answer.status, 503, "{answer:?}");
+    assert!(answer.body.contains("may still take effect"), "{answer:?}");
+    assert_eq!(orders.receive_one().await.body(), Some("one"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receiver_that_hangs_up_at_the_router_takes_no_message() {
+    let cluster = TestCluster::start();
+    let orders = Queue::create(&connect(cluster.regional()), "orders", &[]).await;
+    let impatient = connect(cluster.regional());
+    let receive = impatient.receive_message().queue_url(&orders.url);
+    let receiver = tokio::spawn(receive.wait_time_seconds(20).send());
+    until_orders_have(&cluster, "waiting_receivers", 1).await;
+    let began = Instant::now();
+    receiver.abort();
+    until_orders_have(&cluster, "waiting_receivers", 0).await;
+    assert!(
+        began.elapsed() < Duration::from_secs(19),
+        "it has only timed out"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn router_follows_a_cluster_whose_only_node_is_replaced() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let client = connect_with_retries(cluster.regional());
+    let orders = Queue::create(&client, "orders", &[]).await;
+    let send = client.send_message().queue_url(&orders.url);
+    send.message_body("one").send().await.expect("acknowledged");
+    cluster.stdout(&["member", "add", "--zone", "a"]);
+    cluster.stdout(&["member", "replace", "n1"]);
+    let ids: Vec<u64> = cluster.status().nodes.iter().map(|node| node.id).collect();
+    assert_eq!(ids, [2]);
+    assert_eq!(orders.receive_one().await.body(), Some("one"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn queue_url_has_the_port_of_the_router_even_if_the_client_names_no_port() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let request = Api::at(cluster.regional()).request(reqwest::Method::POST, "/");
+    let request = (request
+        .header("host", "localhost")
+        .header("content-type", JSON))
+    .header("x-amz-target", "AmazonSQS.CreateQueue")
+    .body(r#"{"QueueName": "orders"}"#);
+    let created: Value = request
+        .send()
+        .await
+        .expect("an answer")
+        .json()
+        .await
+        .expect("JSON");
+    let port = cluster.regional().port();
+    assert_eq!(
+        created["QueueUrl"],
+        format!("http://localhost:{port}/000000000000/orders")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regional_port_is_kept_across_restarts_and_replaced_if_it_is_taken() {
+    let mut cluster = TestCluster::start_with(&["--zones", "a"]);
+    let first = cluster.regional();
+    cluster.down();
+    assert!(TcpStream::connect(first).is_err(), "the router has stopped");
+    cluster.up(&[]);
+    assert_eq!(cluster.regional(), first);
+    cluster.down();
+
+    let _taken = TcpListener::bind(first).expect("it is free");
+    let started = cluster.zonemq(&["up", "--detach", "--json"]);
+    let warning = String::from_utf8_lossy(&started.stderr);
+    assert!(warning.contains("is taken"), "{started:?}");
+    let printed: Value = serde_json::from_slice(&started.stdout).expect("JSON");
+    let second = cluster.regional();
+    assert_eq!(printed["regional_endpoint"], format!("http://{second}"));
+    assert_eq!(printed["endpoint"], printed["nodes"][0]["endpoint"]);
+    create_queue(&connect(second), "orders").await;
+    cluster.stdout(&["down"]);
+    assert!(
+        TcpStream::connect(second).is_err(),
+        "the router has stopped"
+    );
+}

@@ -1,0 +1,110 @@
+"""The simulator and real processes give the same answers to the same scenario."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+LOAD = """
+[cluster]
+zones = {zones}
+queue_groups = {groups}
+
+[network]
+latency_millis = 2
+cut = "{cut}"
+
+[workload]
+senders = {senders}
+receivers = 1
+sends_per_second = 30
+
+[run]
+seconds = 9
+surprises = false
+
+[[fault]]
+kind = "{kind}"
+target = "{target}"
+at = {at}
+lasts = 4
+amount = {amount}
+"""
+USUAL = {"zones": 3, "groups": 0, "cut": "hold", "kind": "isolate", "target": "zone:a", "at": 2}
+STALL_MILLIS = 2_500
+"""Longer than an election on a busy machine, and shorter than the fault."""
+
+# What differs from the usual scenario, the zones that stall, and whether the leader changes. The
+# first leader is in zone a.
+SCENARIOS = {
+    "the-zone-of-the-leader": ({}, "a", True),
+    "the-zone-of-a-follower": ({"target": "zone:b"}, "b", False),
+    "from-second-zero": ({"target": "leader-zone", "at": 0}, "a", True),
+    "two-zones": ({"zones": 2}, "ab", False),
+    "five-zones": ({"zones": 5}, "a", True),
+    "queue-groups": ({"groups": 3}, "a", True),
+    "a-cut-that-drops-packets": ({"kind": "cut-clients", "cut": "drop"}, "a", False),
+    "a-killed-leader": ({"kind": "kill", "target": "leader"}, "", True),
+    "a-paused-leader": ({"kind": "pause", "target": "leader"}, "a", True),
+    "a-slow-disk": ({"kind": "slow-disk", "target": "n2", "amount": 500}, "", False),
+}
+
+
+def run(folder, scenario, engine, *options):
+    (folder / "scenario.toml").write_text(scenario)
+    words = ["run", folder / "scenario.toml", "--engine", engine, *options]
+    return subprocess.run(
+        [os.environ["ZONEMQ_BIN"], *words], check=False, stdout=subprocess.PIPE, text=True
+    )
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_the_same_zones_stall_and_the_availability_is_within_five_points(name, tmp_path):
+    settings, stalled, changes_leader = SCENARIOS[name]
+    settings = USUAL | {"amount": 0} | settings
+    # With few senders, the figures would show how fast a debug build works off their backlog.
+    scenario = LOAD.format(senders=4 * settings["zones"], **settings)
+    availabilities = []
+    for engine in ["sim", "real"]:
+        result = json.loads(run(tmp_path, scenario, engine, "--json").stdout)
+        figures = result["figures"]
+        print(name, engine, figures["availability_percent"], figures["elections"], figures["zones"])
+        assert result["verdict"] == "pass", result
+        zones = [it["zone"] for it in figures["zones"] if it["longest_gap_millis"] > STALL_MILLIS]
+        assert "".join(zones) == stalled, engine
+        assert (figures["elections"] > 0) == changes_leader, engine
+        availabilities.append(figures["availability_percent"])
+    assert availabilities[0] == pytest.approx(availabilities[1], abs=5)
+
+
+MISSES = """
+cluster.zones = 1
+run = { seconds = 3, surprises = false }
+
+[[fault]]
+kind = "isolate"
+target = "n1"
+at = 1
+lasts = 1
+"""
+HITS = """
+[[fault]]
+kind = "slow-disk"
+target = "leader"
+at = 0
+lasts = 1
+amount = 5
+"""
+
+
+@pytest.mark.parametrize("engine", ["sim", "real"])
+def test_a_fault_that_hits_nothing_is_a_warning_and_alone_leaves_the_verdict_open(engine, tmp_path):
+    alone = run(tmp_path, MISSES, engine)
+    assert alone.returncode == 2, alone.stdout
+    assert "no fault happened" in alone.stdout
+    beside = run(tmp_path, MISSES + HITS, engine)
+    assert beside.returncode == 0, beside.stdout
+    assert "warning: [1] isolate hit nothing" in beside.stdout
+    for part in ["[0] slow-disk", " sends/s, p50 ", "\nzone availability, %", "\nall "]:
+        assert part in beside.stdout

@@ -1,0 +1,81 @@
+"""`zonemq with --scenario` tells an application what the faults did to it."""
+
+import re
+import subprocess
+import sys
+
+from conftest import PROGRAM
+
+PAUSE = """
+[[fault]]
+kind = "pause"
+target = "leader"
+at = 1
+lasts = 2
+"""
+
+SENDER = """
+import sys, time, boto3, botocore.config, botocore.exceptions
+attempts, seconds = int(sys.argv[1]), float(sys.argv[2])
+sqs = boto3.client("sqs", config=botocore.config.Config(retries={"total_max_attempts": attempts}))
+url, began = sqs.create_queue(QueueName="orders")["QueueUrl"], time.monotonic()
+sent = dropped = 0
+while time.monotonic() < began + seconds:
+    try:
+        sqs.send_message(QueueUrl=url, MessageBody=f"order {sent + dropped}")
+        sent += 1
+    except botocore.exceptions.ClientError as error:
+        assert error.response["Error"]["Code"] == "ServiceUnavailable", error
+        dropped += 1
+print(f"sent {sent}, dropped {dropped}")
+sys.exit(7 if dropped else 0)
+"""
+
+FORGETFUL = """
+import boto3
+sqs = boto3.client("sqs")
+url = sqs.create_queue(QueueName="orders")["QueueUrl"]
+sqs.send_message(QueueUrl=url, MessageBody="one")
+for timeout in (0, 600):
+    sqs.receive_message(QueueUrl=url, VisibilityTimeout=timeout, WaitTimeSeconds=20)
+"""
+
+
+def under(scenario, folder, script, *arguments):
+    """The exit code and the output of a script under a scenario."""
+    (folder / "faults.toml").write_text(scenario)
+    words = ["with", "--scenario", folder / "faults.toml", "--", sys.executable, "-c", script]
+    done = subprocess.run(
+        [PROGRAM, *words, *arguments], check=False, stdout=subprocess.PIPE, text=True
+    )
+    print(done.stdout)
+    return done.returncode, done.stdout
+
+
+def test_a_sender_without_retries_is_told_which_requests_failed(tmp_path):
+    code, printed = under(PAUSE, tmp_path, SENDER, "1", "4")
+    dropped = re.search(r"dropped (\d+)", printed)[1]
+    assert code == 7
+    assert "[0] pause leader (n" in printed
+    assert f"SendMessage: {dropped} failed" in printed
+    assert f"never acknowledged, and perhaps lost: {dropped}\n" in printed
+    assert f"The command gave up on {dropped} of its calls" in printed
+
+
+def test_a_sender_with_retries_passes_and_is_told_of_the_messages_that_it_left(tmp_path):
+    code, printed = under(PAUSE, tmp_path, SENDER, "3", "4")
+    assert code == 0
+    assert "The command repeated each failed request until it succeeded." in printed
+    sent = int(re.search(r"sent (\d+)", printed)[1])
+    failed = int(re.search(r"Failed: (\d+)", printed)[1])
+    assert sent <= int(re.search(r"Left behind: (\d+) in orders", printed)[1]) <= sent + failed
+
+
+def test_a_command_that_ends_before_the_faults_has_tested_nothing(tmp_path):
+    late = "run.seconds = 900\n" + PAUSE.replace("at = 1", "at = 600")
+    code, printed = under(late, tmp_path, FORGETFUL)
+    assert code == 0
+    assert "Messages delivered: 1. Delivered twice or more: 1." in printed
+    assert "Left behind: 1 in orders (1 in flight)." in printed
+    assert "Nothing was tested: no request met a fault" in printed
+    assert "Nothing was tested: the command made no request" in under(PAUSE, tmp_path, "")[1]
