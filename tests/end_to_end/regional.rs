@@ -39,8 +39,8 @@ async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed
     assert!(printed.contains("The regional address moves"), "{printed}");
     let send = client.send_message().queue_url(&url).message_body("after");
     send.send().await.expect("acknowledged");
-    let received = receiver.await.expect("no panic").expect("received");
-    assert_eq!(received.messages()[0].body(), Some("after"));
+    let answer = receiver.await.expect("no panic").expect("received");
+    assert_eq!(answer.messages()[0].body(), Some("after"));
     assert_ne!(
         ClusterViews::at(regional).await.next().await["from"],
         leader

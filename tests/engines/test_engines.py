@@ -18,7 +18,7 @@ cut = "{cut}"
 [workload]
 senders = {senders}
 receivers = 1
-sends_per_second = 30
+{pace}
 
 [run]
 seconds = 9
@@ -32,6 +32,7 @@ lasts = 4
 amount = {amount}
 """
 USUAL = {"zones": 3, "groups": 0, "cut": "hold", "kind": "isolate", "target": "zone:a", "at": 2}
+USUAL |= {"amount": 0, "pace": "sends_per_second = 30"}
 STALL_MILLIS = 2_500
 """Longer than an election on a busy machine, and shorter than the fault."""
 
@@ -46,6 +47,7 @@ SCENARIOS = {
     "queue-groups": ({"groups": 3}, "a", True),
     "a-cut-that-drops-packets": ({"kind": "cut-clients", "cut": "drop"}, "a", False),
     "a-killed-leader": ({"kind": "kill", "target": "leader"}, "", True),
+    "a-killed-follower": ({"kind": "kill", "target": "n2", "pace": ""}, "", False),
     "a-paused-leader": ({"kind": "pause", "target": "leader"}, "a", True),
     "a-slow-disk": ({"kind": "slow-disk", "target": "n2", "amount": 500}, "", False),
 }
@@ -62,7 +64,7 @@ def run(folder, scenario, engine, *options):
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_the_same_zones_stall_and_the_availability_is_within_five_points(name, tmp_path):
     settings, stalled, changes_leader = SCENARIOS[name]
-    settings = USUAL | {"amount": 0} | settings
+    settings = USUAL | settings
     # With few senders, the figures would show how fast a debug build works off their backlog.
     scenario = LOAD.format(senders=4 * settings["zones"], **settings)
     availabilities = []

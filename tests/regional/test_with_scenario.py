@@ -59,7 +59,7 @@ def test_a_sender_without_retries_is_told_which_requests_failed(tmp_path):
     assert "[0] pause leader (n" in printed
     assert f"SendMessage: {dropped} failed" in printed
     assert f"never acknowledged, and perhaps lost: {dropped}\n" in printed
-    assert f"The command gave up on {dropped} of its calls" in printed
+    assert "The command gave up on requests that failed" in printed
 
 
 def test_a_sender_with_retries_passes_and_is_told_of_the_messages_that_it_left(tmp_path):
@@ -69,6 +69,12 @@ def test_a_sender_with_retries_passes_and_is_told_of_the_messages_that_it_left(t
     sent = int(re.search(r"sent (\d+)", printed)[1])
     failed = int(re.search(r"Failed: (\d+)", printed)[1])
     assert sent <= int(re.search(r"Left behind: (\d+) in orders", printed)[1]) <= sent + failed
+
+
+def test_a_fault_without_a_duration_tests_nothing(tmp_path):
+    _, printed = under(PAUSE.replace("lasts = 2", ""), tmp_path, SENDER, "1", "2")
+    assert "warning: [0] pause hit nothing: it lasts no time" in printed
+    assert "Nothing was tested" in printed
 
 
 def test_a_command_that_ends_before_the_faults_has_tested_nothing(tmp_path):

@@ -5,6 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Random faults can miss by the hundred.
 const MAX_WARNINGS: usize = 10;
 
+/// The beginning of the reason for an unknown verdict, if no fault has hit anything.
+pub(crate) const NO_FAULT: &str = "no fault happened";
+
 /// The faults of a run, by their numbers in the plan.
 #[derive(Clone, Debug, Default)]
 pub struct FaultHits {
@@ -40,8 +43,8 @@ impl FaultHits {
     /// Why the run says nothing about a scenario with faults; `None` if any has taken effect.
     pub fn why_untested(&self) -> Option<String> {
         let why = match self.misses.values().next() {
-            Some(first) => format!("no fault happened: {first}"),
-            None => "no fault happened: let the run last longer".to_owned(),
+            Some(first) => format!("{NO_FAULT}: {first}"),
+            None => format!("{NO_FAULT}: let the run last longer"),
         };
         self.hits.is_empty().then_some(why)
     }

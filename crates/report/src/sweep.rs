@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use zonemq_plot::{Axis, Chart, Curve, Spread, escaped, picture};
 
+use crate::fault_hits::NO_FAULT;
 use crate::figures::{
     self, AVAILABILITY, COMMON, DUE, Figure, RARE, float, millis, of_zones, rounded, shown,
 };
@@ -54,6 +55,11 @@ pub struct SweepRun {
 }
 
 impl SweepRun {
+    /// Whether its figures are those of a cluster without the faults that were asked for.
+    fn has_missed_its_faults(&self) -> bool {
+        matches!(&self.verdict, Verdict::Unknown { reason } if reason.starts_with(NO_FAULT))
+    }
+
     /// Its value on the horizontal axis.
     fn x(&self) -> &str {
         self.values.first().map_or("", String::as_str)
@@ -118,7 +124,16 @@ impl Sweep {
     /// How many runs kept all guarantees, in a sentence.
     pub fn verdicts(&self) -> String {
         let passed = self.runs.iter().filter(|run| run.verdict == Verdict::Pass);
-        format!("{} of {} runs passed.", passed.count(), self.runs.len())
+        let missed = self.runs.iter().filter(|run| run.has_missed_its_faults());
+        let missed = match missed.count() {
+            0 => String::new(),
+            count => format!(" Left out for lack of faults: {count}."),
+        };
+        format!(
+            "{} of {} runs passed.{missed}",
+            passed.count(),
+            self.runs.len()
+        )
     }
 
     /// A line for each run. The names of the columns are stable.
@@ -327,7 +342,8 @@ impl Sweep {
     }
 
     fn values(&self, value: &Value<'_>, is_included: impl Fn(&SweepRun) -> bool) -> Vec<f64> {
-        let runs = self.runs.iter().filter(|run| is_included(run));
+        let runs = self.runs.iter();
+        let runs = runs.filter(|run| is_included(run) && !run.has_missed_its_faults());
         runs.filter_map(|run| value(&run.measurements)).collect()
     }
 

@@ -229,6 +229,12 @@ impl Kind {
         self.properties().runs_on_processes
     }
 
+    /// Whether it is known to do nothing if it ends at once. A killed process still has to start again.
+    pub fn needs_duration(self) -> bool {
+        self.runs_on_processes()
+            && !matches!(self, Kind::Kill | Kind::RestartStorm | Kind::RollingRestart)
+    }
+
     /// The simulator's counters that prove the effect: one of them is enough.
     pub fn evidence(self) -> &'static [&'static str] {
         self.properties().evidence

@@ -23,7 +23,7 @@ pub use bundled::BUNDLED;
 pub use encoding::{check_toml_size, decode_text};
 pub use kind::Kind;
 pub use links::{InvalidLinks, Links};
-pub use plan::{Fault, Origin, Planned, RandomSource, plan};
+pub use plan::{Fault, NO_DURATION, Origin, Planned, RandomSource, plan};
 pub use read::{ScenarioError, load, parse, source};
 pub use scenario::{RandomFaults, RunLength, Scenario, Size, Store, TimedFault};
 pub use settings::{Cut, DiskSettings, Network, RaftSettings};

@@ -7,6 +7,9 @@ use crate::links::Links;
 use crate::scenario::{RandomFaults, Scenario};
 use crate::target::Target;
 
+/// Why a fault that [needs a duration](Kind::needs_duration) has no effect without one.
+pub const NO_DURATION: &str = "it lasts no time: set `lasts`";
+
 /// A fault in the plan of a run.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs, reason = "plain data")]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
-use zonemq_scenario::{Cut, Fault, Kind, Links, Members, Network};
+use zonemq_scenario::{Cut, Fault, Kind, Links, Members, NO_DURATION, Network};
 use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::injector::Injector;
@@ -121,13 +121,26 @@ impl Injector {
     }
 }
 
-/// Whether a fault of this kind affects no link, although that is all it does.
-pub(super) fn affects_no_link(kind: Kind, links: &[LinkFault]) -> bool {
+/// Why a fault changes nothing, although its target names these hosts.
+pub(super) fn why_no_effect(
+    cluster: &Cluster,
+    (kind, lasts): (Kind, Duration),
+    hosts: &[HostIndex],
+    links: &[LinkFault],
+) -> Option<&'static str> {
     let connects = |(from, to, _): &LinkFault| from.iter().any(|it| to.iter().any(|to| to != it));
     let is_of_links = kind.applies_to_links()
         || kind == Kind::Ring
         || (!links.is_empty() && kind != Kind::SlowNode);
-    is_of_links && !links.iter().any(connects)
+    let are_down = || hosts.iter().all(|it| !cluster.host(*it).is_up);
+    if lasts.is_zero() && kind.needs_duration() {
+        Some(NO_DURATION)
+    } else if is_of_links && !links.iter().any(connects) {
+        Some("there is no such link")
+    } else {
+        (matches!(kind, Kind::Kill | Kind::Pause) && are_down())
+            .then_some("its target is not running")
+    }
 }
 
 /// A link without faults. Clients are not affected by the distances between zones.

@@ -10,7 +10,7 @@ use zonemq_report::FaultHits;
 use zonemq_scenario::{Kind, Network, Planned};
 use zonemq_world::World;
 
-use super::effects::{LinkFault, affects_no_link, disk_faults, healthy_link, millis, whole};
+use super::effects::{LinkFault, disk_faults, healthy_link, millis, whole, why_no_effect};
 use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::observer::micros;
@@ -240,10 +240,11 @@ impl Injector {
             return self.hits.miss(number, &kind, &why);
         }
         let links = self.links(cluster, &fault, &hosts, &members);
-        if affects_no_link(fault.kind, &links) {
-            return self.hits.miss(number, &kind, "there is no such link");
+        // It is active all the same, since a second kill keeps a node down for longer.
+        match why_no_effect(cluster, (fault.kind, lasts), &hosts, &links) {
+            Some(why) => self.hits.miss(number, &kind, why),
+            None => self.hits.hit(number),
         }
-        self.hits.hit(number);
         cluster.coverage.add(&format!("fault: {kind}"), 1);
         let mut active = Active {
             number,
@@ -451,6 +452,8 @@ impl Injector {
                 self.restarts.remove(&index);
                 cluster.restart(index);
             }
+            let host = cluster.host(index);
+            cluster.fabric.set_closed(host.api, !host.is_up);
         }
     }
 

@@ -47,6 +47,8 @@ struct FabricState {
     links: BTreeMap<(IpAddr, IpAddr), LinkState>,
     /// Hosts without power, which neither send nor receive.
     dark: BTreeSet<IpAddr>,
+    /// Ports whose process is dead. Its system refuses connections at once, whereas turmoil would never answer.
+    closed: BTreeSet<SocketAddr>,
     /// By sender and receiver: what happens to replies instead, on connections that the receiver has opened.
     replies: BTreeMap<(IpAddr, IpAddr), Passage>,
 }
@@ -113,6 +115,16 @@ impl Fabric {
             state.dark.insert(host);
         }
         state.wake_all();
+    }
+
+    /// Lets a port refuse connections, or accept them again.
+    pub(crate) fn set_closed(&self, address: SocketAddr, is_closed: bool) {
+        let closed = &mut self.locked().closed;
+        if is_closed {
+            closed.insert(address);
+        } else {
+            closed.remove(&address);
+        }
     }
 
     fn rule(&self, from: IpAddr, to: IpAddr) -> LinkRule {
@@ -211,6 +223,11 @@ impl Network for SimNetwork {
         let late = self.fabric.lateness(&there) + self.fabric.lateness(&back);
         if !late.is_zero() {
             sleep(late).await;
+        }
+        if self.fabric.locked().closed.contains(&address) {
+            // Time must pass, or a client without pauses would try for ever within one step.
+            sleep(Duration::from_millis(1)).await;
+            return Err(io::ErrorKind::ConnectionRefused.into());
         }
         let stream = turmoil::net::TcpStream::connect(address).await?;
         Ok(SimStream {

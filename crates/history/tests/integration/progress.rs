@@ -166,3 +166,25 @@ fn send_stays_behind_an_acknowledged_publish_unless_its_topic_may_be_unavailable
     });
     assert_eq!(verdicts, from(2, Invariant::GroupOrder));
 }
+
+#[test]
+fn published_message_that_is_first_seen_as_a_dead_letter_has_no_known_place() {
+    let subscribed = Settings {
+        subscribed: true,
+        ..fifo()
+    };
+    let mut builder = HistoryBuilder::with("q", subscribed);
+    let published = NewMessage {
+        group: Some("g".to_owned()),
+        published: true,
+        ..message("published")
+    };
+    builder.send_message("q", published, "published", None);
+    builder.send_to_group("q", "g", "sent", 1);
+    let mut returned = builder.delivery("published", "published", 2);
+    returned.group = Some("g".to_owned());
+    returned.sequence_number = Some("2".to_owned());
+    returned.dead_letter_source = Some("other".to_owned());
+    builder.deliver("q", vec![returned]);
+    assert!(!violated(&builder).contains(&Invariant::GroupOrder));
+}

@@ -104,6 +104,12 @@ impl<N: Network> Monitor<N> {
         if let Some(node) = first.filter(|_| before.nodes.first().map(|it| &it.address) != first) {
             tracing::info!(%node, "requests go to this node");
         }
+        if first.is_none() && before.problems != ranking.problems() {
+            tracing::warn!(
+                problems = ranking.problems(),
+                "no node accepts this router yet"
+            );
+        }
         for (address, (node, _)) in nodes {
             node.close_idle(first == Some(address));
             let left = ranking.left(address, now);

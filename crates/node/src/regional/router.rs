@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::header::EXPECT;
-use axum::http::{Request, Response, StatusCode};
+use axum::http::{Request, Response, StatusCode, Version};
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use futures_util::stream;
@@ -252,7 +252,10 @@ async fn exchange<N: Network>(
     let content = if let Some(length) = body.size_hint().exact() {
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         let whole = connection.read(body, length).await?;
-        node.keep(connection);
+        // After such a response, hyper would send all later requests as HTTP/1.0.
+        if head.version != Version::HTTP_10 {
+            node.keep(connection);
+        }
         Content::Whole(whole)
     } else {
         let state = (node.clone(), connection, body);

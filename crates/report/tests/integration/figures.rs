@@ -2,8 +2,8 @@
 
 use serde_json::json;
 use zonemq_report::{
-    Call, CallEnd, Comparison, Fault, Measurements, Plot, Role, RoleChange, Sweep, SweepRun,
-    Timeline, Verdict, read, render,
+    Call, CallEnd, Comparison, DueSends, Fault, FaultHits, Measurements, Plot, Role, RoleChange,
+    Sweep, SweepRun, Timeline, Verdict, read, render,
 };
 
 fn send(zone: &str, from_millis: u64, to_millis: u64, end: CallEnd) -> Call {
@@ -199,4 +199,37 @@ fn a_report_without_measurements_can_be_compared_with_one_that_has_them() {
         ["Median latency, ms", "7", "9"]
     );
     assert_eq!(read("<html></html>"), None);
+}
+
+#[test]
+fn availability_counts_late_and_unacknowledged_sends_against_their_zone() {
+    let calls = ["a", "b"].map(|zone| send(zone, 0, 1, CallEnd::Ok));
+    let mut measurements = Measurements::of(&calls, &[], &[]);
+    let senders = [("a", vec![1_000, 5_001], 2), ("b", vec![5_000; 4], 0)];
+    let senders = senders.map(|(zone, latencies, unacknowledged)| DueSends {
+        zone: zone.to_owned(),
+        latencies,
+        unacknowledged,
+    });
+    measurements.add_due_sends(&senders, 5_000);
+    let figures = measurements.figures();
+    assert_eq!(figures["availability_percent"], 62.5);
+    assert_eq!(figures["due_p99_millis"], 5.001);
+    let of_zones = [0, 1].map(|zone| &figures["zones"][zone]["availability_percent"]);
+    assert_eq!(of_zones, [25.0, 100.0]);
+}
+
+#[test]
+fn a_sweep_leaves_out_the_figures_of_a_run_whose_faults_hit_nothing() {
+    let mut sweep = sweep(&["zones"], &[(&["2"], 4), (&["3"], 9)]);
+    let reason = FaultHits::default().why_untested().expect("no hit");
+    sweep.runs[0].verdict = Verdict::Unknown { reason };
+    let medians: Vec<String> = sweep
+        .table()
+        .rows
+        .iter()
+        .map(|row| row[2].clone())
+        .collect();
+    assert_eq!(medians, ["-", "9"]);
+    assert!(sweep.svg().contains("Left out for lack of faults: 1."));
 }

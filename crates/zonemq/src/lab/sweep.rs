@@ -144,6 +144,9 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
                 report: report.display().to_string(),
             };
             print_line!("{}/{count}  {}", sweep.runs.len() + 1, describe(&finished));
+            for warning in &timeline.warnings {
+                print_line!("  warning: {warning}");
+            }
             sweep.runs.push(finished);
             // After each run, so that an interrupted sweep keeps its results.
             report_file::write(&csv, &sweep.csv())?;

@@ -36,6 +36,16 @@ pub(crate) enum Lifetime {
     FollowsUp,
 }
 
+impl Lifetime {
+    /// The lifetime of a server that is added to a running cluster.
+    pub(crate) fn in_running(folder: &DataFolder) -> anyhow::Result<Lifetime> {
+        Ok(match folder.up_pid()? {
+            Some(_) => Lifetime::FollowsUp,
+            None => Lifetime::Detached,
+        })
+    }
+}
+
 /// Starts a node process with these faults. It logs to `node.log` in its folder.
 pub(crate) fn start(
     folder: &DataFolder,

@@ -122,10 +122,7 @@ impl Processes {
     }
 
     async fn start(&self, nodes: &[LocalNode], faults: &[Fault]) -> Result<(), Failure> {
-        let lifetime = match self.folder.up_pid()? {
-            Some(_) => Lifetime::FollowsUp,
-            None => Lifetime::Detached,
-        };
+        let lifetime = Lifetime::in_running(&self.folder)?;
         let mut started = Vec::new();
         for node in nodes {
             let child = launch::start(&self.folder, &self.cluster, node, lifetime, faults)?;

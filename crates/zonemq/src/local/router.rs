@@ -19,6 +19,8 @@ use crate::local::open_files;
 
 /// From the port of the first node. It is no round number, at which people start a second cluster.
 const PORT_OFFSET: u16 = 555;
+/// Random ports are nearly always free.
+const TRIES: usize = 10;
 /// The nodes are ready, and have to answer a probe.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// Running requests get three seconds.
@@ -31,36 +33,39 @@ pub(crate) fn running(folder: &DataFolder, cluster: &Cluster) -> Option<SocketAd
     cluster.regional.filter(|_| is_running)
 }
 
+/// Whether a node has this port, or may get it when it joins.
+fn is_of_nodes(cluster: &Cluster, port: u16) -> bool {
+    let mut distances = (cluster.nodes.iter()).filter_map(|it| port.checked_sub(it.api.port()));
+    distances.any(|distance| distance < 2 * PEER_PORT_OFFSET)
+}
+
+/// Rejects a `--regional-port` among those of the nodes.
+pub(crate) fn check_port(cluster: &Cluster, given: Option<u16>) -> Result<(), Failure> {
+    match given.filter(|port| is_of_nodes(cluster, *port)) {
+        Some(port) => Err(Failure::Usage(format!(
+            "--regional-port {port} is among the 200 ports from that of a node on, which nodes use: choose another one"
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// Chooses the regional address: with the given port, the stored one or the usual one, or else any free one. Returns a
 /// warning too, if that port is taken.
 pub(crate) fn choose_address(
     cluster: &Cluster,
     given: Option<u16>,
 ) -> Result<(SocketAddr, Option<String>), Failure> {
-    // Nodes that join take the next ports.
-    let is_of_nodes = |port: u16| {
-        let mut distances = cluster
-            .nodes
-            .iter()
-            .map(|it| port.checked_sub(it.api.port()));
-        distances.any(|distance| distance.is_some_and(|it| it < 2 * PEER_PORT_OFFSET))
-    };
-    if let Some(port) = given.filter(|port| is_of_nodes(*port)) {
-        return Err(Failure::Usage(format!(
-            "--regional-port {port} is among the 200 ports from that of a node on, which nodes use: choose another one"
-        )));
-    }
     let usual = || cluster.nodes.first()?.api.port().checked_add(PORT_OFFSET);
     let wanted = given
         .or(cluster.regional.map(|it| it.port()))
         .or_else(usual);
     let wanted = wanted.filter(|port| *port != 0);
-    let is_free =
-        |port: &u16| !is_of_nodes(*port) && TcpListener::bind(listened(cluster, *port)).is_ok();
-    let mut port = wanted.unwrap_or(0);
-    while port == 0 || !is_free(&port) {
-        port = free_ports(1)?[0];
-    }
+    let is_free = |port: &u16| {
+        !is_of_nodes(cluster, *port) && TcpListener::bind(listened(cluster, *port)).is_ok()
+    };
+    let others = (0..TRIES).map_while(|_| free_ports(1).ok()?.first().copied());
+    let port = wanted.into_iter().chain(others).find(is_free);
+    let port = port.context("no free port was found for the regional address")?;
     let warning = wanted.filter(|wanted| *wanted != port).map(|wanted| {
         format!("port {wanted} is taken, so the regional address has port {port} from now on; --regional-port sets another one")
     });
@@ -106,6 +111,16 @@ pub(crate) async fn start(
         let _ = child.kill().await;
     }
     started.with_context(|| format!("its log is {}", log_file.display()))
+}
+
+/// Starts the router of a running cluster again, if it has died.
+pub(crate) async fn start_dead(folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<()> {
+    match cluster.regional {
+        Some(address) if folder.router_pid()?.is_none() => {
+            start(folder, cluster, address, Lifetime::in_running(folder)?).await
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Starts a router in this process, on a free port. It reports to `traffic`.

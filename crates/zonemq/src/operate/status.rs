@@ -81,12 +81,12 @@ async fn regional(local: Option<&(DataFolder, Cluster)>) -> Option<String> {
     let state = if router::running(folder, cluster).is_some() {
         match Client::default().status(address).await {
             Ok(node) => format!("passes requests to n{}", node.id),
-            Err(_) => "reaches no node".to_owned(),
+            Err(_) => "does not respond, or reaches no node".to_owned(),
         }
     } else if folder.living(&cluster.nodes).ok()?.is_empty() {
         return None;
     } else {
-        "has no router: `zonemq down` and `zonemq up` start it again".to_owned()
+        "has no router: `zonemq fault heal` starts it again".to_owned()
     };
     Some(format!(
         "The regional address {} {state}.",

@@ -274,19 +274,19 @@ async fn prepare_cluster(
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
     let stored = stored.map(|it| [&it.service.region, &it.service.account]);
     plan.choose_names(&mut service, args.given, stored);
-    let cluster = match existing {
+    let cluster = match &existing {
         Some(cluster) if !args.fresh => {
             cluster.agrees_with(&args.shape, folder)?;
-            cluster.on_port(args.shape.port)?
+            cluster.clone().on_port(args.shape.port)?
         }
-        existing => {
-            if let Some(old) = existing {
-                name_cluster(&old.name, format_args!("in {}", folder.path().display()));
-                folder.clear()?;
-            }
-            Cluster::plan(&args.shape, &service)?
-        }
+        _ => Cluster::plan(&args.shape, &service)?,
     };
+    router::check_port(&cluster, args.regional_port)?;
+    // Only now, so that a wrong option deletes nothing.
+    if let Some(old) = existing.filter(|_| args.fresh) {
+        name_cluster(&old.name, format_args!("in {}", folder.path().display()));
+        folder.clear()?;
+    }
     let mut cluster = Cluster {
         service,
         audience,

@@ -23,7 +23,7 @@ pub(super) fn print_welcome(
     let regional = router::running(folder, cluster);
     if let Some(address) = regional {
         print_line!(
-            "Regional address: {}. It outlasts the loss of any zone.\n",
+            "Regional address: {}. It passes each request to a node that works.\n",
             cluster.endpoint(address)
         );
     }

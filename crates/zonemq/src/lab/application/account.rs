@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::ledger::{Failures, Ledger, MAX_REQUESTS, is_send};
+use super::ledger::{Failures, Fates, Ledger, MAX_REQUESTS, is_send};
 use crate::lab::run::fault_driver::{ExecutedStep, FaultDriver};
 
-/// A fault that ends at once, such as a restart, still has its effect for about this long.
+/// A kill that ends at once still has its effect for about this long.
 const MIN_EFFECT: Duration = Duration::from_millis(500);
 /// The most faults, and the most queues, that are named.
 const MAX_NAMED: usize = 20;
@@ -66,35 +66,47 @@ impl Account<'_> {
             ledger.spans.len(),
             ledger.refused
         ));
-        lines.extend(ledger.failures.iter().map(|(name, it)| describe(name, it)));
+        let failures = ledger.failures.iter();
+        lines.extend(failures.map(|(name, it)| describe(name, it, ledger.fates(name))));
+        if let count @ 1.. = ledger.abandoned_receives {
+            lines.push(format!(
+                "  Receives on which the command hung up, as it timed out or stopped: {count}"
+            ));
+        }
         lines.push(format!(
             "Messages delivered: {}. Delivered twice or more: {}. Stored twice by a repeated send: {}.",
-            ledger.delivered(),
-            ledger.delivered_again(),
+            ledger.deliveries().count(),
+            ledger.deliveries().filter(|times| *times > 1).count(),
             ledger.stored_twice()
         ));
         lines.push(format!("Left behind: {}.", self.left_behind()));
-        let open: usize = ledger.failures.values().map(|it| it.open.len()).sum();
-        lines.push(match (met, failed, open) {
-            (0, ..) => {
-                "Nothing was tested: no request met a fault. Let the command work for longer."
-                    .to_owned()
-            }
-            (_, 0, _) => "No request failed, so the command's retries were not needed.".to_owned(),
-            (.., 0) => "The command repeated each failed request until it succeeded.".to_owned(),
-            _ => format!(
-                "The command gave up on {open} of its calls: let it retry after status 503."
-            ),
-        });
+        lines.push(self.conclusion(met).to_owned());
         lines
+    }
+
+    fn conclusion(&self, met: usize) -> &'static str {
+        let ledger = self.ledger;
+        let fates = || ledger.failures.keys().map(|name| ledger.fates(name));
+        if met == 0 {
+            "Nothing was tested: no request met a fault. Let the command work for longer."
+        } else if fates().any(|it| it.given_up > 0) {
+            "The command gave up on requests that failed: let it retry after status 503."
+        } else if fates().any(|it| it.unclear > 0) {
+            "It is unclear whether the command repeated what failed: give each message a body of its own."
+        } else if !ledger.failures.is_empty() {
+            "The command repeated each failed request until it succeeded."
+        } else {
+            "No request got a server error."
+        }
     }
 
     /// The number of requests that were open while any of these faults was active.
     fn met(&self, steps: &[ExecutedStep]) -> usize {
         let injected = steps.iter().filter(|step| step.done.is_ok());
-        let times: Vec<(Duration, Duration)> = injected
-            .map(|step| (step.planned_at, step.at + step.lasts.max(MIN_EFFECT)))
-            .collect();
+        let healed = self.faults.scenario.run.seconds;
+        let end =
+            |step: &ExecutedStep| (step.at + step.lasts).min(healed).max(step.at + MIN_EFFECT);
+        let times: Vec<_> = injected.map(|step| (step.planned_at, end(step))).collect();
         let meets = |(began, ended): &&(Duration, Duration)| {
             times.iter().any(|(from, to)| from <= ended && began <= to)
         };
@@ -121,11 +133,22 @@ impl Account<'_> {
     }
 }
 
-fn describe(operation: &str, failures: &Failures) -> String {
-    let fate = match failures.open.len() {
-        0 => "all were repeated with success".to_owned(),
-        open if is_send(operation) => format!("never acknowledged, and perhaps lost: {open}"),
-        open => format!("never repeated with success: {open}"),
+fn describe(operation: &str, failures: &Failures, fates: Fates) -> String {
+    let given_up = if is_send(operation) {
+        "messages never acknowledged, and perhaps lost"
+    } else {
+        "never repeated with success"
+    };
+    let unclear = "bodies that are sent too often to tell";
+    let parts = [(given_up, fates.given_up), (unclear, fates.unclear)].into_iter();
+    let parts = parts.filter(|(_, count)| *count > 0);
+    let parts: Vec<String> = parts
+        .map(|(words, count)| format!("{words}: {count}"))
+        .collect();
+    let fate = if parts.is_empty() {
+        "all were repeated with success".to_owned()
+    } else {
+        parts.join("; ")
     };
     let (count, first) = (failures.requests, failures.first.as_secs_f64());
     format!("  {operation}: {count} failed, the first at {first:.2} s; {fate}")

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use ::http::Request;
 use bytes::Bytes;
-use serde_json::Value;
 use zonemq_node::Exchange;
+
+use super::fields;
 
 /// Later requests are only counted. Each of these takes about 100 bytes, and as much for each message.
 pub(super) const MAX_REQUESTS: usize = 2_000_000;
@@ -15,15 +16,32 @@ pub(super) const MAX_REQUESTS: usize = 2_000_000;
 const INVOCATION: &str = "amz-sdk-invocation-id";
 const RECEIVE: &str = "ReceiveMessage";
 
-/// The failures of one operation.
-#[derive(Debug, Default, PartialEq, Eq)]
+/// The requests of one operation that got a server error, or for which the client did not wait.
+#[derive(Debug, Default)]
 pub(super) struct Failures {
-    /// Requests that got a server error, or for which the client did not wait.
     pub(super) requests: usize,
     /// When the first of them ended.
     pub(super) first: Duration,
-    /// Identifies the calls that have not succeeded since.
-    pub(super) open: BTreeSet<u64>,
+    /// What they were about: each body of a send, or else the whole request.
+    subjects: BTreeSet<u64>,
+}
+
+/// The calls about one subject.
+#[derive(Debug, Default)]
+struct Calls {
+    successes: usize,
+    /// The failed ones that no SDK has repeated, each with the number of successes before its last attempt.
+    open: BTreeMap<Option<u64>, usize>,
+    /// The failed ones that an SDK has repeated with success.
+    repeated: usize,
+}
+
+/// What became of failed calls, or of their messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Fates {
+    pub(super) given_up: usize,
+    /// The same body was acknowledged afterwards, but the application sends it often.
+    pub(super) unclear: usize,
 }
 
 #[derive(Debug, Default)]
@@ -34,12 +52,11 @@ pub(super) struct Ledger {
     pub(super) failures: BTreeMap<String, Failures>,
     /// Requests with a client error.
     pub(super) refused: usize,
-    /// Hashes of the sends and publishes that were acknowledged.
-    acknowledged: BTreeSet<u64>,
-    /// The MD5 sums of bodies whose send was repeated after a failure.
-    sent_again: BTreeSet<String>,
-    /// By a hash of the queue and the message id: the body's MD5 sum, and the number of deliveries.
-    deliveries: BTreeMap<u64, (String, u32)>,
+    /// Receives that the client did not wait for: it has timed out, or stopped.
+    pub(super) abandoned_receives: usize,
+    calls: BTreeMap<u64, Calls>,
+    /// By queue, body and message id: the number of deliveries.
+    deliveries: BTreeMap<(u64, u64), BTreeMap<u64, u32>>,
 }
 
 fn hash(value: impl Hash) -> u64 {
@@ -53,6 +70,16 @@ pub(super) fn is_send(operation: &str) -> bool {
     operation.starts_with("SendMessage") || operation.starts_with("Publish")
 }
 
+/// An application may repeat a message with other ids, or in another batch.
+fn subjects(operation: &str, request: &Request<Bytes>) -> Vec<u64> {
+    if !is_send(operation) {
+        let uri = request.uri();
+        return vec![hash((operation, uri.path(), uri.query(), request.body()))];
+    }
+    let bodies = ["MessageBody", "Message"].map(|name| fields::of_request(request, name));
+    bodies.into_iter().flatten().map(hash).collect()
+}
+
 impl Ledger {
     /// Notes a request that began at this time of the scenario.
     pub(super) fn note(&mut self, exchange: &Exchange, began: Duration) {
@@ -62,132 +89,89 @@ impl Ledger {
         }
         let (request, ended) = (&exchange.request, began + exchange.took);
         self.spans.push((began, ended));
-        let operation = operation(request);
-        let content = hash((request.uri().path(), request.uri().query(), request.body()));
+        let operation = fields::operation(request);
         let invocation = request.headers().get(INVOCATION).map(hash);
+        let subjects = subjects(&operation, request);
         match &exchange.response {
-            Some((status, body)) if status.is_success() => {
-                let open = self.failures.get_mut(&operation).map(|it| &mut it.open);
-                let is_repeated = open.is_some_and(|open| {
-                    open.remove(&content) | invocation.is_some_and(|it| open.remove(&it))
-                });
-                if is_send(&operation) {
-                    self.acknowledged.insert(content);
-                    if is_repeated {
-                        self.sent_again.extend(values(body, "MD5OfMessageBody"));
-                    }
-                } else if operation == RECEIVE {
+            Some((status, body)) if !status.is_server_error() => {
+                self.refused += usize::from(!status.is_success());
+                if operation == RECEIVE {
                     self.note_deliveries(request, body);
                 }
-            }
-            Some((status, _)) if !status.is_server_error() => {
-                self.refused += 1;
-                // The repeated call has got an answer that the application sees.
-                if let Some(failures) = self
-                    .failures
-                    .get_mut(&operation)
-                    .filter(|_| !is_send(&operation))
-                {
-                    failures.open.remove(&content);
+                // A refusal is an answer too, but not one that stores a message.
+                let is_done = status.is_success() || !is_send(&operation);
+                for subject in subjects.into_iter().filter(|_| is_done) {
+                    let calls = self.calls.entry(subject).or_default();
+                    calls.successes += 1;
+                    let is_retry = invocation.is_some() && calls.open.remove(&invocation).is_some();
+                    calls.repeated += usize::from(is_retry);
                 }
             }
-            // Receivers hang up when they stop.
-            None if operation == RECEIVE => {}
+            None if operation == RECEIVE => self.abandoned_receives += 1,
             _ => {
-                // An application that sends the same text again and again does not thereby repeat a failed send.
-                let call = if self.acknowledged.contains(&content) {
-                    invocation.unwrap_or_else(|| hash(self.spans.len()))
-                } else {
-                    content
-                };
                 let failures = self.failures.entry(operation).or_insert_with(|| Failures {
                     first: ended,
                     ..Failures::default()
                 });
                 failures.requests += 1;
-                failures.open.insert(call);
+                for subject in subjects {
+                    failures.subjects.insert(subject);
+                    let calls = self.calls.entry(subject).or_default();
+                    calls.open.insert(invocation, calls.successes);
+                }
             }
         }
     }
 
     fn note_deliveries(&mut self, request: &Request<Bytes>, response: &[u8]) {
         // A dead letter keeps its id in another queue.
-        let queue = (request.uri().path(), parameter(request, "QueueUrl"));
-        let ids = values(response, "MessageId").into_iter();
-        for (id, md5) in ids.zip(values(response, "MD5OfBody")) {
-            self.deliveries
-                .entry(hash((&queue, id)))
-                .or_insert((md5, 0))
-                .1 += 1;
+        let queue = hash((
+            request.uri().path(),
+            fields::of_request(request, "QueueUrl"),
+        ));
+        let [ids, bodies] = ["MessageId", "Body"].map(|name| fields::of_messages(response, name));
+        for (id, body) in ids.into_iter().zip(bodies) {
+            let body = hash(fields::without_envelope(body));
+            let copies = self.deliveries.entry((queue, body)).or_default();
+            *copies.entry(hash(id)).or_default() += 1;
         }
     }
 
-    /// The number of messages that were delivered.
-    pub(super) fn delivered(&self) -> usize {
-        self.deliveries.len()
+    /// What became of the failures of an operation.
+    pub(super) fn fates(&self, operation: &str) -> Fates {
+        let subjects = self.failures.get(operation).map(|it| &it.subjects);
+        let mut fates = Fates::default();
+        for calls in subjects
+            .into_iter()
+            .flatten()
+            .filter_map(|it| self.calls.get(it))
+        {
+            let last = calls.open.values().max();
+            fates.given_up += usize::from(last == Some(&calls.successes));
+            let is_common = is_send(operation) && calls.successes > 1;
+            fates.unclear += usize::from(is_common && last.is_some_and(|it| *it < calls.successes));
+        }
+        fates
     }
 
-    /// The number of messages that one queue has delivered more than once.
-    pub(super) fn delivered_again(&self) -> usize {
-        self.deliveries
-            .values()
-            .filter(|(_, times)| *times > 1)
-            .count()
+    /// For each message that was delivered, how often.
+    pub(super) fn deliveries(&self) -> impl Iterator<Item = u32> {
+        self.deliveries.values().flat_map(BTreeMap::values).copied()
     }
 
-    /// The number of bodies that were delivered under several ids, after their send was repeated.
+    /// The number of messages that a queue has beyond those that were acknowledged, after their send was repeated.
     pub(super) fn stored_twice(&self) -> usize {
-        let mut copies: BTreeMap<&String, usize> = BTreeMap::new();
-        let bodies = self.deliveries.values().map(|(md5, _)| md5);
-        for md5 in bodies.filter(|md5| self.sent_again.contains(*md5)) {
-            *copies.entry(md5).or_default() += 1;
-        }
-        copies.into_values().filter(|count| *count > 1).count()
+        let surplus = self.deliveries.iter().filter_map(|((_, body), copies)| {
+            let calls = self.calls.get(body)?;
+            let is_repeated =
+                calls.repeated > 0 || (calls.successes == 1 && !calls.open.is_empty());
+            copies
+                .len()
+                .checked_sub(calls.successes)
+                .filter(|_| is_repeated)
+        });
+        surplus.sum()
     }
-}
-
-/// The name of a request's operation, in either protocol. It has only letters, because it is printed.
-fn operation(request: &Request<Bytes>) -> String {
-    let target = request.headers().get("x-amz-target");
-    let target = target.and_then(|it| Some(it.to_str().ok()?.rsplit('.').next()?.to_owned()));
-    let name = target.or_else(|| parameter(request, "Action"));
-    let is_name =
-        |name: &String| name.len() < 64 && name.bytes().all(|it| it.is_ascii_alphabetic());
-    name.filter(is_name)
-        .unwrap_or_else(|| "other requests".to_owned())
-}
-
-/// A parameter of a request in JSON, a form or its URL, as it is written there.
-fn parameter(request: &Request<Bytes>, name: &str) -> Option<String> {
-    if let Ok(json) = serde_json::from_slice::<Value>(request.body()) {
-        return json[name].as_str().map(str::to_owned);
-    }
-    let form = std::str::from_utf8(request.body()).unwrap_or_default();
-    let mut pairs = form
-        .split('&')
-        .chain(request.uri().query().unwrap_or_default().split('&'));
-    let value = pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
-    value.map(str::to_owned)
-}
-
-/// The values of a field of a response in JSON or XML, and of the messages in it.
-fn values(response: &[u8], name: &str) -> Vec<String> {
-    if let Ok(json) = serde_json::from_slice::<Value>(response) {
-        let lists = ["Messages", "Successful"].map(|list| json[list].as_array());
-        let objects = lists.into_iter().flatten().flatten().chain([&json]);
-        return (objects
-            .filter_map(|it| it[name].as_str())
-            .map(str::to_owned))
-        .collect();
-    }
-    let text = std::str::from_utf8(response).unwrap_or_default();
-    let document = roxmltree::Document::parse(text);
-    let elements = document.iter().flat_map(roxmltree::Document::descendants);
-    let named = elements.filter(|it| it.tag_name().name() == name);
-    named
-        .filter_map(|it| it.text())
-        .map(str::to_owned)
-        .collect()
 }
 
 #[cfg(test)]
@@ -197,72 +181,81 @@ mod tests {
 
     use super::*;
 
-    /// Notes a request in the Query protocol, with its invocation id, its status and its response.
-    fn note(ledger: &mut Ledger, form: &str, invocation: &str, status: u16, response: &str) {
-        let request = Request::post("/").header(INVOCATION, invocation);
-        let exchange = Exchange {
-            request: request.body(form.to_owned().into()).unwrap(),
-            began: Instant::now(),
-            took: Duration::ZERO,
-            response: StatusCode::from_u16(status)
-                .ok()
-                .map(|it| (it, response.to_owned().into())),
-        };
-        ledger.note(&exchange, Duration::ZERO);
-    }
-
-    const SEND: &str = "Action=SendMessage&MessageBody=a";
-
-    fn open_sends(ledger: &Ledger) -> usize {
-        ledger.failures["SendMessage"].open.len()
-    }
-
-    #[test]
-    fn a_failed_send_is_open_until_the_same_send_succeeds() {
+    /// A ledger of requests in the Query protocol, each with its invocation id, its status or 0, and its response.
+    fn ledger(requests: &[(&str, u8, u16, &str)]) -> Ledger {
         let mut ledger = Ledger::default();
-        note(&mut ledger, SEND, "1", 503, "");
-        note(&mut ledger, SEND, "1", 0, "");
-        note(
-            &mut ledger,
-            "Action=SendMessage&MessageBody=b",
-            "2",
-            200,
-            "",
-        );
-        assert_eq!(
-            (ledger.failures["SendMessage"].requests, open_sends(&ledger)),
-            (2, 1)
-        );
-        note(&mut ledger, SEND, "3", 200, "");
-        assert_eq!(open_sends(&ledger), 0);
-    }
-
-    #[test]
-    fn among_identical_sends_only_a_retry_of_the_sdk_repeats_a_failed_one() {
-        let mut ledger = Ledger::default();
-        for (invocation, status) in [("1", 200), ("2", 503), ("3", 200), ("4", 503), ("4", 200)] {
-            note(&mut ledger, SEND, invocation, status, "");
+        for (form, invocation, status, response) in requests {
+            let request = Request::post("/").header(INVOCATION, invocation.to_string());
+            let status = StatusCode::from_u16(*status).ok();
+            let exchange = Exchange {
+                request: request.body((*form).to_owned().into()).unwrap(),
+                began: Instant::now(),
+                took: Duration::ZERO,
+                response: status.map(|it| (it, (*response).to_owned().into())),
+            };
+            ledger.note(&exchange, Duration::ZERO);
         }
-        assert_eq!(open_sends(&ledger), 1);
+        ledger
     }
 
+    const SEND: &str = "Action=SendMessage&MessageBody=a+b";
+
     #[test]
-    fn duplicates_are_second_deliveries_from_one_queue_and_copies_from_repeated_sends() {
-        let mut ledger = Ledger::default();
-        note(&mut ledger, SEND, "1", 503, "");
-        note(&mut ledger, SEND, "1", 200, r#"{"MD5OfMessageBody": "aa"}"#);
-        for (queue, id, md5) in [
-            ("q", 1, "aa"),
-            ("q", 2, "aa"),
-            ("q", 3, "bb"),
-            ("q", 3, "bb"),
-            ("q", 4, "bb"),
-            ("dead", 4, "bb"),
+    fn a_failed_send_is_repeated_given_up_or_unclear_among_equal_bodies() {
+        for (sends, given_up, unclear) in [
+            (&[(1, 503), (1, 0)][..], 1, 0),
+            (&[(1, 200), (2, 503)], 1, 0),
+            (&[(1, 503), (2, 503), (3, 200)], 0, 0),
+            (&[(1, 200), (2, 503), (2, 200), (3, 200)], 0, 0),
+            (&[(1, 200), (2, 503), (3, 200)], 0, 1),
+            (&[(1, 503), (2, 200), (3, 200)], 0, 1),
         ] {
-            let message = format!("<M><MessageId>{id}</MessageId><MD5OfBody>{md5}</MD5OfBody></M>");
-            let receive = format!("Action=ReceiveMessage&QueueUrl={queue}");
-            note(&mut ledger, &receive, "", 200, &message);
+            let requests = sends.iter().map(|(id, status)| (SEND, *id, *status, ""));
+            let fates = ledger(&requests.collect::<Vec<_>>()).fates("SendMessage");
+            assert_eq!(fates, Fates { given_up, unclear }, "{sends:?}");
         }
-        assert_eq!((ledger.delivered_again(), ledger.stored_twice()), (1, 1));
+    }
+
+    #[test]
+    fn a_message_may_be_repeated_in_another_batch() {
+        let batch = "Action=SendMessageBatch&E.1.Id=x&E.1.MessageBody=a%20b&E.2.MessageBody=c";
+        let ledger = ledger(&[(batch, 1, 503, ""), (SEND, 2, 200, "")]);
+        assert_eq!(ledger.fates("SendMessageBatch").given_up, 1);
+    }
+
+    #[test]
+    fn only_copies_beyond_the_acknowledged_ones_are_stored_twice() {
+        let publish = "Action=Publish&Message=p";
+        let message = |id, body| format!("<M><MessageId>{id}</MessageId><Body>{body}</Body></M>");
+        let envelope = r#"{"TopicArn": "t", "Message": "p"}"#;
+        let messages = [
+            (1, "a b"),
+            (2, "a b"),
+            (2, "a b"),
+            (3, envelope),
+            (4, envelope),
+        ];
+        let messages = messages.map(|(id, body)| message(id, body)).concat();
+        let ledger = ledger(&[
+            (SEND, 1, 200, ""),
+            (SEND, 2, 503, ""),
+            (SEND, 2, 200, ""),
+            (publish, 3, 503, ""),
+            (publish, 3, 200, ""),
+            (
+                "Action=ReceiveMessage&QueueUrl=q",
+                4,
+                200,
+                &format!("<R>{messages}</R>"),
+            ),
+            (
+                "Action=ReceiveMessage&QueueUrl=dead",
+                5,
+                200,
+                &message(1, "a b"),
+            ),
+        ]);
+        assert_eq!(ledger.stored_twice(), 1);
+        assert_eq!(ledger.deliveries().filter(|times| *times > 1).count(), 1);
     }
 }

@@ -2,6 +2,7 @@
 //! account of its requests.
 
 mod account;
+mod fields;
 mod ledger;
 
 use std::process::ExitCode;

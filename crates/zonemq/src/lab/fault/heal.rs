@@ -11,10 +11,10 @@ use super::args::ChangeFlags;
 use super::target_cluster::TargetCluster;
 use crate::client::status::ClusterStatus;
 use crate::failure::Failure;
-use crate::local::launch;
 use crate::local::stopped_nodes::{self, StopKind};
+use crate::local::{launch, router};
 use crate::options::DataArgs;
-use crate::terminal::output::print_line;
+use crate::terminal::output::{print_error, print_line};
 
 /// The fault may be undone earlier by another command.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -168,6 +168,11 @@ async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
         0
     };
     let (leader, term) = wait_until_recovered(target).await?;
+    if let Ok(local) = target.processes()
+        && let Err(error) = router::start_dead(&local.folder, &local.cluster).await
+    {
+        print_error!("the router of the regional address did not start: {error:#}");
+    }
     Ok(Healed {
         restarted,
         leader,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use zonemq_history::event::EventKind;
 use zonemq_report::FaultHits;
-use zonemq_scenario::{Kind, Scenario, plan};
+use zonemq_scenario::{Kind, NO_DURATION, Scenario, plan};
 use zonemq_workload::{Recorder, Seeded};
 
 use super::steps::{self, Step};
@@ -52,7 +52,7 @@ impl ExecutedStep {
 
 /// The faults of a scenario in a cluster.
 pub(in crate::lab) struct FaultDriver<'d> {
-    scenario: &'d Scenario,
+    pub(in crate::lab) scenario: &'d Scenario,
     test_cluster: &'d TestCluster,
     schedule: Vec<ScheduledStep>,
     pub(in crate::lab) executed: Vec<ExecutedStep>,
@@ -72,9 +72,16 @@ impl<'d> FaultDriver<'d> {
         for planned in plan(scenario, &mut Seeded::for_plan(seed)) {
             let (number, kind) = (planned.number, planned.fault.kind);
             let steps = steps::steps(&planned, &members, &mut rng, data);
-            if steps.is_empty() && planned.at < scenario.run.seconds {
-                let why = "the cluster is too small for it, or it lasts no time";
+            let why = if planned.lasts.is_zero() && kind.needs_duration() {
+                Some(NO_DURATION)
+            } else {
+                steps
+                    .is_empty()
+                    .then_some("the cluster is too small for it")
+            };
+            if let Some(why) = why.filter(|_| planned.at < scenario.run.seconds) {
                 hits.miss(number, &kind.to_string(), why);
+                continue;
             }
             schedule.extend(
                 steps

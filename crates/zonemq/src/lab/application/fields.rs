@@ -1,0 +1,61 @@
+//! Reads fields from requests and responses of SQS and SNS, in JSON, forms and XML. Pure.
+
+use ::http::Request;
+use bytes::Bytes;
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
+/// The name of a request's operation. It has only letters, because it is printed.
+pub(super) fn operation(request: &Request<Bytes>) -> String {
+    let target = request.headers().get("x-amz-target");
+    let target = target.and_then(|it| Some(it.to_str().ok()?.rsplit('.').next()?.to_owned()));
+    let name = target.or_else(|| of_request(request, "Action").pop());
+    let is_name =
+        |name: &String| name.len() < 64 && name.bytes().all(|it| it.is_ascii_alphabetic());
+    name.filter(is_name)
+        .unwrap_or_else(|| "other requests".to_owned())
+}
+
+/// The values of a parameter of a request, or of the entries of its batch.
+pub(super) fn of_request(request: &Request<Bytes>, name: &str) -> Vec<String> {
+    if let Ok(json) = serde_json::from_slice(request.body()) {
+        return of_json(&json, "Entries", name);
+    }
+    let form = std::str::from_utf8(request.body()).unwrap_or_default();
+    let query = request.uri().query().unwrap_or_default();
+    let pairs = form.split('&').chain(query.split('&'));
+    let pairs = pairs.filter_map(|pair| pair.split_once('='));
+    let named = pairs.filter(|(key, _)| key.rsplit('.').next() == Some(name));
+    let decoded = |text: String| percent_decode_str(&text).decode_utf8_lossy().into_owned();
+    named
+        .map(|(_, value)| decoded(value.replace('+', " ")))
+        .collect()
+}
+
+/// The values of a field of the messages in a response.
+pub(super) fn of_messages(response: &[u8], name: &str) -> Vec<String> {
+    if let Ok(json) = serde_json::from_slice(response) {
+        return of_json(&json, "Messages", name);
+    }
+    let text = std::str::from_utf8(response).unwrap_or_default();
+    let document = roxmltree::Document::parse(text);
+    let elements = document.iter().flat_map(roxmltree::Document::descendants);
+    let named = elements.filter(|it| it.tag_name().name() == name);
+    named
+        .filter_map(|it| it.text())
+        .map(str::to_owned)
+        .collect()
+}
+
+fn of_json(json: &Value, list: &str, name: &str) -> Vec<String> {
+    let objects = json[list].as_array().into_iter().flatten().chain([json]);
+    let values = objects.filter_map(|it| it[name].as_str());
+    values.map(str::to_owned).collect()
+}
+
+/// The text that was published, if a body is the envelope of a topic; otherwise the body.
+pub(super) fn without_envelope(body: String) -> String {
+    let envelope: Value = serde_json::from_str(&body).unwrap_or_default();
+    let message = envelope["Message"].as_str();
+    (message.filter(|_| envelope["TopicArn"].is_string())).map_or(body, str::to_owned)
+}
