@@ -27,6 +27,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/metrics", ""),
     ("GET", "/admin/status", ""),
     ("GET", "/admin/ca", ""),
+    ("GET", "/admin/router", ""),
+    ("GET", "/admin/router/certificate", ""),
     ("GET", "/admin/keys", ""),
     (
         "POST",

@@ -89,13 +89,13 @@ pub(super) fn backlog_of(
         backlog.rates.received += other.reading.rates.received;
         backlog.rates.deleted += other.reading.rates.deleted;
     }
+    let others = others.iter().map(|it| it.reading);
+    let waiting = others.clone().map(|it| it.waiting_nodes);
+    backlog.waiting_receivers = waiting.fold(leader.waiters.at(key), usize::max);
     // Most queues are empty, and need no more.
     if holds.messages() == 0 {
         return backlog;
     }
-    let others = others.iter().map(|it| it.reading);
-    let waiting = others.clone().map(|it| it.waiting_nodes);
-    backlog.waiting_receivers = waiting.fold(leader.waiters.at(key), usize::max);
     let last_receives = others.clone().map(|it| it.last_receive);
     let last_receive = last_receives.fold(leader.message_counters.last_receive(key), Option::max);
     let since = last_receive.max(leader.queue_history.leads_since());
