@@ -96,7 +96,16 @@ def test_policies_and_the_audit_record_see_the_address_and_the_tls_of_the_caller
                 guest.send_message(QueueUrl=url, MessageBody="hello")
     link = on_its_host(network, PROGRAM, "console", f"--data={data}").strip()
     assert link.startswith(f"http://127.0.0.1:{ROUTER}/console/enter?")
-    curl = ["curl", "-s", "--noproxy", "*", "-b", "", link, f"127.0.0.1:{ROUTER}/admin/log?last=200"]
+    curl = [
+        "curl",
+        "-s",
+        "--noproxy",
+        "*",
+        "-b",
+        "",
+        link,
+        f"127.0.0.1:{ROUTER}/admin/log?last=200",
+    ]
     assert me in on_its_host(network, *curl)
     remote_link = link.replace("127.0.0.1", network.address(1))
     assert get(remote_link)[0] == 403, "a session needs TLS from another machine"

@@ -1,6 +1,6 @@
 """Sends and receives with boto3 and its default retries, until the standard input ends.
 
-Prints a line for each acknowledged send, and at the end one of JSON. `application.js` does the same.
+Prints a line for each acknowledged send, and then JSON. `application.js` does the same.
 """
 
 import json
@@ -21,7 +21,7 @@ is_over, has_sent_all = threading.Event(), threading.Event()
 def attempt(call, **parameters):
     try:
         return call(QueueUrl=url, **parameters)
-    except Exception as error:  # noqa: BLE001 - each failure counts, whatever it is
+    except Exception as error:
         failures.append(repr(error))
         return None
 
