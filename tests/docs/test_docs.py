@@ -121,7 +121,7 @@ def test_commands_work_as_printed(reader, name):
     reader.types("zonemq up --detach --port 0")
     for command in commands:
         # A whole sweep takes minutes, and a quarter of an hour on real processes.
-        shorter = command.replace("--repeat 5 ", "--repeat 1 --engine sim ")
+        shorter = command.replace("--repeat 3 ", "--repeat 1 --engine sim ")
         reader.types(re.sub(r"--repeat \d+", "--repeat 1", shorter))
 
 
