@@ -181,6 +181,8 @@ fn published_message_that_is_first_seen_as_a_dead_letter_has_no_known_place() {
     };
     builder.send_message("q", published, "published", None);
     builder.send_to_group("q", "g", "sent", 1);
+    let handles = builder.receive_from_group("q", "g", &[("sent", 1)]);
+    builder.delete("q", &handles[0]);
     let mut returned = builder.delivery("published", "published", 2);
     returned.group = Some("g".to_owned());
     returned.sequence_number = Some("2".to_owned());
