@@ -1,7 +1,7 @@
 """What README and docs tell people to type, as it is printed there.
 
 Blocks marked `sh` run, one after the other, in a folder with the files that the page names. Ports
-are free ones instead of the usual ones, and what `cargo` would build is there already. What needs several
+are free ones instead of 9879, and what `cargo` would build is there already. What needs several
 machines is typed in `tests/network`.
 """
 

@@ -173,20 +173,29 @@ fn published_message_that_is_first_seen_as_a_dead_letter_has_no_known_place() {
         subscribed: true,
         ..fifo()
     };
-    let mut builder = HistoryBuilder::with("q", subscribed);
-    let published = NewMessage {
-        group: Some("g".to_owned()),
-        published: true,
-        ..message("published")
+    let is_out_of_order = |source: Option<&str>| {
+        let mut builder = HistoryBuilder::with("q", subscribed.clone());
+        builder.queue_groups();
+        let state = Health::Healthy;
+        builder.event(EventKind::Health { state });
+        let published = NewMessage {
+            group: Some("g".to_owned()),
+            published: true,
+            ..message("published")
+        };
+        builder.send_message("q", published, "published", None);
+        builder.send_to_group("q", "g", "sent", 1);
+        let handles = builder.receive_from_group("q", "g", &[("sent", 1)]);
+        builder.delete("q", &handles[0]);
+        let mut late = builder.delivery("published", "published", 2);
+        late.group = Some("g".to_owned());
+        late.sequence_number = Some("2".to_owned());
+        late.dead_letter_source = source.map(str::to_owned);
+        let handles = builder.deliver("q", vec![late]);
+        builder.delete("q", &handles[0]);
+        builder.drained("q");
+        violated(&builder).contains(&Invariant::GroupOrder)
     };
-    builder.send_message("q", published, "published", None);
-    builder.send_to_group("q", "g", "sent", 1);
-    let handles = builder.receive_from_group("q", "g", &[("sent", 1)]);
-    builder.delete("q", &handles[0]);
-    let mut returned = builder.delivery("published", "published", 2);
-    returned.group = Some("g".to_owned());
-    returned.sequence_number = Some("2".to_owned());
-    returned.dead_letter_source = Some("other".to_owned());
-    builder.deliver("q", vec![returned]);
-    assert!(!violated(&builder).contains(&Invariant::GroupOrder));
+    assert!(is_out_of_order(None));
+    assert!(!is_out_of_order(Some("other")));
 }
