@@ -21,7 +21,7 @@ receivers = 1
 {pace}
 
 [run]
-seconds = 9
+seconds = {seconds}
 surprises = false
 
 [[fault]]
@@ -65,8 +65,8 @@ def run(folder, scenario, engine, *options):
 def test_the_same_zones_stall_and_the_availability_is_within_five_points(name, tmp_path):
     settings, stalled, changes_leader = SCENARIOS[name]
     settings = USUAL | settings
-    # With few senders, the figures would show how fast a debug build works off their backlog.
-    scenario = LOAD.format(senders=4 * settings["zones"], **settings)
+    # The run ends with the fault, or the figures would show how fast this machine catches up.
+    scenario = LOAD.format(senders=2 * settings["zones"], seconds=settings["at"] + 4, **settings)
     availabilities = []
     for engine in ["sim", "real"]:
         result = json.loads(run(tmp_path, scenario, engine, "--json").stdout)
