@@ -17,7 +17,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rand::rngs::OsRng;
 use rand::{Rng, TryRngCore};
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Mode, OFlags, fsync};
+use rustix::io::{Errno, retry_on_intr};
 use rustix::time::{ClockId, clock_gettime};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::time::sleep;
@@ -40,7 +41,7 @@ const SINCE_BOOT: ClockId = ClockId::Boottime;
 const SINCE_BOOT: ClockId = ClockId::Monotonic;
 
 /// The machine on which this process runs.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct RealWorld {
     clock: SystemClock,
     disk: FileSystem,
@@ -51,18 +52,7 @@ pub struct RealWorld {
 impl RealWorld {
     /// Creates the world.
     pub fn new() -> Self {
-        RealWorld {
-            clock: SystemClock,
-            disk: FileSystem::default(),
-            network: Tcp,
-            random: OsRandom,
-        }
-    }
-}
-
-impl Default for RealWorld {
-    fn default() -> Self {
-        Self::new()
+        Self::default()
     }
 }
 
@@ -120,17 +110,14 @@ fn resident_bytes() -> Option<u64> {
 }
 
 /// The system clocks.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct SystemClock;
 
 impl Clock for SystemClock {
     fn now_millis(&self) -> u64 {
         // A clock before 1970 reads as 1970. The state machine makes sure that stamps never go back.
-        SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .map_or(0, |since| {
-                u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-            })
+        let since = SystemTime::now().duration_since(UNIX_EPOCH);
+        u64::try_from(since.unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
     }
 
     fn elapsed(&self) -> Duration {
@@ -141,7 +128,7 @@ impl Clock for SystemClock {
 
 /// Random numbers of the kernel. A generator in this process would repeat its numbers if the virtual machine was cloned
 /// or reset with its memory. Panics if the kernel provides none.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct OsRandom;
 
 impl Random for OsRandom {
@@ -183,7 +170,7 @@ impl FileSystem {
     /// [`Disk::sync_dir`] without a runtime. If the file system does not support this, it is logged once and the call
     /// succeeds.
     pub fn sync_folder(&self, path: &Path) -> io::Result<()> {
-        match File::open(path).and_then(|folder| folder.sync_all()) {
+        match File::open(path).and_then(|folder| or_fsync(folder.sync_all(), &folder)) {
             Err(error) if has_no_folder_syncs(&error) => {
                 if !self.is_logged.swap(true, Ordering::Relaxed) {
                     tracing::warn!(
@@ -267,16 +254,11 @@ impl Disk for FileSystem {
 
     async fn open(&self, path: &Path, mode: OpenMode) -> io::Result<OpenFile> {
         let mut options = OpenOptions::new();
-        options.read(true);
         match mode {
-            OpenMode::Read => {}
-            OpenMode::ReadWrite => {
-                options.write(true);
-            }
-            OpenMode::CreateNew => {
-                options.write(true).create_new(true);
-            }
-        }
+            OpenMode::Read => options.read(true),
+            OpenMode::ReadWrite => options.read(true).write(true),
+            OpenMode::CreateNew => options.read(true).write(true).create_new(true),
+        };
         let file = when_files_are_free(|| options.open(path)).await?;
         if mode == OpenMode::CreateNew {
             give_to_folder_owner(&file, path);
@@ -357,6 +339,16 @@ fn give_way() {
     }
 }
 
+/// Falls back to `fsync` if the file system does not support the sync that was tried: on macOS that is `F_FULLFSYNC`,
+/// which SMB shares reject. Other errors are returned, because a second sync could succeed although data was lost.
+pub fn or_fsync(synced: io::Result<()>, file: &File) -> io::Result<()> {
+    let unsupported = [Errno::NOTSUP, Errno::OPNOTSUPP, Errno::NOTTY];
+    match synced.as_ref().err().and_then(Errno::from_io_error) {
+        Some(number) if unsupported.contains(&number) => Ok(retry_on_intr(|| fsync(file))?),
+        _ => synced,
+    }
+}
+
 /// An open file.
 #[derive(Debug)]
 pub struct OpenFile(File);
@@ -395,7 +387,7 @@ impl DiskFile for OpenFile {
     async fn allocate(&self, length: u64) -> io::Result<()> {
         let flags = rustix::fs::FallocateFlags::empty();
         let allocate = || rustix::fs::fallocate(&self.0, flags, 0, length);
-        Ok(rustix::io::retry_on_intr(allocate)?)
+        Ok(retry_on_intr(allocate)?)
     }
 
     #[cfg(not(target_os = "linux"))]
@@ -404,7 +396,7 @@ impl DiskFile for OpenFile {
     }
 
     async fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        or_fsync(self.0.sync_data(), &self.0)
     }
 
     #[cfg(target_os = "linux")]
@@ -423,7 +415,7 @@ impl DiskFile for OpenFile {
 }
 
 /// TCP connections without Nagle's algorithm.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Tcp;
 
 impl Network for Tcp {
@@ -472,6 +464,17 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+
+    #[test]
+    fn only_an_unsupported_sync_falls_back_to_fsync() {
+        let file = tempfile::tempfile().expect("a file");
+        let succeeds = |error: Errno| or_fsync(Err(error.into()), &file).is_ok();
+        assert_eq!([Errno::NOTSUP, Errno::NOTTY].map(succeeds), [true; 2]);
+        assert_eq!([Errno::IO, Errno::NOSPC].map(succeeds), [false; 2]);
+        // A pipe cannot be synced, so this shows that `fsync` is called.
+        let pipe = File::from(std::os::fd::OwnedFd::from(io::pipe().expect("a pipe").0));
+        assert!(or_fsync(Err(Errno::NOTSUP.into()), &pipe).is_err());
+    }
 
     #[test]
     fn new_directories_are_private_and_existing_ones_unchanged() {
