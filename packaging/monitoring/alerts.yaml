@@ -28,8 +28,24 @@ groups:
           summary: "{{ $labels.instance }} reaches no group with a majority, and cannot serve requests"
           action: "Run `zonemq status --endpoint` with the address of any node, and do what it says."
 
+      - alert: ZonemqClusterIsGone
+        # A job is a cluster if a node has responded in it within a day, even if its targets have vanished since, or if
+        # it is called zonemq. The line with ALERTS keeps the alert after that day, as long as the job has targets.
+        expr: |
+          count by (job) (
+            max_over_time(zonemq_build_info[1d])
+              or up{job="zonemq"}
+              or (up and on (job) ALERTS{alertname="ZonemqClusterIsGone"})
+          )
+            unless on (job) zonemq_build_info
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "No node of {{ $labels.job }} responds, or Prometheus no longer finds any"
+          action: "Start the nodes. Their logs show why they stopped. If they run, check the network and the targets of Prometheus. If you have retired this cluster or renamed its job, silence this alert for a day."
+
       - alert: ZonemqNodeIsAway
-        expr: up{job="zonemq"} == 0
+        expr: up{job="zonemq"} == 0 or (up == 0 and on (job) max_over_time(zonemq_build_info[1d]))
         for: 2m
         labels: { severity: page }
         annotations:
