@@ -38,6 +38,9 @@ spec:
   # The pods are zonemq-1 to zonemq-3, and start together.
   ordinals: { start: 1 }
   podManagementPolicy: Parallel
+  # After a change, run kubernetes-rollout.sh. A RollingUpdate would stop zonemq-3 even while another pod is not ready,
+  # because it ignores the disruption budget. `null` removes its settings from a StatefulSet that already exists.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   selector: { matchLabels: { app: zonemq } }
   template:
     metadata:
@@ -57,12 +60,18 @@ spec:
               labelSelector: { matchLabels: { app: zonemq } }
       # The variables for a service named zonemq would begin with ZONEMQ_, like settings.
       enableServiceLinks: false
-      securityContext: { runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532 }
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: { type: RuntimeDefault }
       terminationGracePeriodSeconds: 30
       containers:
         - name: zonemq
           image: zonemq
           args: [node]
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           env:
             - name: ZONEMQ_ID
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
@@ -70,6 +79,7 @@ spec:
               value: >-
                 1=a@zonemq-1.zonemq-nodes:9324/zonemq-1.zonemq-nodes:9424,2=b@zonemq-2.zonemq-nodes:9324/zonemq-2.zonemq-nodes:9424,3=c@zonemq-3.zonemq-nodes:9324/zonemq-3.zonemq-nodes:9424
             - { name: ZONEMQ_BOOTSTRAP, value: "false" }
+            # This can stay if node 1 loses its volume: it creates a cluster only if all nodes answer that they are empty.
             - { name: ZONEMQ_BOOTSTRAP_ON, value: "1" }
             - { name: ZONEMQ_CLUSTER_KEY, value: /key/cluster.key }
             # Time for the service to stop sending requests to a pod that terminates.
