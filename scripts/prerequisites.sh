@@ -23,6 +23,8 @@ prerequisites_of() {
     workflows) echo micromamba ;;
     terraform | macos) echo python micromamba ;;
     arm) echo python micromamba debian ;;
+    alerts) echo debian ;;
+    kubernetes) echo python micromamba openssl ;;
     esac
     case $1 in network | manual | packages) ! $is_strict || echo root ;; esac
 }

@@ -30,6 +30,7 @@ jobs:
           - { name: browser, suites: browser engines }
           - { name: upgrades, suites: upgrade }
           - { name: terraform, suites: terraform, needs_micromamba: true }
+          - { name: deployment, suites: alerts kubernetes, needs_micromamba: true }
           - { name: other systems, suites: workflows macos arm, needs_micromamba: true }
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -39,7 +40,7 @@ jobs:
         with: { fetch-depth: 0 }
       - uses: ./.github/actions/tools
       - if: matrix.needs_micromamba
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       - if: ${{ !matrix.needs_root }}
         uses: Swatinem/rust-cache@v2
         with: { key: "${{ matrix.name }}" }
