@@ -228,6 +228,8 @@ pub(crate) enum GroupCheck {
     QuietGroup,
     /// After nodes are destroyed, the diagnosis is true, and following it makes the cluster whole
     Outage,
+    /// A backup during faults is complete, and neither its copy nor a removed node harms the original
+    Backup,
     /// A deleted access key stays deleted while the cluster's own group is down
     DeletedKey,
     /// The queue time does not fall behind with moves, and does not jump ahead with a restart

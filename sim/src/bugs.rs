@@ -152,6 +152,10 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::MissingPartitionRefuses
         | Bug::RecoveredHomePrevails
         | Bug::HalfDoneLooksDone => "groups outage",
+        Bug::RestoredFolderCallsOriginal
+        | Bug::RemovalForgotten
+        | Bug::BackupOfDifferentMoments
+        | Bug::RestoreKeepsClusterId => "groups backup",
         Bug::OutdatedKeysServe => "groups deleted-key",
         Bug::ReplayLosesTime | Bug::RestartIgnoresLag => "groups queue-time",
         Bug::CopyStartsOver => "groups interrupted-copy",

@@ -1,5 +1,7 @@
 //! A simulated cluster: it runs the real node on each host, and starts and stops hosts.
 
+mod beside;
+
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -16,6 +18,7 @@ use zonemq_scenario::{Members, Size};
 use zonemq_workload::{Credentials, Nodes};
 use zonemq_world::World;
 
+pub(crate) use self::beside::{Copy, Source};
 use crate::addresses::AddressBook;
 use crate::builds::{Builds, Installed};
 use crate::coverage::Coverage;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use zonemq_node::Member;
+use zonemq_node::{BACKUP_PATH, Member};
 use zonemq_signature::{Signature, UnixSeconds};
 use zonemq_world::{Network, World};
 
@@ -210,6 +210,26 @@ pub(crate) async fn send_as_operator(
     path: &str,
     asked: &str,
 ) -> anyhow::Result<String> {
+    Ok(String::from_utf8(
+        exchange(network, node, [method, path, "1.1"], asked).await?,
+    )?)
+}
+
+/// The bytes of a backup, as far as they arrive.
+pub(crate) async fn download_backup(
+    network: &SimNetwork,
+    node: SocketAddr,
+) -> anyhow::Result<Vec<u8>> {
+    // With this version of HTTP, a stream is not divided into chunks.
+    exchange(network, node, ["POST", BACKUP_PATH, "1.0"], "").await
+}
+
+async fn exchange(
+    network: &SimNetwork,
+    node: SocketAddr,
+    [method, path, version]: [&str; 3],
+    asked: &str,
+) -> anyhow::Result<Vec<u8>> {
     let mut request = Request::builder()
         .method(method)
         .uri(path)
@@ -227,7 +247,7 @@ pub(crate) async fn send_as_operator(
         &mut request,
         UnixSeconds((EPOCH + world::elapsed()).as_secs()),
     );
-    let mut text = format!("{method} {path} HTTP/1.1\r\n");
+    let mut text = format!("{method} {path} HTTP/{version}\r\n");
     for (name, value) in request.headers() {
         write!(text, "{name}: {}\r\n", value.to_str()?)?;
     }
@@ -235,12 +255,13 @@ pub(crate) async fn send_as_operator(
     write!(text, "content-length: {length}\r\n\r\n{asked}")?;
     let mut stream = network.connect(&node.into()).await?;
     stream.write_all(text.as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    let (head, body) = answer.split_once("\r\n\r\n").context("no answer")?;
-    if head.starts_with("HTTP/1.1 2") {
-        Ok(body.to_owned())
+    let mut head = Vec::new();
+    stream.read_to_end(&mut head).await?;
+    let end = head.windows(4).position(|it| it == b"\r\n\r\n");
+    let body = head.split_off(end.context("no answer")? + 4);
+    if head.starts_with(format!("HTTP/{version} 2").as_bytes()) {
+        Ok(body)
     } else {
-        bail!("{}", body.trim_end())
+        bail!("{}", String::from_utf8_lossy(&body).trim_end())
     }
 }

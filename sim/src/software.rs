@@ -6,13 +6,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use zonemq_node::{
-    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey,
-    Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion, StartError, TopicSignatures,
+    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown,
+    FolderMark, LinkKey, Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion, StartError,
+    TopicSignatures,
 };
 use zonemq_raft::Group;
 use zonemq_scenario::Store;
 use zonemq_wal::OpenError;
 use zonemq_workload::Credentials;
+use zonemq_world::World;
 
 use crate::addresses::{AddressBook, FIRST_PEER_PORT};
 use crate::builds::Installed;
@@ -104,7 +106,8 @@ impl Software {
     }
 }
 
-async fn run_node(world: SimWorld, config: NodeConfig, handle: NodeHandle) -> turmoil::Result {
+async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -> turmoil::Result {
+    config.marks = FolderMark::all_of(&config.data, |file| world.disk().has(file));
     let end = match Node::start(world, config).await {
         Ok(node) => {
             let mut news = node.group_news();
@@ -143,6 +146,7 @@ fn is_refusal(error: &StartError) -> bool {
         }
         StartError::Log(_)
         | StartError::NotAMember(_)
+        | StartError::NoMember(_)
         | StartError::DuplicateNode(_)
         | StartError::UnsupportedRules(_)
         | StartError::LinkKeys(_)
@@ -224,6 +228,8 @@ pub(crate) fn node_config(
         body_encryption: BodyEncryption::On,
         kms_keys: None,
         data: PathBuf::from("/data"),
+        marks: Vec::new(),
+        last_key: None,
         members: members.collect(),
         bootstrap: host.id == 1,
         queue_groups,

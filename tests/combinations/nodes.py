@@ -49,12 +49,14 @@ def free_ports(count):
 
 
 class Cluster:
-    """Three nodes with three queue groups, or six nodes with four."""
+    """Three nodes with three queue groups, or six nodes with four. `groups` can be 0 instead."""
 
-    def __init__(self, folder, size, program, options):
+    def __init__(self, folder, size, program, options, groups=None):
         self.folder, self.program, self.options = folder, program, options
         self.nodes = tuple(range(1, size + 1))
-        self.groups = 3 if size == 3 else 4
+        self.groups = (3 if size == 3 else 4) if groups is None else groups
+        self.announced = {}
+        """API addresses in the member list at which the nodes do not listen."""
         self.access_key = ("test", "test")
         self._ports = free_ports(2 * size)
         self._running = {}
@@ -63,13 +65,16 @@ class Cluster:
 
     def begin(self):
         """Creates the cluster. Nodes that join get no vote in the cluster's own group."""
-        (self.folder / "key").write_text(self.run("cluster-key"))
+        self.key.write_text(self.run("cluster-key"))
         for node in self.nodes:
             self.start([node], wait=False)
-            if node >= 3:
+            if node >= min(3, len(self.nodes)):
                 self.until_healthy(self.nodes[:node])
-        groups = f"--queue-groups={self.groups}"
-        self.operate("scale", groups, "--spread-queues=on-request", "--yes")
+        if self.options.get("tls"):
+            self.ca.write_text(self.run("ca", f"--endpoint=http://{self.address(1)}"))
+        if self.groups:
+            groups = f"--queue-groups={self.groups}"
+            self.operate("scale", groups, "--spread-queues=on-request", "--yes")
         self.until_placed()
         if len(self.nodes) == 6:
             voters = [tuple(it["voters"]) for it in self.status()["queue_groups"]]
@@ -80,23 +85,38 @@ class Cluster:
     def address(self, node):
         return f"127.0.0.1:{self._ports[2 * node - 2]}"
 
+    def peer_port(self, node):
+        return self._ports[2 * node - 1]
+
+    def endpoint(self, node):
+        return f"{'https' if self.options.get('tls') else 'http'}://{self.address(node)}"
+
+    @property
+    def ca(self):
+        return self.folder / "ca.pem"
+
+    @property
+    def key(self):
+        return self.folder / "key"
+
     def data(self, node):
         return self.folder / f"n{node}"
 
     def _identity(self, node):
         def addresses(n):
-            return f"{self.address(n)}/127.0.0.1:{self._ports[2 * n - 1]}"
+            return f"{self.announced.get(n, self.address(n))}/127.0.0.1:{self.peer_port(n)}"
 
         if node in FIRST:
-            members = [f"--member={n}={'abc'[n - 1]}@{addresses(n)}" for n in FIRST]
-            return ["--cluster=test", f"--id={node}", "--bootstrap-on=1", *members]
+            members = [f"--member={n}={'abc'[n - 1]}@{addresses(n)}" for n in self.nodes[:3]]
+            own = [f"--id={node}", f"--listen={self.address(node)}"]
+            return ["--cluster=test", "--bootstrap-on=1", *own, *members]
         api, peer = addresses(node).split("/")
         listen = [f"--listen={api}", f"--listen-peers={peer}", f"--advertise={api}/{peer}"]
         return [f"--join={self.address(1)}", f"--zone={'abc'[node - 4]}", *listen]
 
     def start(self, nodes, wait=True):
         """Starts nodes with the current `program` and `options`."""
-        options = {"auth": "off", "request-timeout": "5s", "cluster-key": self.folder / "key"}
+        options = {"auth": "off", "request-timeout": "5s", "cluster-key": self.key}
         for node in nodes:
             words = options | self.options | {"data": self.data(node)}
             words = [*self._identity(node), *(f"--{name}={it}" for name, it in words.items())]
@@ -135,29 +155,58 @@ class Cluster:
         for log in sorted(self.folder.glob("*.log")):
             print(log.name, *log.read_text().splitlines()[-15:], sep="\n")
 
-    def run(self, *words, check=True):
-        """Runs a command of the program, and returns its output."""
-        done = subprocess.run(
-            [*WITH_ME, self.program, *words],
-            check=False,
+    def exit_code(self, node):
+        """Waits until a node ends by itself."""
+        return self._running[node].wait(timeout=60)
+
+    def log(self, node):
+        return (self.folder / f"n{node}.log").read_text()
+
+    def begin_command(self, *words, prefix=()):
+        """Starts a command of the program, with pipes for its input and its output."""
+        return subprocess.Popen(
+            [*WITH_ME, *prefix, self.program, *words],
             cwd=self.folder,
             env=self._environment,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
             text=True,
-            timeout=120,
         )
-        assert done.returncode == 0 or not check, f"{words}: {done.stdout}{done.stderr}"
-        return done.stdout
+
+    def outcome(self, *words, prefix=()):
+        """Runs a command of the program. Returns its exit code, its output and its errors."""
+        with self.begin_command(*words, prefix=prefix) as command:
+            try:
+                output = command.communicate(timeout=120)
+            finally:
+                command.kill()
+        return command.returncode, *output
+
+    def run(self, *words, check=True):
+        """Runs a command of the program, and returns its output."""
+        code, output, errors = self.outcome(*words)
+        assert code == 0 or not check, f"{words}: {output}{errors}"
+        return output
+
+    def as_operator(self, node=1):
+        """The options of a command for this cluster."""
+        ca = [f"--ca={self.ca}"] if self.options.get("tls") else []
+        return [f"--endpoint={self.endpoint(node)}", f"--cluster-key={self.key}", *ca]
 
     def operate(self, *words):
         """Runs a command as the operator of this cluster."""
-        cluster = [f"--endpoint=http://{self.address(1)}", f"--cluster-key={self.folder / 'key'}"]
-        return self.run(*words, *cluster)
+        return self.run(*words, *self.as_operator())
+
+    def advice(self, node=1):
+        """What `zonemq status` prints."""
+        return self.run("status", f"--endpoint=http://{self.address(node)}", check=False)
 
     def status(self):
-        endpoint = f"--endpoint=http://{self.address(1)}"
-        return json.loads(self.run("status", "--json", endpoint, check=False))
+        """The JSON of `zonemq status`, which gives up if a busy node takes half a second."""
+        words, printed = ["status", "--json", f"--endpoint=http://{self.address(1)}"], []
+        eventually(lambda: printed.append(self.run(*words, check=False)) or bool(printed[-1]))
+        return json.loads(printed[-1])
 
     def leader(self, group):
         return self.status()["diagnosis"]["groups"][group]["leader"]
@@ -210,13 +259,24 @@ class Cluster:
 
         eventually(placed, self.groups)
 
+    def until_whole(self):
+        """Waits until all nodes vote in all groups, and nothing is left to do."""
+
+        def voters():
+            diagnosis = self.status()["diagnosis"]
+            groups = [(it["state"], it["members"]["voters"]) for it in diagnosis["groups"]]
+            return groups, diagnosis["next_steps"]
+
+        eventually(voters, ([("available", [list(self.nodes)])] * (1 + self.groups), []))
+
     def client(self, service="sqs", node=1, retries=True, key=None):
         """A client of one node, with the default retries of boto3 or with none."""
         key_id, secret = key or self.access_key
         attempts = None if retries else {"total_max_attempts": 1}
         return self._session.client(
             service,
-            endpoint_url=f"http://{self.address(node)}",
+            endpoint_url=self.endpoint(node),
+            verify=str(self.ca) if self.options.get("tls") else None,
             aws_access_key_id=key_id,
             aws_secret_access_key=secret,
             config=botocore.config.Config(retries=attempts, proxies={}),

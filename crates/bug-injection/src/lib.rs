@@ -153,6 +153,14 @@ bugs! {
     OutdatedKeysServe = "outdated-keys-serve",
     /// A recovery continues from any replica of a group, not from the one with the longest log.
     RecoveredFromShorterLog = "recovered-from-shorter-log",
+    /// A restored data folder calls the addresses that it has stored, where the original cluster may run.
+    RestoredFolderCallsOriginal = "restored-folder-calls-original",
+    /// A node that has learned of its removal does not write that down.
+    RemovalForgotten = "removal-forgotten",
+    /// A backup takes each group as it finds it, while messages move between them.
+    BackupOfDifferentMoments = "backup-of-different-moments",
+    /// A cluster that is restored from a backup file keeps the id of its original.
+    RestoreKeepsClusterId = "restore-keeps-cluster-id",
     /// Each answer of a node counts as that of its replica, even a refusal because its disk is empty.
     RefusalCountsAsAnswer = "refusal-counts-as-answer",
     /// A new replica sets its queue time back for each old term that it replays, and never asks the leader.

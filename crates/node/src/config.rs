@@ -16,6 +16,7 @@ use zonemq_world::Address;
 
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::chaos::Chaos;
+use crate::folder_marks::FolderMark;
 use crate::setup::definitions::Setup;
 use crate::tls::certificate::ShownCertificate;
 use crate::webhooks::tls::Authorities;
@@ -183,6 +184,10 @@ pub struct NodeConfig {
     pub kms_keys: Option<KmsKeys>,
     /// The data folder.
     pub data: PathBuf,
+    /// The marks of that folder.
+    pub marks: Vec<FolderMark>,
+    /// The fingerprint of the cluster key that has last decrypted the data in that folder, if it is known.
+    pub last_key: Option<String>,
     /// Size of the log files.
     pub segment_bytes: u64,
     /// Limit of open files of the process, including connections.

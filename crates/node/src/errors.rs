@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use zonemq_raft::{DuplicateNode, GroupError, HostError, LinkKeyError, UnsupportedRules};
 use zonemq_wal::{OpenError, WalFailed};
@@ -20,6 +21,12 @@ pub enum StartError {
     /// The list of members does not contain this node.
     #[error("node n{0} is missing in its list of members: add it, with its addresses")]
     NotAMember(u64),
+    /// The node was removed, and has learned that before. This is the file of the mark.
+    #[error(
+        "{}. Only if this folder has the last copy of the data, delete {}, and start it away from clients",
+        NodeFailure::NoMember, .0.display()
+    )]
+    NoMember(PathBuf),
     /// The node runs already.
     #[error(transparent)]
     DuplicateNode(#[from] DuplicateNode),

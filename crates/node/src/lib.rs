@@ -28,9 +28,11 @@ mod membership;
 mod placement;
 mod spread;
 
+mod backup;
 mod data_folder;
 mod disk_space;
 mod file_descriptors;
+mod folder_marks;
 
 // In front of the nodes.
 mod regional;
@@ -52,6 +54,8 @@ mod metrics;
 pub mod prediction;
 
 pub use admin::responses;
+pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
+pub use backup::restore::{Restore, RestoreError};
 pub use config::{
     Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, PlainHttp,
     TopicSignatures,
@@ -62,6 +66,7 @@ pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
 pub use fault_injection::chaos;
 pub use fault_injection::fault::{Effect, Fault, FaultError};
+pub use folder_marks::FolderMark;
 
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::Node;
@@ -80,7 +85,9 @@ pub use zonemq_policy::{InvalidSubnet, Subnet};
 pub use zonemq_queue::cluster::rules::{Build, RulesVersion};
 pub use zonemq_queue::command::Cooldown;
 pub use zonemq_queue::directory::MAX_QUEUE_GROUPS;
+pub use zonemq_queue::ids::QueueKey;
 pub use zonemq_queue::spread::Spreading;
 pub use zonemq_raft::LinkKey;
+pub use zonemq_raft::backup::{BackupError, BackupReader, BackupSummary, RESTORED_NODE};
 pub use zonemq_recording::Recorder;
 pub use zonemq_wal::{OpenError, Progress};

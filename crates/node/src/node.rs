@@ -1,12 +1,15 @@
 //! Assembles, starts and stops a node.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use tokio::sync::{mpsc, watch};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Shared, join_all};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_raft::{
     ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica,
 };
@@ -18,6 +21,7 @@ use zonemq_world::{Clock, Random, World};
 use crate::access::authentication::Authenticator;
 use crate::access::policies::authorizer::Authorizer;
 use crate::api::endpoints::Endpoints;
+use crate::backup;
 use crate::cluster_query::survey;
 use crate::config::{ClientTls, NodeConfig, log_folder};
 use crate::console::queue_ranking::QueueReadings;
@@ -33,6 +37,7 @@ use crate::encryption::message_bodies::Encryption;
 use crate::errors::{NodeFailure, StartError};
 use crate::fault_injection::active_faults::keep_time;
 use crate::file_descriptors::FileDescriptors;
+use crate::folder_marks::FolderMark;
 use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::{LocalhostListener, listen};
 use crate::http::origin_check::OriginCheck;
@@ -53,6 +58,7 @@ use crate::leader::tasks::{self, WAITING_EVENTS};
 use crate::leader::topic_contracts::ContractChecker;
 use crate::membership::member_list::MemberList;
 use crate::membership::reconciler;
+use crate::membership::stored_addresses::{self, Trust};
 use crate::metrics::registry::Metrics;
 use crate::node_state::NodeState;
 use crate::placement::planner;
@@ -80,6 +86,9 @@ pub struct Node {
     wal: Wal,
     /// Why a replica of a queue group has ended.
     replica_ended: watch::Receiver<Option<StopReason>>,
+    /// Writes down that the node was removed. Runs only when it is awaited.
+    mark_removal: Shared<BoxFuture<'static, ()>>,
+    keyring: Arc<Keyring>,
     is_stopping: Arc<AtomicBool>,
     /// Tells the other nodes not to hand leadership to this one.
     leave: watch::Sender<bool>,
@@ -95,6 +104,9 @@ impl Node {
     /// Opens the data folder and starts the node.
     #[expect(clippy::too_many_lines, reason = "a flat list of the parts of a node")]
     pub async fn start<W: World>(world: W, config: NodeConfig) -> Result<Node, StartError> {
+        if config.marks.contains(&FolderMark::Removed) {
+            return Err(StartError::NoMember(FolderMark::Removed.file(&config.data)));
+        }
         // Detects a running instance or a port in use before anything is written.
         let recorder = config.recorder.clone();
         let peers = links(&world, &config, &recorder).await?;
@@ -124,6 +136,7 @@ impl Node {
             .groups
             .remove(&GroupId::CLUSTER)
             .unwrap_or_default();
+        let trust = Trust::at_start(&config, is_replica(&log));
         let stored = recovered.groups.iter().filter(|(_, log)| is_replica(log));
         let stored: Vec<GroupId> = stored
             .map(|(id, _)| *id)
@@ -213,17 +226,19 @@ impl Node {
             request_bodies: RequestBodies::default(),
             origin_check: OriginCheck::new(&config),
             authenticator: Authenticator::new(&config, keyring.clone()),
-            keyring,
+            keyring: keyring.clone(),
             defaults: defaults(&config),
             setup_progress: watch::Sender::new(config.setup.progress.clone()),
             world,
-            member_list: MemberList::new(&config.members),
+            member_list: MemberList::new(&config.members, trust),
             config,
             groups: groups.clone(),
             reports,
             is_stopping: Arc::default(),
             recovery: watch::Sender::default(),
             diagnosis: LatestDiagnosis::default(),
+            surveys: Semaphore::new(survey::MAX_AT_ONCE),
+            backups: Arc::new(Semaphore::new(backup::endpoints::MAX_AT_ONCE)),
             router,
             disk_monitor,
             encryption,
@@ -251,12 +266,15 @@ impl Node {
             background.spawn(issue_own_certificate(state.clone(), shown));
         }
         let is_stopping = state.is_stopping.clone();
+        let mark_removal = mark_removal(state.world.clone(), state.config.data.clone());
         let console = console::endpoints::routes(&state);
         startup.finish(Endpoints::new(state, console));
         Ok(Node {
             groups,
             wal,
             replica_ended,
+            mark_removal: mark_removal.boxed().shared(),
+            keyring,
             is_stopping,
             leave,
             stop,
@@ -274,6 +292,11 @@ impl Node {
     /// Notifies when [these](Node::groups) may have changed.
     pub fn group_news(&self) -> watch::Receiver<()> {
         self.groups.news.subscribe()
+    }
+
+    /// The fingerprint of the newest cluster key that decrypts the stored data, as far as this node has read it.
+    pub fn key_fingerprint(&self) -> Option<String> {
+        self.keyring.fingerprints().into_iter().next()
     }
 
     /// Resolves when the node must stop, with the reason.
@@ -299,7 +322,10 @@ impl Node {
             reason = log_failed => reason,
             ended = any_ended => match (ended, self.wal.check_files().await) {
                 (StopReason::UnsupportedRules(newer), _) => NodeFailure::UnsupportedRules(newer.to_string()),
-                (StopReason::Excluded(ExclusionReason::Removed), _) => NodeFailure::NoMember,
+                (StopReason::Excluded(ExclusionReason::Removed), _) => {
+                    self.mark_removal.clone().await;
+                    NodeFailure::NoMember
+                }
                 (StopReason::Excluded(ExclusionReason::DuplicateNode(elsewhere)), _) => {
                     NodeFailure::DuplicateNode(elsewhere)
                 }
@@ -339,6 +365,14 @@ impl Node {
     }
 }
 
+async fn mark_removal<W: World>(world: W, data: PathBuf) {
+    if !is_injected(Bug::RemovalForgotten)
+        && let Err(error) = FolderMark::Removed.set(world.disk(), &data).await
+    {
+        tracing::error!(%error, "the removal of this node cannot be written down: delete its data folder");
+    }
+}
+
 /// Starts background tasks that watch the cluster.
 fn watch<W: World>(
     state: &Arc<NodeState<W>>,
@@ -347,6 +381,7 @@ fn watch<W: World>(
 ) {
     background.spawn(rules_upgrade(&state.config, settled).run(state.clone()));
     background.spawn(reconciler::run(state.clone()));
+    background.spawn(stored_addresses::run(state.clone()));
     background.spawn(planner::run(state.clone()));
     background.spawn(survey::run(state.clone()));
     background.spawn(readings::run(state.clone()));

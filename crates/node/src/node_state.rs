@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::ids::QueueKey;
@@ -45,6 +45,9 @@ pub(crate) struct NodeState<W: World> {
     /// When an operator last accepted the loss of data, and the node whose data counts.
     pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
     pub(crate) diagnosis: LatestDiagnosis,
+    /// Limit the surveys that callers have asked for, and the backups that this node makes.
+    pub(crate) surveys: Semaphore,
+    pub(crate) backups: Arc<Semaphore>,
     pub(crate) setup_progress: watch::Sender<SetupProgress>,
     pub(crate) router: Router,
     pub(crate) disk_monitor: DiskMonitor,

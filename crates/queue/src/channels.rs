@@ -40,6 +40,7 @@ use crate::collections::paged_set::PagedSet;
 use crate::directory::Directory;
 use crate::ids::{GroupId, MessageKey, MoveTaskId, QueueId, QueueKey};
 use crate::queues::attributes::{AttributeChanges, Change};
+use crate::state::hash::stable_hash;
 use crate::time::Millis;
 
 pub use inspect::InChannel;
@@ -203,6 +204,18 @@ impl Channels {
         let all = self.leaving.from(Bound::Included((queue, Arc::default())));
         all.take_while(move |(id, _)| *id == queue)
             .map(|(_, group)| &**group)
+    }
+
+    /// Changes with each delivery and acknowledgement that has an effect here, but not when an item is appended.
+    pub(crate) fn hash_of_exchanges(&self) -> u64 {
+        let acknowledged = self.outgoing.iter().map(|(to, it)| (*to, it.first()));
+        let acknowledged: Vec<_> = acknowledged.filter(|(_, count)| *count > 0).collect();
+        stable_hash(&(
+            acknowledged,
+            &self.incoming,
+            self.directory.queue_groups,
+            self.required_keys,
+        ))
     }
 
     /// The number of messages in all channels.

@@ -1,6 +1,7 @@
 //! Data of the cluster itself: its nodes, access keys of clients, secrets, and the rules version.
 
 pub mod access_keys;
+pub mod facts;
 pub mod legacy_policies;
 pub mod members;
 pub mod requester;

@@ -3,6 +3,7 @@
 //! [`State::apply`] executes the commands of a batch one by one. The commands themselves are implemented by subject:
 //! `queues/lifecycle.rs`, `messages/requests.rs`, `messages/redrive.rs`, `topics/requests.rs` and `channels.rs`.
 
+mod backup;
 pub(crate) mod clock;
 pub mod garbage;
 pub mod hash;

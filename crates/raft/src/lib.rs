@@ -5,6 +5,7 @@
 //! mechanism; its `mod.rs` says when it runs and what it must never do.
 
 mod background;
+pub mod backup;
 mod batching;
 mod bootstrap;
 mod clock;

@@ -15,7 +15,7 @@ use crate::lab::play::PlayArgs;
 use crate::lab::run::RunArgs;
 use crate::lab::sandbox::SandboxArgs;
 use crate::lab::sweep::SweepArgs;
-use crate::operate::backup::{BackupArgs, RestoreArgs};
+use crate::operate::backup::{BackupArgs, RestoreArgs, WebhooksArgs};
 use crate::operate::check_store::CheckStoreArgs;
 use crate::operate::container::ContainerArgs;
 use crate::operate::events::EventsArgs;
@@ -54,7 +54,7 @@ pub(crate) const GROUPS: [(&str, &str); 7] = [
     ("for security", "cluster-key keys policy ca"),
     (
         "for backup and recovery",
-        "backup restore check-store recover",
+        "backup restore webhooks check-store recover",
     ),
     (
         "for experiments and learning",
@@ -95,10 +95,12 @@ pub(crate) enum Command {
     Events(EventsArgs),
     /// Stop the local cluster, and keep its data
     Down(DataArgs),
-    /// Copy the data folder of a stopped node, and verify the copy
+    /// Back up a running cluster into one file, or copy the folder of a stopped node
     Backup(BackupArgs),
-    /// Copy a backup into the data folder of a node, and verify the copy
+    /// Restore a backup file as a new cluster, or the folder of a node
     Restore(RestoreArgs),
+    /// Let a restored cluster call the HTTP endpoints of its original
+    Webhooks(WebhooksArgs),
     /// Recover from the loss of a majority, with the data that is left
     Recover(RecoverArgs),
     /// Run one node of a cluster, or a single node
@@ -121,7 +123,7 @@ pub(crate) enum Command {
     Keys(KeysArgs),
     /// Inject faults into a cluster, and undo them
     Fault(FaultArgs),
-    /// Verify all data that a stopped node has stored
+    /// Verify all data that a stopped node has stored, or a backup file
     CheckStore(CheckStoreArgs),
     /// Print the CA certificate of the cluster for TLS clients: `zonemq ca > ca.pem`
     Ca(EndpointArgs),

@@ -79,6 +79,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::CheckStore(args) => return operate::check_store::run(args).await,
         Command::Backup(args) => return operate::backup::backup(args).await,
         Command::Restore(args) => return operate::backup::restore(args).await,
+        Command::Webhooks(args) => operate::backup::webhooks(args).await,
         Command::Up(args) => operate::up::run(args).await,
         Command::Test(args) => operate::test_server::run(args).await,
         Command::Send(args) => operate::send::send(args).await,

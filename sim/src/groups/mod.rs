@@ -63,6 +63,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::Recovery => recovery::check(args.seed)?,
         GroupCheck::QuietGroup => quiet_group::check(args.seed)?,
         GroupCheck::Outage => outage::check(args.seed)?,
+        GroupCheck::Backup => outage::check_backups(args.seed)?,
         GroupCheck::DeletedKey => deleted_key::check(args.seed)?,
         GroupCheck::QueueTime => queue_time::check(args.seed)?,
         GroupCheck::InterruptedCopy => interrupted_copy::check(args.seed)?,

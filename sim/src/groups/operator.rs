@@ -21,7 +21,7 @@ use zonemq_world::faulty::LinkRule;
 use crate::builds::Builds;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::invariants::Invariants;
-use crate::joining::{JoinRequest, post_as_operator, send_as_operator};
+use crate::joining::{JoinRequest, download_backup, post_as_operator, send_as_operator};
 use crate::run;
 use crate::script::Scripted;
 use crate::software::Layout;
@@ -41,6 +41,8 @@ pub(super) enum Request {
     Spread(String),
     /// The body of the response, as text.
     Get(&'static str),
+    /// Sends the bytes of a backup here.
+    Backup(oneshot::Sender<Vec<u8>>),
 }
 
 /// A request that is under way. Dropping that of a receive disconnects its client.
@@ -396,6 +398,11 @@ async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) 
                     post_as_operator(&network, node, &path, &json!({}))
                         .await?
                         .into()
+                }
+                Request::Backup(to) => {
+                    // The operator may have stopped waiting.
+                    let _ = to.send(download_backup(&network, node).await?);
+                    Value::Null
                 }
                 Request::Get(path) => send_as_operator(&network, node, "GET", path, "")
                     .await?

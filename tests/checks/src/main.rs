@@ -10,7 +10,7 @@ use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 use zonemq_checks::reference_server;
 use zonemq_checks::report::Report;
-use zonemq_checks::speed::{command, consoles, elections, failovers, stalls};
+use zonemq_checks::speed::{backups, command, consoles, elections, failovers, stalls};
 use zonemq_checks::store::{backlog, full_disk, memory, pauses, restart, soak};
 use zonemq_checks::upgrade::{format_1, rolling};
 
@@ -44,6 +44,8 @@ enum SpeedCheck {
     Stalls(stalls::StallsArgs),
     /// How much open consoles slow down senders
     Consoles(consoles::ConsolesArgs),
+    /// Time and memory of a small and a large backup, and the throughput of sends during one
+    Backups(backups::BackupsArgs),
 }
 
 #[derive(Debug, Subcommand)]
@@ -114,6 +116,7 @@ async fn run(cli: &Cli) -> anyhow::Result<bool> {
         Cli::Speed(SpeedCheck::Elections(args)) => elections::run(args, report).await,
         Cli::Speed(SpeedCheck::Stalls(args)) => stalls::run(args, report).await,
         Cli::Speed(SpeedCheck::Consoles(args)) => consoles::run(args, report).await?,
+        Cli::Speed(SpeedCheck::Backups(args)) => backups::run(args, report).await?,
         Cli::Store(StoreCheck::Memory(args)) => memory::run(args, report).await,
         Cli::Store(StoreCheck::Backlog(args)) => backlog::run(args, report).await,
         Cli::Store(StoreCheck::Restart(args)) => restart::run(args, report).await,

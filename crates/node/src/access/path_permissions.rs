@@ -14,6 +14,7 @@ use zonemq_world::World;
 use super::local_request::{check_direct, check_local};
 use crate::admin::clock::ADVANCE;
 use crate::admin::reset::RESET;
+use crate::backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 use crate::config::ClockCommand;
 use crate::node_state::NodeState;
 
@@ -35,10 +36,12 @@ pub(crate) enum Access {
     /// Requires the operator's signature or the console's session cookie. If clients need not sign, callers on the
     /// node's own machine are also allowed.
     OperatorOrLocal,
+    /// The same if clients need not sign. Otherwise it requires the operator's signature.
+    OperatorIfClientsSign,
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 56] = [
+pub(crate) const PATHS: [(&str, Access); 59] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -46,6 +49,7 @@ pub(crate) const PATHS: [(&str, Access); 56] = [
     ("/_localstack/init/ready", Access::Public),
     ("/metrics", Access::Public),
     ("/admin/status", Access::Public),
+    ("/admin/statuses", Access::Public),
     ("/admin/ca", Access::Public),
     ("/admin/router", Access::Public),
     ("/admin/router/certificate", Access::Public),
@@ -56,6 +60,8 @@ pub(crate) const PATHS: [(&str, Access); 56] = [
     ("/admin/members", Access::Operator),
     ("/admin/scale", Access::Operator),
     ("/admin/queues/{name}/spread", Access::Operator),
+    (BACKUP_PATH, Access::OperatorIfClientsSign),
+    (RESUME_WEBHOOKS_PATH, Access::OperatorIfClientsSign),
     ("/admin/overview", Access::OperatorOrLocal),
     ("/admin/log", Access::OperatorOrLocal),
     ("/admin/queues", Access::OperatorOrLocal),
@@ -111,7 +117,14 @@ pub(crate) async fn check<W: World>(
     let path = path.as_str();
     let known = PATHS.iter().find(|(known, _)| *known == path);
     let checked = match known.map(|(_, access)| *access) {
-        Some(Access::OperatorOrLocal) if !is_public(&node, path) => {
+        Some(Access::OperatorIfClientsSign)
+            if node.authenticator.requires_signatures(node.cluster()) =>
+        {
+            require_signed(&node, request).await
+        }
+        Some(Access::OperatorOrLocal | Access::OperatorIfClientsSign)
+            if !is_public(&node, path) =>
+        {
             check_operator_or_local(&node, caller, request).await
         }
         Some(_) => Ok(request),
@@ -147,6 +160,15 @@ async fn check_signed<W: World>(
     checked.map(|()| request.map(Body::from))
 }
 
+/// The same, with a refusal that says what to do.
+async fn require_signed<W: World>(
+    node: &NodeState<W>,
+    request: Request<Body>,
+) -> Result<Request<Body>, String> {
+    let signed = check_signed(node, request).await;
+    signed.map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"))
+}
+
 /// Accepts a request of the operator. If clients need not sign, a request from this machine counts as one.
 async fn check_operator_or_local<W: World>(
     node: &NodeState<W>,
@@ -163,9 +185,7 @@ async fn check_operator_or_local<W: World>(
         return Ok(request);
     }
     if node.authenticator.requires_signatures(node.cluster()) {
-        let signed = check_signed(node, request).await;
-        return signed
-            .map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"));
+        return require_signed(node, request).await;
     }
     match check_local(caller, uri, headers) {
         Ok(()) => Ok(request),
@@ -220,6 +240,9 @@ mod tests {
                 Access::ConsoleLink => "anyone with a link from `zonemq console`",
                 Access::Operator => "the operator, with a signature",
                 Access::OperatorOrLocal => "the operator",
+                Access::OperatorIfClientsSign => {
+                    "the operator, with a signature if clients need one"
+                }
             };
             assert_eq!(who, expected, "{path}");
         }

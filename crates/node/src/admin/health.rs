@@ -43,6 +43,8 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
     } else {
         lines.extend(disk_monitor.full_disks_in_words());
     }
+    let missing_key = node.keyring.missing_key(node.config.last_key.as_ref());
+    lines.extend(missing_key.map(|key| format!("this node lacks {key}")));
     let refuses_sends = routes
         .iter()
         .any(|route| route.current_report().is_some_and(|it| it.refuses_sends));

@@ -48,7 +48,11 @@ async fn recover_cluster<W: World>(
         Ok(plan) => plan,
         Err(refused) => return (StatusCode::CONFLICT, format!("{refused}\n")).into_response(),
     };
-    if request.execute {
+    if request.execute
+        && request
+            .shown
+            .is_none_or(|shown| plan.sources().is_subset(&shown))
+    {
         plan.failures = execute(&node, &plan).await;
     }
     Json(plan).into_response()

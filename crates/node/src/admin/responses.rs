@@ -6,6 +6,7 @@
 #![allow(missing_docs)]
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use zonemq_queue::spread::Spreading;
@@ -80,9 +81,58 @@ pub struct Status {
     /// Nodes that were removed, and still hold data or votes.
     #[serde(default)]
     pub leaving: Vec<StatusMember>,
+    /// Whether a recovery has removed voters from a cluster that had three.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_replicated: bool,
+    /// Present if no key of this node decrypts the stored data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing_key: Option<MissingKey>,
+    /// In a restored cluster: the number of HTTP endpoints of the original that it does not call yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_webhooks: Option<usize>,
     /// The replicas of this node, that of the cluster's own group first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Vec<Replica>>,
+}
+
+impl Status {
+    /// Removes what must not be on a public path.
+    pub(crate) fn hide_queue_names(&mut self) {
+        for replica in self.replicas.iter_mut().flatten() {
+            replica
+                .contents
+                .iter_mut()
+                .for_each(|it| it.queue_names.clear());
+            replica
+                .pending_changes
+                .changes
+                .iter_mut()
+                .for_each(|it| it.queue = None);
+        }
+        if let Some(spread) = &mut self.spread {
+            spread.queue_names.clear();
+            spread
+                .in_own_group
+                .iter_mut()
+                .for_each(|it| it.queue_names.clear());
+        }
+    }
+}
+
+/// The cluster key with which the stored data is encrypted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingKey {
+    /// Unknown if only earlier releases have used the data folder with that key.
+    pub fingerprint: Option<String>,
+}
+
+impl fmt::Display for MissingKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.fingerprint {
+            Some(fingerprint) => write!(f, "the cluster key with the fingerprint {fingerprint}"),
+            None => f.write_str("the cluster key with which the data is encrypted"),
+        }
+    }
 }
 
 /// The queues that have a partition in every queue group.

@@ -4,10 +4,14 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use zonemq_raft::{CopyState, Role};
 use zonemq_world::World;
 
 use super::responses::{Status, StatusMember};
+use crate::access::operator_request::error_response;
+use crate::cluster_query::survey;
 use crate::config::Member;
 use crate::node_state::NodeState;
 use crate::placement::replica_status::{QueueNames, replicas, spread_queues};
@@ -38,6 +42,9 @@ impl Status {
         };
         let replicas = node.member_list.replicas(&raft_members);
         let compared = node.cluster().last_compared();
+        let paused_webhooks = node
+            .cluster()
+            .read(|state| state.access_keys().paused_webhooks());
         let disk_monitor = &node.disk_monitor;
         let (copy, filled_at_index) = match group.copy {
             CopyState::Complete if lacks_data(node) => ("filling", None),
@@ -80,6 +87,11 @@ impl Status {
             queue_groups: queue_groups(node),
             bootstraps_queue_groups: desired.is_bootstrapping(),
             spread: spread_queues(node, QueueNames::Hidden),
+            was_replicated: node
+                .cluster()
+                .read(|state| state.access_keys().was_replicated()),
+            missing_key: node.keyring.missing_key(config.last_key.as_ref()),
+            paused_webhooks: Some(paused_webhooks).filter(|count| *count > 0),
             replicas: None,
         }
     }
@@ -97,4 +109,17 @@ impl Status {
 /// `GET /admin/status`
 pub(crate) async fn status<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Status> {
     Json(Status::with_replicas(&node, QueueNames::Hidden))
+}
+
+/// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
+pub(crate) async fn statuses<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+    let Ok(_turn) = node.surveys.try_acquire() else {
+        return error_response(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "too many callers ask for this at once",
+        );
+    };
+    let mut statuses = survey::ask_all(&node).await;
+    statuses.iter_mut().for_each(Status::hide_queue_names);
+    Json(statuses).into_response()
 }

@@ -30,7 +30,7 @@ use crate::sns_signatures::certificate_endpoint;
 use crate::sns_signatures::key::PATH_PREFIX;
 use crate::tls::certificate_authority;
 use crate::tls::plain_http::PLAIN_HTTP_PATHS;
-use crate::{event_catalog, fault_injection, membership, regional, setup, spread};
+use crate::{backup, event_catalog, fault_injection, membership, regional, setup, spread};
 
 /// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.
 const OWN_PREFIXES: [&str; 8] = [
@@ -139,6 +139,7 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router 
         .route("/health/live", get(health::live))
         .route("/metrics", get(endpoint::metrics::<W>))
         .route("/admin/status", get(status::status::<W>))
+        .route("/admin/statuses", get(status::statuses::<W>))
         .route(
             "/admin/queues/{name}/return",
             post(chosen_messages::return_messages::<W>),
@@ -156,6 +157,7 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router 
         .merge(clock::routes(node))
         .merge(reset::routes(node))
         .merge(recovery::routes(node))
+        .merge(backup::endpoints::routes(node))
         .merge(setup::endpoints::routes(node))
         .merge(setup::localstack::routes(node))
         .merge(certificate_endpoint::routes(node))

@@ -17,6 +17,8 @@ use crate::placement::replica_status::QueueNames;
 
 /// A node without a response by then is silent.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The limit for surveys that callers have asked for.
+pub(crate) const MAX_AT_ONCE: usize = 4;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// The statuses of this node and of all that respond. It uses the links between nodes only: a node that is cut off

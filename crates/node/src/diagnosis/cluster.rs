@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use zonemq_queue::cluster::facts::SAFE_COPIES;
 
 use super::backup::Backup;
 use super::group::{GroupDiagnosis, GroupState, Need, diagnose_group};
@@ -42,7 +43,10 @@ impl Diagnosis {
             .map(|group| diagnose_group(reports, group))
             .collect();
         let silent = reports.silent();
-        let next_steps = next_steps(reports, &groups, &silent);
+        let next_steps: Vec<NextStep> = next_steps(reports, &groups, &silent)
+            .into_iter()
+            .chain(restore_key(reports))
+            .collect();
         for group in groups
             .iter_mut()
             .filter(|it| it.state != GroupState::Available)
@@ -128,10 +132,33 @@ fn next_steps(
     {
         steps.push(NextStep::FreeSpace);
     }
-    if steps.is_empty() && groups.iter().any(|it| it.state != GroupState::Available) {
+    let usable = reports
+        .members()
+        .iter()
+        .filter(|it| !is_drained(it))
+        .count();
+    if reports.was_replicated() && usable < SAFE_COPIES {
+        steps.push(NextStep::AddNodes {
+            count: SAFE_COPIES - usable,
+        });
+    }
+    let is_degraded = groups.iter().any(|it| it.state != GroupState::Available);
+    if steps.is_empty() && is_degraded && reports.without_key().is_empty() {
         steps.push(NextStep::Wait);
     }
     steps
+}
+
+fn restore_key(reports: &Reports<'_>) -> Option<NextStep> {
+    let missing = reports
+        .statuses
+        .values()
+        .filter_map(|it| it.missing_key.as_ref());
+    let key = missing.max_by_key(|it| it.fingerprint.is_some())?.clone();
+    Some(NextStep::UseKey {
+        nodes: reports.without_key(),
+        key,
+    })
 }
 
 /// A drained node may be stopped.

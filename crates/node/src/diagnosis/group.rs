@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use zonemq_queue::cluster::facts::SAFE_COPIES;
 
 use super::next_step::NextStep;
 use super::reports::{Reports, queue_group};
@@ -221,6 +222,18 @@ impl Voters {
             voters
                 .others
                 .push(format!("it has {has} of {wanted} voters"));
+        } else if has < SAFE_COPIES && reports.was_replicated() {
+            voters
+                .others
+                .push(format!("it has {has} of {SAFE_COPIES} copies"));
+        }
+        let mut without_key = reports.without_key();
+        without_key.retain(|node| members.is_voter(*node));
+        if !without_key.is_empty() {
+            voters.others.push(format!(
+                "{} cannot decrypt its messages",
+                names(&without_key)
+            ));
         }
         if report.map_or(status.refuses_sends == Some(true), |it| it.refuses_sends) {
             voters

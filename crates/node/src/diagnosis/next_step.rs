@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::admin::responses::MissingKey;
 use crate::prediction::node_names::names;
 
 /// A step towards a whole cluster. Field names are part of the API.
@@ -36,12 +37,67 @@ pub enum NextStep {
     },
     /// No node that responds has any data: start those that have, restore a backup, or create the cluster.
     Restore,
+    /// Add nodes, because a recovery has left fewer than three.
+    AddNodes {
+        /// How many.
+        count: usize,
+    },
+    /// Start nodes again with the key that decrypts the stored data.
+    UseKey {
+        /// The nodes that lack it.
+        nodes: BTreeSet<u64>,
+        /// The key.
+        key: MissingKey,
+    },
 }
 
 /// A list in the form that options take.
 fn list<T: fmt::Display>(prefix: &str, all: &BTreeSet<T>) -> String {
     let all: Vec<String> = all.iter().map(|it| format!("{prefix}{it}")).collect();
     all.join(",")
+}
+
+/// How a node gets its data back. Unlike a removal, this also works where ids are fixed.
+const AS_BEFORE: &str = "with an empty data folder, its old id and no --bootstrap";
+
+fn write_recovery(
+    f: &mut fmt::Formatter<'_>,
+    silent: &BTreeSet<u64>,
+    without_data: &BTreeSet<u32>,
+) -> fmt::Result {
+    let (them, their, never, ids, each) = match silent.len() {
+        1 => ("it", "its", "it never returns", "its id", "it"),
+        _ => ("them", "their", "they never return", "their ids", "each"),
+    };
+    if silent.is_empty() {
+        f.write_str("To continue with the data that is left, ")?;
+    } else {
+        let names = names(silent);
+        write!(
+            f,
+            "Start {names}, or repair the network to {them}. If {their} data is lost, start {each} {AS_BEFORE}, and "
+        )?;
+    }
+    let groups = list("", without_data);
+    let abandon = if without_data.is_empty() {
+        f.write_str("run `zonemq recover`.")?;
+        String::new()
+    } else {
+        write!(
+            f,
+            "restore a backup with queue group {groups}, then run `zonemq status` again. If there is no backup, \
+             `zonemq recover --abandon-group {groups}` gives up all queues and topics in there."
+        )?;
+        format!(" --abandon-group {groups}")
+    };
+    if silent.is_empty() {
+        return Ok(());
+    }
+    let destroyed = list("n", silent);
+    write!(
+        f,
+        " Only if {never}, run `zonemq recover --destroyed {destroyed}{abandon}` instead, which bars {ids} for good."
+    )
 }
 
 impl fmt::Display for NextStep {
@@ -53,27 +109,25 @@ impl fmt::Display for NextStep {
             ),
             NextStep::FreeSpace => f.write_str("Enlarge the full disks, or receive and delete messages."),
             NextStep::Replace { node, add_in_zone } => {
-                write!(f, "Start n{node}. If it is destroyed, ")?;
+                write!(f, "Start n{node}. If its data is lost, start it {AS_BEFORE}. Only if it never returns, ")?;
                 if let Some(zone) = add_in_zone {
-                    write!(f, "add a node with `zonemq member add --zone {zone}` or `zonemq node --join`, then ")?;
+                    write!(f, "add a node with `zonemq node --join` and --zone {zone} (in a local cluster: \
+                               `zonemq member add --zone {zone}`), then ")?;
                 }
-                write!(f, "run `zonemq member replace n{node}`.")
+                write!(f, "run `zonemq member replace n{node}`, which bars its id for good.")
             }
-            NextStep::Recover { silent, without_data } => {
-                let (command, lead) = if silent.is_empty() {
-("zonemq recover".to_owned(), "To continue with the data that is left".to_owned())
-} else {
-let (them, are) = if silent.len() == 1 { ("it", "it is") } else { ("them", "they are") };
-let lead = format!("Start {}, or repair the network to {them}. Only if {are} destroyed", names(silent));
-(format!("zonemq recover --destroyed {}", list("n", silent)), lead)
-};
-if without_data.is_empty() {
-return write!(f, "{lead}, run `{command}`.");
-}
-let groups = list("", without_data);
-write!(f, "{lead}, restore a backup with queue group {groups}, and run `zonemq status` again. If there is no \
-                     backup, `{command} --abandon-group {groups}` gives up all queues and topics in there.")
-}
+            NextStep::Recover { silent, without_data } => write_recovery(f, silent, without_data),
+            NextStep::AddNodes { count } => write!(
+                f,
+                "Add {count} more {}, so that there are three in different zones: `zonemq node --join` (in a local \
+                 cluster: `zonemq member add`). The ids of removed nodes cannot be used again.",
+                if *count == 1 { "node" } else { "nodes" }
+            ),
+            NextStep::UseKey { nodes, key } => write!(
+                f,
+                "Stored messages cannot be received: start {} again with {key}.",
+                names(nodes)
+            ),
             NextStep::Stop { nodes } => write!(
                 f,
                 "Stop {}, and run `zonemq status` again. They have created a second cluster on empty disks, and only \

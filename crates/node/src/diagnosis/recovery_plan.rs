@@ -22,6 +22,10 @@ pub struct RecoveryRequest {
     pub abandon_groups: BTreeSet<u32>,
     /// Whether the plan is carried out. Otherwise it is only returned.
     pub execute: bool,
+    /// The groups that the operator has seen in a plan, each with its node. If the plan has any other, nothing is
+    /// carried out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shown: Option<BTreeSet<(u32, u64)>>,
 }
 
 /// What is still to be done. Field names are part of the API.
@@ -38,6 +42,9 @@ pub struct RecoveryPlan {
     pub diagnosis: Diagnosis,
     /// Why steps have failed in this attempt.
     pub failures: Vec<String>,
+    /// Whether the node knows [`RecoveryRequest::shown`]. Earlier releases refuse it.
+    #[serde(default)]
+    pub checks_shown: bool,
 }
 
 impl RecoveryPlan {
@@ -46,14 +53,27 @@ impl RecoveryPlan {
         let is_planned = |group| {
             self.without_data.contains(&group) || self.continued.iter().any(|it| it.group == group)
         };
-        self.diagnosis
-            .outages()
-            .all(|it| it.state != GroupState::Unknown || is_planned(it.group))
+        let responds = |node| !self.diagnosis.silent.contains(&node);
+        self.diagnosis.groups.iter().all(|it| match it.state {
+            GroupState::Unknown => is_planned(it.group),
+            // A leader does not notice at once that its majority is gone.
+            GroupState::Available | GroupState::Degraded => it.members.is_majority(responds),
+            GroupState::WithoutMajority | GroupState::Lost => true,
+        })
+    }
+
+    /// The groups that continue, each with its node.
+    pub fn sources(&self) -> BTreeSet<(u32, u64)> {
+        self.continued
+            .iter()
+            .map(|it| (it.group, it.node))
+            .collect()
     }
 
     /// Whether nothing is left to do, and all groups serve that have any data.
     pub fn is_done(&self) -> bool {
         self.continued.is_empty()
+            && self.is_complete()
             && self.removed.is_empty()
             && self
                 .diagnosis
@@ -153,6 +173,7 @@ pub fn plan_recovery(
         without_data,
         diagnosis,
         failures: Vec::new(),
+        checks_shown: true,
     };
     // A group in an unknown state may turn out to need the backup of a destroyed node.
     if !plan.without_data.is_empty() || !plan.is_complete() {

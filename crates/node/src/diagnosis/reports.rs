@@ -76,6 +76,20 @@ impl<'s> Reports<'s> {
         self.latest.is_some_and(|it| it.bootstraps_queue_groups)
     }
 
+    /// Whether a recovery has removed voters from a cluster that had three.
+    pub(super) fn was_replicated(&self) -> bool {
+        self.latest.is_some_and(|it| it.was_replicated)
+    }
+
+    /// The nodes that cannot decrypt the stored data.
+    pub(super) fn without_key(&self) -> BTreeSet<u64> {
+        let statuses = self.statuses.values();
+        statuses
+            .filter(|it| it.missing_key.is_some())
+            .map(|it| it.id)
+            .collect()
+    }
+
     pub(super) fn responds(&self, node: u64) -> bool {
         self.statuses.contains_key(&node)
     }

@@ -111,7 +111,7 @@ fn request(destroyed: &[u64], abandon_groups: &[u32]) -> RecoveryRequest {
     RecoveryRequest {
         destroyed: destroyed.iter().copied().collect(),
         abandon_groups: abandon_groups.iter().copied().collect(),
-        execute: false,
+        ..RecoveryRequest::default()
     }
 }
 
@@ -128,7 +128,10 @@ fn silent_minority_is_replaced_and_gets_a_new_node_first_if_its_zone_has_no_othe
     assert_eq!(states(&one), ["degraded", "degraded", "available"]);
     assert_eq!(
         steps(&one),
-        ["Start n2. If it is destroyed, run `zonemq member replace n2`."]
+        [
+            "Start n2. If its data is lost, start it with an empty data folder, its old id and no --bootstrap. Only if it \
+          never returns, run `zonemq member replace n2`, which bars its id for good."
+        ]
     );
     let zone = steps(&after(&[2, 5], &[], &[]));
     assert!(
@@ -148,7 +151,8 @@ fn silent_majority_is_recovered_only_if_the_operator_declares_it_destroyed() {
         panic!("one step")
     };
     assert!(
-        step.ends_with("Only if they are destroyed, run `zonemq recover --destroyed n5,n6`."),
+        step.contains("its old id and no --bootstrap, and run `zonemq recover`. Only if they never return, run \
+                       `zonemq recover --destroyed n5,n6` instead"),
         "{step}"
     );
     let plan = |destroyed: &[u64]| plan_recovery(&statuses, &request(destroyed, &[]));
@@ -204,6 +208,26 @@ fn group_that_can_elect_a_leader_is_never_recovered() {
             .continued,
         []
     );
+}
+
+#[test]
+fn plan_removes_no_node_while_a_leader_has_not_noticed_the_loss_of_its_majority() {
+    let plan = plan_recovery(&after(&[5, 6], &[], &[]), &request(&[5, 6], &[])).unwrap();
+    assert!(!plan.is_complete() && !plan.is_done());
+    assert_eq!(plan.removed, BTreeSet::new());
+}
+
+#[test]
+fn single_copy_is_degraded_only_if_the_cluster_had_three() {
+    let mut statuses = cluster(&[&[1], &[1]], 1);
+    assert_eq!(states(&statuses), ["available"; 2]);
+    statuses[0].was_replicated = true;
+    let diagnosis = diagnose(&statuses);
+    assert_eq!(
+        diagnosis.groups[1].to_string(),
+        "queue group 1 is degraded: it has 1 of 3 copies"
+    );
+    assert_eq!(diagnosis.next_steps, [NextStep::AddNodes { count: 2 }]);
 }
 
 #[test]

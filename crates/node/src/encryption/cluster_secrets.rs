@@ -57,12 +57,20 @@ pub(crate) async fn ensure_key<W: World>(node: &NodeState<W>) {
     }
 }
 
-/// Wraps the key that encrypts secrets for each cluster key of this node.
+/// Wraps the key that encrypts secrets for each cluster key of this node, and reports if none of them fits.
 pub(crate) async fn wrap_for_all_keys<W: World>(node: Arc<NodeState<W>>) {
     let [mut pause, longest] = PAUSES;
+    let mut reported = None;
     loop {
         sleep(pause).await;
         pause = longest.min(pause * 2);
+        let missing = node.keyring.missing_key(node.config.last_key.as_ref());
+        if let Some(missing) = missing.as_ref().filter(|_| missing != reported) {
+            tracing::error!(
+                "this node lacks {missing}: stored messages cannot be received, and new ones are not encrypted"
+            );
+        }
+        reported = missing;
         let has_key = node
             .cluster()
             .read(|state: &State| !state.access_keys().wrapped_keys().is_empty());

@@ -8,6 +8,8 @@ use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_raft::Group;
 use zonemq_world::Random;
 
+use crate::admin::responses::MissingKey;
+
 /// Name of the wrapped key, which is authenticated with it.
 const KEY_NAME: &str = "the key that seals secrets";
 
@@ -16,6 +18,8 @@ const KEY_NAME: &str = "the key that seals secrets";
 pub(crate) struct Keyring {
     /// One for each cluster key in the configuration.
     cluster: Vec<Sealer>,
+    /// In the same order.
+    fingerprints: Vec<String>,
     group: Arc<Group>,
     /// Never changes once it is set.
     unwrapped: OnceLock<Unwrapped>,
@@ -33,6 +37,7 @@ impl Keyring {
     pub(crate) fn new(keys: &[ClusterKey], group: Arc<Group>) -> Keyring {
         Keyring {
             cluster: keys.iter().map(Sealer::of_cluster).collect(),
+            fingerprints: keys.iter().map(ClusterKey::fingerprint).collect(),
             group,
             unwrapped: OnceLock::new(),
         }
@@ -41,6 +46,38 @@ impl Keyring {
     /// Whether a cluster key of this node can unwrap it. A node that has just started may lack a part of the log.
     pub(crate) fn is_unlocked(&self) -> bool {
         self.sealer().is_some()
+    }
+
+    /// The fingerprints of the cluster keys of this node that can unwrap it, the newest first.
+    pub(crate) fn fingerprints(&self) -> Vec<String> {
+        let (wrapped_keys, keys) = (
+            self.wrapped_keys(),
+            self.cluster.iter().zip(&self.fingerprints),
+        );
+        let fitting = keys.filter(|(sealer, _)| unwraps(sealer, &wrapped_keys));
+        fitting
+            .map(|(_, fingerprint)| fingerprint.clone())
+            .collect()
+    }
+
+    /// Whether the data is encrypted with a key that this node should have, and lacks. `last` is the fingerprint of the
+    /// key that it had before. While a cluster gets its first key, some nodes have none on purpose.
+    pub(crate) fn missing_key(&self, last: Option<&String>) -> Option<MissingKey> {
+        if self.is_unlocked() {
+            return None;
+        }
+        let last = last.filter(|it| !self.fingerprints.contains(it));
+        // A node that was away during a change of keys finds its new one later in the log.
+        let status = self.group.status();
+        let is_current = status.knows_committed && status.applied_index >= status.committed_index;
+        let is_missing = if is_current {
+            !self.wrapped_keys().is_empty() && (self.has_cluster_key() || last.is_some())
+        } else {
+            last.is_some()
+        };
+        is_missing.then(|| MissingKey {
+            fingerprint: last.cloned(),
+        })
     }
 
     pub(crate) fn decrypt_text(&self, name: &str, sealed: &[u8]) -> Option<Secret<String>> {
@@ -139,12 +176,10 @@ impl Keyring {
     /// Wraps the key for a cluster key that cannot unwrap it yet.
     pub(crate) fn wrap_for_missing_key(&self, random: &impl Random) -> Option<AccessKeyCommand> {
         let wrapped_keys = self.wrapped_keys();
-        let opens = |sealer: &Sealer| {
-            wrapped_keys
-                .iter()
-                .any(|seal| sealer.open(KEY_NAME, seal).is_ok())
-        };
-        let missing = self.cluster.iter().find(|sealer| !opens(sealer))?;
+        let missing = self
+            .cluster
+            .iter()
+            .find(|sealer| !unwraps(sealer, &wrapped_keys))?;
         Some(AccessKeyCommand::AddWrappedKey {
             wrapped_key: missing.seal(
                 KEY_NAME,
@@ -153,6 +188,13 @@ impl Keyring {
             ),
         })
     }
+}
+
+/// Whether a cluster key decrypts a state with these wrapped keys.
+pub(crate) fn unwraps(key: &Sealer, wrapped_keys: &[Vec<u8>]) -> bool {
+    wrapped_keys
+        .iter()
+        .any(|wrapped| key.open(KEY_NAME, wrapped).is_ok())
 }
 
 pub(crate) fn nonce(random: &impl Random) -> [u8; 12] {

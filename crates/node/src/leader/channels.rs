@@ -100,6 +100,9 @@ impl Channel<'_> {
         let mut last_progress = Instant::now();
         let mut taken: Option<Taken> = None;
         loop {
+            if let Some(taken) = taken.as_mut().filter(|_| group.are_channels_held()) {
+                taken.due = Instant::now() + ACKNOWLEDGEMENT_DELAY;
+            }
             if let Some(Taken { answer, .. }) = taken.take_if(|it| it.due <= Instant::now()) {
                 if is_injected(Bug::AcknowledgementRepeated) {
                     taken = Some(Taken {
@@ -161,6 +164,7 @@ impl Channel<'_> {
         delivery: Delivery<ContentLocation>,
         last_progress: Instant,
     ) -> Result<Option<Acknowledgement>, Stalled> {
+        self.from.group.until_channels_are_free().await;
         let places: Vec<ContentLocation> = delivery.contents().copied().collect();
         let mut contents = self.from.group.contents(&places).await.into_iter();
         let delivery = delivery.map_contents(|_| contents.next().flatten());

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use zonemq_queue::cluster::members::MemberCommand;
+use zonemq_queue::cluster::access_keys::AccessKeyCommand;
+use zonemq_queue::cluster::facts::SAFE_COPIES;
+use zonemq_queue::cluster::members::{MemberCommand, NodeRole};
 use zonemq_queue::command::Command;
 use zonemq_world::World;
 
@@ -17,6 +19,18 @@ pub(crate) async fn remove<W: World>(
     let current = node.router.until_current(node.groups.of_cluster()).await;
     current.map_err(|error| error.to_string())?;
     let members = node.cluster().read(|state| state.members().clone());
+    let voters = members
+        .nodes()
+        .values()
+        .filter(|it| it.wanted == NodeRole::Voter);
+    if voters.count() >= SAFE_COPIES {
+        // The member list will no longer show how many copies the operator wants.
+        execute(
+            node,
+            Command::AccessKey(Box::new(AccessKeyCommand::note_replication())),
+        )
+        .await?;
+    }
     let nodes = members.nodes().iter().map(|(id, member)| MemberStatus {
         id: *id,
         zone: member.addresses.zone.clone(),
@@ -28,10 +42,11 @@ pub(crate) async fn remove<W: World>(
         revision: members.revision(),
         wanted,
     };
-    let reply = node
-        .router
-        .execute(Command::Member(Box::new(change)), None)
-        .await;
+    execute(node, Command::Member(Box::new(change))).await
+}
+
+async fn execute<W: World>(node: &NodeState<W>, command: Command) -> Result<(), String> {
+    let reply = node.router.execute(command, None).await;
     reply
         .map_err(|error| error.to_string())?
         .map(drop)

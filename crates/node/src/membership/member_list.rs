@@ -1,13 +1,13 @@
 //! The members of the cluster as this node knows them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::sync::watch;
 use zonemq_queue::cluster::members::{MemberCommand, Members, NodeAddresses};
 use zonemq_raft::{GroupMembers, LinkKeyError, Peers};
-use zonemq_world::Address;
 
+use super::stored_addresses::{Trust, UNKNOWN, is_foreign};
 use crate::config::Member;
 use crate::fault_injection::active_faults::ActiveFaults;
 
@@ -17,18 +17,57 @@ pub(crate) struct MemberList {
     members: watch::Sender<Arc<[Member]>>,
     /// Nodes that are being removed, as long as Raft's membership has them: one of them may lead.
     leaving: watch::Sender<Vec<Member>>,
-    /// Addresses from the configuration, as a fallback if all peers have moved.
-    configured: Arc<BTreeMap<u64, Address>>,
+    /// From the configuration, as a fallback if all peers have moved.
+    configured: Arc<[Member]>,
+    trust: watch::Sender<Trust>,
 }
 
 impl MemberList {
     /// The members until the replicated state has others.
-    pub(crate) fn new(members: &[Member]) -> MemberList {
-        let addresses = members.iter().map(|it| (it.id, it.peer.clone()));
+    pub(crate) fn new(members: &[Member], trust: Trust) -> MemberList {
         MemberList {
-            configured: Arc::new(addresses.collect()),
+            configured: members.into(),
+            trust: watch::Sender::new(trust),
             members: watch::Sender::new(members.into()),
             leaving: watch::Sender::default(),
+        }
+    }
+
+    /// Whether the stored addresses are not used, because they may be those of another cluster.
+    pub(super) fn is_distrusted(&self) -> bool {
+        *self.trust.borrow() == Trust::None
+    }
+
+    pub(super) async fn until_distrusted(&self) {
+        // The sender lives as long as `self`.
+        let _ = self
+            .trust
+            .subscribe()
+            .wait_for(|it| *it == Trust::None)
+            .await;
+    }
+
+    pub(super) fn trust(&self) {
+        self.trust.send_replace(Trust::Full);
+    }
+
+    fn configured(&self, id: u64) -> Option<&Member> {
+        self.configured.iter().find(|member| member.id == id)
+    }
+
+    /// A stored member with the addresses that this node uses.
+    fn located(&self, stored: Member) -> Member {
+        if !self.is_distrusted() && stored.peer != UNKNOWN.into() {
+            return stored;
+        }
+        let configured = self
+            .configured(stored.id)
+            .map(|it| (it.api.clone(), it.peer.clone()));
+        let (api, peer) = configured.unwrap_or((UNKNOWN.into(), UNKNOWN.into()));
+        Member {
+            api,
+            peer,
+            ..stored
         }
     }
 
@@ -90,13 +129,18 @@ impl MemberList {
         if !state.are_known() {
             return Ok(());
         }
+        if *self.trust.borrow() == Trust::UnlessForeign && is_foreign(&self.configured, state) {
+            self.trust.send_replace(Trust::None);
+        }
         let members = state.nodes().iter();
         let members: Arc<[Member]> = members
             .filter_map(|(id, member)| member_at(*id, &member.addresses))
+            .map(|stored| self.located(stored))
             .collect();
         for member in members.iter() {
             let mut addresses = vec![member.peer.clone()];
-            addresses.extend(self.configured.get(&member.id).cloned());
+            addresses.extend(self.configured(member.id).map(|it| it.peer.clone()));
+            addresses.retain(|address| *address != UNKNOWN.into());
             addresses.dedup();
             if let Some(faults) = faults {
                 faults.locate(member.id, &addresses);
@@ -164,7 +208,7 @@ mod tests {
             peer: SocketAddr::from(([127, 0, 0, 1], 2)).into(),
         };
         // Node 4 replaces node 2.
-        let member_list = MemberList::new(&[1, 3, 4].map(member));
+        let member_list = MemberList::new(&[1, 3, 4].map(member), Trust::Full);
         let served = |voters| GroupMembers {
             voters: vec![BTreeSet::from(voters)],
             learners: BTreeSet::new(),

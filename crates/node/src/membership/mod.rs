@@ -9,5 +9,6 @@ pub(crate) mod endpoints;
 pub(crate) mod member_list;
 pub(crate) mod plan;
 pub(crate) mod reconciler;
+pub(crate) mod stored_addresses;
 pub(crate) mod unresponsive;
 pub(crate) mod zone_risk;

@@ -182,10 +182,13 @@ impl Reconciler {
 fn changed_address<W: World>(node: &NodeState<W>, members: &Members) -> Option<MemberCommand> {
     let addresses = addresses_of(node.config.own()?);
     let known = members.nodes().get(&node.config.id)?;
-    (known.addresses != addresses).then_some(MemberCommand::Move {
-        node: node.config.id,
-        addresses,
-    })
+    // In copied data, the addresses of the other nodes must be erased first.
+    (known.addresses != addresses && !node.member_list.is_distrusted()).then_some(
+        MemberCommand::Move {
+            node: node.config.id,
+            addresses,
+        },
+    )
 }
 
 fn desired_members(members: &Members) -> WantedMembers {

@@ -97,7 +97,7 @@ async fn next<W: World>(
             .await
             .inspect_err(warn)
             .ok();
-    } else if node.cluster().led_term().is_none() {
+    } else if node.cluster().led_term().is_none() || !members.are_known() {
         return None;
     } else if members.is_bootstrapping() {
         let mut groups = node.groups.queue_groups().iter();

@@ -8,11 +8,12 @@ use zonemq_queue::cluster::requester::Transport;
 use crate::config::PlainHttp;
 
 /// Paths that may always be read over plain HTTP, since their content is public.
-pub(crate) const PLAIN_HTTP_PATHS: [&str; 5] = [
+pub(crate) const PLAIN_HTTP_PATHS: [&str; 6] = [
     "/health",
     "/health/live",
     "/metrics",
     "/admin/status",
+    "/admin/statuses",
     super::certificate_authority::PATH,
 ];
 

@@ -69,6 +69,12 @@ async fn any_change(
     }
 }
 
+/// Whether a URL belongs to the original of this cluster. A node without the cluster's own data cannot tell yet.
+fn is_paused<W: World>(node: &NodeState<W>, url: &str) -> bool {
+    let cluster = node.cluster();
+    cluster.applied_index() == 0 || cluster.read(|state| state.access_keys().is_webhook_paused(url))
+}
+
 /// Starts workers for new subscriptions, and stops those of deleted ones.
 fn update_workers<W: World>(
     node: &Arc<NodeState<W>>,
@@ -88,6 +94,9 @@ fn update_workers<W: World>(
         let Some(server) = &subscriber.http_endpoint else {
             continue;
         };
+        if is_paused(node, &server.url) {
+            continue;
+        }
         let key = (subscriber.topic.clone(), subscriber.id);
         match before.remove(&key) {
             Some(known) if known.0 == server.confirmation => {

@@ -207,6 +207,8 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         members: members.collect(),
         bootstrap: id == 1,
         data: folder.join(format!("n{id}")),
+        marks: Vec::new(),
+        last_key: None,
         segment_bytes: 1 << 20,
         snapshot_log_bytes: 4 << 20,
         open_files: 256,

@@ -85,19 +85,7 @@ pub enum AccessKeyCommand {
     },
 }
 
-/// The cluster id is stored like a secret, though it is not confidential: it is set once, and the
-/// first value wins.
-const CLUSTER_ID: &str = "founding";
-
 impl AccessKeyCommand {
-    /// Stores the cluster id.
-    pub fn set_cluster_id(id: u128) -> AccessKeyCommand {
-        AccessKeyCommand::InitSecret {
-            name: CLUSTER_ID.to_owned(),
-            sealed: id.to_be_bytes().to_vec(),
-        }
-    }
-
     /// Whether the command can change the state.
     pub(crate) fn changes_state(&self) -> bool {
         !matches!(self, AccessKeyCommand::Get { .. })
@@ -144,7 +132,7 @@ pub struct AccessKeys {
     wrapped_keys: Vec<Vec<u8>>,
     requires_signatures: bool,
     /// Encrypted secrets of the cluster by purpose.
-    secrets: BTreeMap<String, Vec<u8>>,
+    pub(super) secrets: BTreeMap<String, Vec<u8>>,
     /// Access policies by access key id. Keys without a policy have full access to their account.
     policies: Arc<BTreeMap<String, Arc<str>>>,
     /// The number of changes since rules 11.
@@ -211,12 +199,6 @@ impl AccessKeys {
     /// An encrypted secret of the cluster.
     pub fn secret(&self, name: &str) -> Option<&[u8]> {
         self.secrets.get(name).map(Vec::as_slice)
-    }
-
-    /// The cluster id. `None` if an earlier release created the cluster.
-    pub fn cluster_id(&self) -> Option<u128> {
-        let id = self.secret(CLUSTER_ID)?.try_into().ok()?;
-        Some(u128::from_be_bytes(id))
     }
 
     /// The policy of an access key. Without one, the key has full access to its account.

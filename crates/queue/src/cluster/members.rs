@@ -174,6 +174,14 @@ impl MembersPart {
 }
 
 impl Members {
+    /// Unknown members, with queue groups that exist already.
+    pub(crate) fn placing(placement: Placement) -> Members {
+        Members {
+            placement,
+            ..Members::default()
+        }
+    }
+
     /// All nodes by id.
     pub fn nodes(&self) -> &BTreeMap<u64, Member> {
         &self.nodes

@@ -179,6 +179,11 @@ impl RulesVersion {
         self.0 >= 13
     }
 
+    /// Whether a build that knows these rules serves the node that makes a backup.
+    pub fn supports_backup_files(self) -> bool {
+        self.0 >= 13
+    }
+
     /// Whether a home that was set back takes the newer settings of a partition.
     pub(crate) fn restore_newest_settings(self) -> bool {
         self.0 >= 13

@@ -16,6 +16,14 @@ pub(crate) fn read<T>(applied: &Applied, read: impl FnOnce(&State) -> T) -> T {
     read(&applied.read().unwrap_or_else(PoisonError::into_inner).state)
 }
 
+/// The applied state with its last entry. A clone is cheap: pages of messages are copied on write.
+pub(crate) fn cloned(applied: &Applied) -> AppliedState {
+    applied
+        .read()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone()
+}
+
 /// The index of the last applied entry, if there is one.
 pub(crate) fn applied_index(applied: &Applied) -> Option<u64> {
     let applied = applied.read().unwrap_or_else(PoisonError::into_inner);

@@ -11,10 +11,12 @@ use openraft::raft::SnapshotResponse;
 use tokio::sync::{Mutex, mpsc};
 use zonemq_recording::{MessageStep, Recorder};
 
+use crate::backup::source::{BackupSupport, Source};
 use crate::clock::clock_sync;
 use crate::clock::queue_time::QueueTime;
 use crate::codec;
 use crate::elections::heartbeat_replies::HeartbeatReplies;
+use crate::elections::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
 use crate::elections::vote_guard::{Completeness, VoteGuard};
 use crate::elections::voter::Voter;
 use crate::raft::Raft;
@@ -25,7 +27,8 @@ use crate::replication::append_entries;
 use crate::replication::applied::{self, Applied};
 use crate::snapshots::fetch::FetchRequest;
 use crate::snapshots::file::Snapshot;
-use crate::snapshots::transfer::{Parts, SnapshotHeader, SnapshotReceiver};
+use crate::snapshots::parts::Parts;
+use crate::snapshots::transfer::{SnapshotHeader, SnapshotReceiver};
 use crate::storage::entry;
 use crate::storage::log_store::LogStore;
 use crate::transport::frame::{Frame, FrameContent, Service};
@@ -47,6 +50,7 @@ pub(crate) struct GroupService {
     pub(crate) time: QueueTime,
     pub(crate) voter: Voter,
     pub(crate) heartbeat_replies: HeartbeatReplies,
+    pub(crate) backups: BackupSupport,
     /// Locked while a snapshot is installed: see [`GroupService::install`].
     pub(crate) installing: Arc<Mutex<()>>,
 }
@@ -128,6 +132,7 @@ impl GroupService {
             Service::Time => clock_sync::answer(&self.time, raft, &message),
             Service::Snapshot
             | Service::FetchSnapshot
+            | Service::Backup
             | Service::Forward
             | Service::Inspect
             | Service::NodeHeartbeat => {
@@ -135,6 +140,14 @@ impl GroupService {
             }
         };
         Ok(reply.into())
+    }
+
+    /// See [`Group::confirm_leadership`](crate::Group::confirm_leadership).
+    pub(crate) async fn confirm_leadership(&self) -> bool {
+        let (ttl, within) = (LEADERSHIP_PROOF_TTL.get(), QUORUM_LEASE.get());
+        self.heartbeat_replies
+            .confirm_leadership(&self.raft, ttl, within)
+            .await
     }
 
     /// Encodes the reply to a candidate.
@@ -172,6 +185,7 @@ impl GroupService {
             Service::Heartbeat | Service::Append => self.serve_append(&mut rpc).await,
             Service::Snapshot => self.serve_snapshot(&mut rpc).await,
             Service::FetchSnapshot => self.serve_fetch(&mut rpc).await,
+            Service::Backup => self.serve_backup(&mut rpc).await,
             Service::PreVote
             | Service::Vote
             | Service::TransferLeader
@@ -281,6 +295,16 @@ impl GroupService {
         let mut parts = Parts::new(snapshot_file, self.log.clone(), resume);
         while let Some(part) = parts.next().await.map_err(refusal)? {
             rpc.responder.reply(part).await;
+        }
+        Ok(())
+    }
+
+    /// Carries out the orders of the node that makes a backup, until that ends the stream.
+    async fn serve_backup(&self, rpc: &mut RequestStream) -> Result<(), Refusal> {
+        let mut source = Source::new(self.clone());
+        while let Some(order) = rpc.incoming.recv().await {
+            let order = codec::decode(&order).map_err(refusal)?;
+            rpc.responder.reply(source.carry_out(order).await?).await;
         }
         Ok(())
     }

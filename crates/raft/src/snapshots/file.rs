@@ -89,6 +89,10 @@ pub(crate) enum SnapshotError {
     Disk(#[from] io::Error),
     #[error("it is damaged: {0}")]
     Damaged(String),
+    #[error(
+        "no node that responds can read a message body in entry {0}: it is damaged, or was deleted to free a full disk"
+    )]
+    BodyMissing(u64),
     #[error(transparent)]
     UnsupportedRules(#[from] UnsupportedRules),
 }
@@ -155,6 +159,17 @@ pub(crate) fn decode_frame(bytes: &[u8], offset: u64) -> Result<Frame, SnapshotE
     codec::decode(content).map_err(SnapshotError::damaged)
 }
 
+/// The frames of a snapshot, which are made one at a time.
+pub(crate) fn frames(id: u64, applied: AppliedState) -> impl Iterator<Item = Frame> + Send {
+    let begin = Frame::Begin {
+        id,
+        last_applied: applied.last_applied,
+        membership: applied.membership,
+    };
+    let pieces = applied.state.into_chunks().map(Frame::Piece);
+    std::iter::once(begin).chain(pieces).chain([Frame::End])
+}
+
 /// Writes a snapshot into an empty file, durably, and returns its length.
 pub(crate) async fn write<F: DiskFile>(
     file: &F,
@@ -163,13 +178,7 @@ pub(crate) async fn write<F: DiskFile>(
 ) -> io::Result<u64> {
     let mut buffer = file_header();
     let mut written = 0;
-    let begin = Frame::Begin {
-        id,
-        last_applied: applied.last_applied,
-        membership: applied.membership,
-    };
-    let pieces = applied.state.into_chunks().map(Frame::Piece);
-    for frame in std::iter::once(begin).chain(pieces).chain([Frame::End]) {
+    for frame in frames(id, applied) {
         let offset = written + buffer.len() as u64;
         encode_frame(&frame, offset, &mut buffer);
         if buffer.len() >= WRITE_BYTES {
@@ -240,36 +249,59 @@ pub(crate) async fn read<F: DiskFile>(
     progress.add_total(length);
     progress.add_done(length.min(FILE_HEADER_BYTES));
     check_file_header(file, length).await?;
-    let mut offset = FILE_HEADER_BYTES;
-    let mut begun = None;
-    let mut assembly = SnapshotAssembly::default();
-    let mut is_complete = false;
-    while let Some(bytes) = frame_bytes(file, offset, length).await? {
-        match decode_frame(&bytes, offset)? {
+    let mut assembly = Assembly::default();
+    while let Some(bytes) = frame_bytes(file, assembly.offset(), length).await? {
+        assembly.push(&bytes)?;
+        progress.add_done(bytes.len() as u64);
+    }
+    assembly.finish()
+}
+
+/// Restores a snapshot from its encoded frames.
+#[derive(Debug, Default)]
+pub(crate) struct Assembly {
+    frame_bytes: u64,
+    begun: Option<(u64, Option<LogId>, StoredMembership)>,
+    state: SnapshotAssembly,
+    is_complete: bool,
+}
+
+impl Assembly {
+    /// The position of the next frame in a file.
+    fn offset(&self) -> u64 {
+        FILE_HEADER_BYTES + self.frame_bytes
+    }
+
+    pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
+        match decode_frame(bytes, self.offset())? {
             Frame::Begin {
                 id,
                 last_applied,
                 membership,
-            } => begun = Some((id, last_applied, membership)),
+            } => self.begun = Some((id, last_applied, membership)),
             Frame::Piece(piece) => {
-                assembly.push(piece).map_err(SnapshotError::damaged)?;
+                self.state.push(piece).map_err(SnapshotError::damaged)?;
                 // With newer rules, the following frames may have an unknown format.
-                UnsupportedRules::check(assembly.rules(), RulesVersion::NEWEST)?;
+                UnsupportedRules::check(self.state.rules(), RulesVersion::NEWEST)?;
             }
-            Frame::End => is_complete = true,
+            Frame::End => self.is_complete = true,
         }
-        offset += bytes.len() as u64;
-        progress.add_done(bytes.len() as u64);
+        self.frame_bytes += bytes.len() as u64;
+        Ok(())
     }
-    let (Some((id, last_applied, membership)), true) = (begun, is_complete) else {
-        return Err(SnapshotError::damaged("frames are missing"));
-    };
-    let applied = AppliedState {
-        last_applied,
-        membership,
-        state: assembly.finish().map_err(SnapshotError::damaged)?,
-    };
-    Ok((id, applied))
+
+    /// Returns the id of the snapshot, and its content.
+    pub(crate) fn finish(self) -> Result<(u64, AppliedState), SnapshotError> {
+        let (Some((id, last_applied, membership)), true) = (self.begun, self.is_complete) else {
+            return Err(SnapshotError::damaged("frames are missing"));
+        };
+        let applied = AppliedState {
+            last_applied,
+            membership,
+            state: self.state.finish().map_err(SnapshotError::damaged)?,
+        };
+        Ok((id, applied))
+    }
 }
 
 struct FrameRequest {

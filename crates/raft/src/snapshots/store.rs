@@ -308,6 +308,11 @@ fn file_name(name: &str) -> String {
     format!("{name}.snapshot")
 }
 
+/// The file with the latest snapshot of a group.
+pub(crate) fn path_of(group: GroupId, directory: &Path) -> PathBuf {
+    directory.join(file_name(&name(group)))
+}
+
 /// Reads the latest snapshot of a group without changing anything.
 pub(crate) async fn peek<W: World>(
     world: &W,
@@ -315,8 +320,11 @@ pub(crate) async fn peek<W: World>(
     directory: &Path,
     progress: &Progress,
 ) -> Result<Option<AppliedState>, SnapshotError> {
-    let path = directory.join(file_name(&name(group)));
-    match world.disk().open(&path, OpenMode::Read).await {
+    match world
+        .disk()
+        .open(&path_of(group, directory), OpenMode::Read)
+        .await
+    {
         Ok(file) => Ok(Some(file::read(&file, progress).await?.1)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error.into()),

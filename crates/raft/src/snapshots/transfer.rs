@@ -5,32 +5,25 @@
 use std::io;
 use std::time::Duration;
 
-use bytes::Bytes;
 use openraft::raft::SnapshotResponse;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, MutexGuard, watch};
 use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::message::ContentLocation;
-use zonemq_wal::{GroupId, Part, Wal};
+use zonemq_wal::{GroupId, Wal};
 
 use crate::background::Pace;
 use crate::codec;
 use crate::repair::content_repair::append_retained;
-use crate::snapshots::file::{
-    self, FILE_HEADER_BYTES, Snapshot, SnapshotError, SnapshotFile, SnapshotInfo,
-};
+use crate::snapshots::file::{Snapshot, SnapshotError, SnapshotFile, SnapshotInfo};
+use crate::snapshots::parts::{Parts, Resume, SnapshotMessage, retained};
 use crate::snapshots::store::SnapshotStore;
-use crate::storage::compaction::whole_entries;
-use crate::storage::entry;
 use crate::storage::log_store::LogStore;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::transport::rpc_client::RpcError;
 use crate::types::{LogId, NodeId, TypeConfig, Vote};
 
-/// Message bodies are sent together up to about this size.
-const MESSAGE_BYTES: usize = 1 << 20;
 /// A node with a full disk gets a snapshot that adds at most this much, message bodies included. From that it learns
 /// which messages were deleted, and can free space.
 const FITS_A_FULL_DISK: u64 = 8 << 20;
@@ -45,31 +38,6 @@ const FIRST_COPY_BYTES_PER_SECOND: f64 = 24e6;
 pub(crate) struct SnapshotHeader {
     pub(crate) vote: Vote,
     pub(crate) info: SnapshotInfo,
-}
-
-/// What the receiver already has.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Resume {
-    /// The bytes of the snapshot file that arrived before.
-    pub(crate) offset: u64,
-    /// The bodies of messages in entries up to this one.
-    pub(crate) contents_through: Option<u64>,
-}
-
-/// The codec writes the position of a variant: add new ones at the end only.
-#[derive(Serialize, Deserialize)]
-enum SnapshotMessage {
-    Frame(Bytes),
-    Contents(Vec<EntryContents>),
-    /// The transfer is complete. If the connection breaks, this is missing.
-    End,
-}
-
-/// The bodies in one entry that are still needed, with their offsets.
-#[derive(Serialize, Deserialize)]
-struct EntryContents {
-    index: u64,
-    parts: Vec<(u32, Bytes)>,
 }
 
 /// Why a snapshot could not be sent.
@@ -123,14 +91,18 @@ pub(crate) async fn send(
         sender.send(part.into()).await?;
         let before = std::mem::replace(&mut last, log.last());
         if is_first && before != last {
-            #[expect(clippy::cast_precision_loss, reason = "some megabytes")]
-            let pause = Duration::from_secs_f64(bytes as f64 / FIRST_COPY_BYTES_PER_SECOND);
-            first_copy_pace.pause(pause).await;
+            first_copy_pace.pause(time_to_copy(bytes)).await;
         }
     }
     sender.end().await?;
     let reply = receiver.next().await?.ok_or_else(out_of_turn)?;
     Ok(codec::decode(&reply)?)
+}
+
+/// How long a copy for which no client waits may take for this many bytes, while clients write.
+#[expect(clippy::cast_precision_loss, reason = "some megabytes")]
+pub(crate) fn time_to_copy(bytes: usize) -> Duration {
+    Duration::from_secs_f64(bytes as f64 / FIRST_COPY_BYTES_PER_SECOND)
 }
 
 /// Checks that a snapshot with this many bytes may be sent to a node whose disk may be full. If not, waits for free
@@ -146,104 +118,6 @@ async fn until_it_fits(
     }
     let resumed = timeout(NO_SPACE_PAUSE, peers.until_entries_resume(target, group)).await;
     resumed.map_err(|_| SendError::NoSpace(target))
-}
-
-/// The parts of a snapshot that the receiver lacks.
-pub(crate) struct Parts {
-    snapshot_file: SnapshotFile,
-    log: LogStore,
-    resume: Resume,
-    offset: u64,
-    /// The locations of the missing message bodies: collected while the frames are read, then sorted once.
-    locations: Vec<ContentLocation>,
-    /// The size of these bodies.
-    missing_bytes: u64,
-    step: Step,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
-    Frames,
-    /// The next position in `locations`.
-    Contents(usize),
-    End,
-}
-
-impl Parts {
-    pub(crate) fn new(snapshot_file: SnapshotFile, log: LogStore, resume: Resume) -> Parts {
-        Parts {
-            snapshot_file,
-            log,
-            resume,
-            offset: FILE_HEADER_BYTES,
-            locations: Vec::new(),
-            missing_bytes: 0,
-            step: Step::Frames,
-        }
-    }
-
-    /// The size of the missing message bodies in the frames that were read so far.
-    fn contents_bytes(&self) -> u64 {
-        self.missing_bytes
-    }
-
-    /// Returns the next encoded part; `None` at the end.
-    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, SendError> {
-        while self.step == Step::Frames {
-            let offset = self.offset;
-            let Some(bytes) = self.snapshot_file.frame(offset).await? else {
-                self.locations.sort_unstable();
-                self.locations.dedup();
-                self.step = Step::Contents(0);
-                break;
-            };
-            let frame = file::decode_frame(&bytes, offset)?;
-            let through = self.resume.contents_through;
-            let is_missing = |location: &ContentLocation| Some(location.index) > through;
-            let missing = frame.content_locations().into_iter().filter(is_missing);
-            let before = self.locations.len();
-            self.locations.extend(missing);
-            let added = self.locations[before..].iter();
-            self.missing_bytes += added
-                .map(|location| u64::from(location.length))
-                .sum::<u64>();
-            self.offset += bytes.len() as u64;
-            if offset >= self.resume.offset {
-                let message = SnapshotMessage::Frame(bytes.into());
-                return Ok(Some(codec::encode(&message)));
-            }
-        }
-        let Step::Contents(from) = self.step else {
-            return Ok(None);
-        };
-        let Some(locations) = whole_entries(&self.locations[from..], MESSAGE_BYTES).next() else {
-            self.step = Step::End;
-            return Ok(Some(codec::encode(&SnapshotMessage::End)));
-        };
-        self.step = Step::Contents(from + locations.len());
-        let contents = read_contents(&self.log, locations).await;
-        Ok(Some(codec::encode(&SnapshotMessage::Contents(contents))))
-    }
-}
-
-/// Returns the bodies that can be read. The others were deleted since the snapshot, or are damaged: the receiver then
-/// asks all nodes for them.
-async fn read_contents(log: &LogStore, locations: &[ContentLocation]) -> Vec<EntryContents> {
-    let mut entries: Vec<EntryContents> = Vec::new();
-    for (location, read) in locations.iter().zip(log.contents(locations).await) {
-        let Some(bytes) = read.ok().filter(|bytes| entry::is_content(bytes)) else {
-            continue;
-        };
-        let part = (location.offset, bytes);
-        match entries.last_mut() {
-            Some(entry) if entry.index == location.index => entry.parts.push(part),
-            _ => entries.push(EntryContents {
-                index: location.index,
-                parts: vec![part],
-            }),
-        }
-    }
-    entries
 }
 
 /// How many message bodies have arrived.
@@ -377,7 +251,7 @@ impl IncomingSnapshot<'_> {
                 if !wal.has_room().await {
                     return Err(ReceiveError::NoSpace);
                 }
-                if !append_retained(wal, *group, kept(entries)).await {
+                if !append_retained(wal, *group, retained(entries)).await {
                     return Err(ReceiveError::Log);
                 }
                 self.latest.contents_through = self.latest.contents_through.max(last);
@@ -394,12 +268,4 @@ impl IncomingSnapshot<'_> {
         }
         Ok(self.receiver.snapshot_store.finish().await?)
     }
-}
-
-fn kept(entries: Vec<EntryContents>) -> Vec<(u64, Vec<Part>)> {
-    let part = |(offset, bytes)| Part { offset, bytes };
-    entries
-        .into_iter()
-        .map(|entry| (entry.index, entry.parts.into_iter().map(part).collect()))
-        .collect()
 }

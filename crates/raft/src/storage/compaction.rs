@@ -2,11 +2,13 @@
 //! part of a segment is live, that part is copied to the end of the log, so that the segment can be removed as well.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, LiveData, Part, SealedSegment, SegmentId, Wal};
@@ -23,6 +25,8 @@ const SPARSE: u64 = 2;
 /// disk to the clients.
 const COPY_BYTES: usize = 1 << 20;
 const COPY_PAUSE: Duration = Duration::from_millis(50);
+/// How often a paused compaction checks whether space has become short.
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A snapshot that is durable.
 struct SnapshotTaken {
@@ -36,6 +40,14 @@ pub(crate) struct Compactor {
     /// The latest snapshot after which no compaction has begun.
     next: Arc<Mutex<Option<SnapshotTaken>>>,
     taken: mpsc::Sender<()>,
+    /// Each receiver is a [`CompactionPause`].
+    pauses: watch::Sender<()>,
+}
+
+/// While this exists, the bodies of all messages that a later state has stay in the log, unless a disk is full.
+#[derive(Debug)]
+pub(crate) struct CompactionPause {
+    _counted: watch::Receiver<()>,
 }
 
 impl std::fmt::Debug for SnapshotTaken {
@@ -46,13 +58,18 @@ impl std::fmt::Debug for SnapshotTaken {
 
 impl Compactor {
     /// Starts the task that compacts the log of a group.
-    pub(crate) fn start(background: &Background, repair: ContentRepair) -> Compactor {
+    pub(crate) fn start(
+        background: &Background,
+        repair: ContentRepair,
+        lacks_space: Arc<AtomicBool>,
+    ) -> Compactor {
         let (taken, mut waiting) = mpsc::channel(1);
         let compactor = Compactor {
             next: Arc::default(),
             taken,
+            pauses: watch::Sender::default(),
         };
-        let next = Arc::clone(&compactor.next);
+        let (next, pauses) = (Arc::clone(&compactor.next), compactor.pauses.clone());
         let work = Work {
             group: repair.group,
             wal: repair.wal.clone(),
@@ -64,11 +81,22 @@ impl Compactor {
             while waiting.recv().await.is_some() {
                 let snapshot = next.lock().unwrap_or_else(PoisonError::into_inner).take();
                 if let Some(snapshot) = snapshot {
+                    // Only now: a pause that begins later is for a state that is not older than this snapshot.
+                    while pauses.receiver_count() > 0 && !lacks_space.load(Relaxed) {
+                        let _ = timeout(SPACE_CHECK_INTERVAL, pauses.closed()).await;
+                    }
                     work.compact(&snapshot.state, snapshot.through).await;
                 }
             }
         });
         compactor
+    }
+
+    /// Lets no compaction begin until the result is dropped.
+    pub(crate) fn pause(&self) -> CompactionPause {
+        CompactionPause {
+            _counted: self.pauses.subscribe(),
+        }
     }
 
     /// Compacts the log after this snapshot. If an earlier compaction is running, only the latest snapshot waits for

@@ -119,7 +119,7 @@ impl GroupStore {
             log: log.clone(),
             applied: applied.clone(),
         };
-        let compactor = Compactor::start(background, repair.clone());
+        let compactor = Compactor::start(background, repair.clone(), host.lacks_space.clone());
         let consistency_check = ConsistencyCheck::start(
             &background.state_hashes,
             group,
@@ -203,6 +203,8 @@ async fn announce_cluster_id(peers: &Peers, state: &State, log: &LogStore, guard
         peers.know_cluster_id(cluster_id);
     } else if log.last().is_some() {
         peers.me.cluster_id.set(guard.cluster_id().await);
+    } else {
+        peers.me.cluster_id.note_empty_disk();
     }
 }
 

@@ -179,14 +179,15 @@ impl<N: Network> Connector<N> {
                     let greeting = Greeting::decode(&answer).map_err(io::Error::other)?;
                     let (cluster, me) = (self.greeting.cluster(), self.greeting.from);
                     greeting.check(cluster, me).map_err(io::Error::other)?;
+                    // First, because another cluster cannot remove this node.
+                    if self.cluster_id.differs_from(&greeting) {
+                        let from = greeting.from;
+                        return Err(io::Error::other(GreetingError::OtherCluster { from }));
+                    }
                     if greeting.status == MemberStatus::Removed {
                         self.peer_report.send_replace(PeerReport::Removed);
                         let from = me;
                         return Err(io::Error::other(GreetingError::Removed { from }));
-                    }
-                    if self.cluster_id.differs_from(greeting.cluster_id) {
-                        let from = greeting.from;
-                        return Err(io::Error::other(GreetingError::OtherCluster { from }));
                     }
                     self.disk_times.compare(greeting.from, greeting.heard);
                     if let Some(known_at) = greeting.known_at {
@@ -209,7 +210,7 @@ impl<N: Network> Connector<N> {
         let unanswered = &self.reach.unanswered;
         let mut outgoing = WriteBuffer::default();
         let mut greeting = self.greeting.clone();
-        greeting.cluster_id = self.cluster_id.get();
+        self.cluster_id.add_to(&mut greeting);
         greeting.heard = self.disk_times.heard(self.reach.node);
         Frame {
             rpc_id: 0,

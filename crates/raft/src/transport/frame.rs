@@ -74,6 +74,8 @@ pub(crate) enum Service {
     NodeHeartbeat,
     /// A heartbeat after which the leader pauses.
     IdleHeartbeat,
+    /// The state and the message bodies of a group, for the node that makes a backup.
+    Backup,
 }
 
 impl Service {
@@ -91,7 +93,7 @@ impl Service {
             | Service::NodeHeartbeat
             | Service::IdleHeartbeat => TrafficClass::Control,
             Service::Append => TrafficClass::Log,
-            Service::Snapshot | Service::Contents | Service::FetchSnapshot => {
+            Service::Snapshot | Service::Contents | Service::FetchSnapshot | Service::Backup => {
                 TrafficClass::Snapshot
             }
             Service::Forward | Service::Inspect => TrafficClass::Request,
@@ -118,6 +120,7 @@ impl Service {
             Service::Time => "Time",
             Service::NodeHeartbeat => "NodeHeartbeat",
             Service::IdleHeartbeat => "IdleHeartbeat",
+            Service::Backup => "Backup",
         }
     }
 
@@ -140,6 +143,7 @@ impl Service {
             Service::Time => 15,
             Service::NodeHeartbeat => 16,
             Service::IdleHeartbeat => 17,
+            Service::Backup => 18,
         }
     }
 
@@ -162,6 +166,7 @@ impl Service {
             Service::Time,
             Service::NodeHeartbeat,
             Service::IdleHeartbeat,
+            Service::Backup,
         ]
         .into_iter()
         .find(|service| service.to_byte() == byte)

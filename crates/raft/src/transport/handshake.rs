@@ -41,6 +41,8 @@ const KNOWN_AT: u16 = 7;
 const CLUSTER_ID: u16 = 8;
 /// The latest disk time that the sender has received from the addressee.
 const HEARD: u16 = 9;
+/// No value: the sender has started without data, and knows no cluster id.
+const EMPTY: u16 = 10;
 
 /// A greeting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +64,8 @@ pub(crate) struct Greeting {
     pub(crate) cluster_id: Option<ClusterId>,
     /// The latest disk time that the sender has received from the addressee.
     pub(crate) heard: Option<DiskTime>,
+    /// Whether the sender has started without data, and knows no cluster id.
+    pub(crate) is_empty: bool,
 }
 
 /// Whether a node belongs to the cluster.
@@ -106,9 +110,9 @@ pub(crate) enum GreetingError {
     #[error("node {from} was removed from this cluster")]
     Removed { from: NodeId },
     #[error(
-        "node {from} has data of another cluster with the same name: one of the two nodes was started with \
-         --bootstrap and an empty data directory although the cluster existed. Start that node again with an empty \
-         directory and without --bootstrap"
+        "node {from} has data of another cluster with the same name. If one of the two was restored from a backup \
+         file, correct the addresses in --member. Otherwise one was started with --bootstrap and an empty data \
+         directory although the cluster existed: start it again with an empty directory and without --bootstrap"
     )]
     OtherCluster { from: NodeId },
 }
@@ -127,6 +131,7 @@ impl Greeting {
             known_at: None,
             cluster_id: None,
             heard: None,
+            is_empty: false,
         }
     }
 
@@ -163,9 +168,14 @@ impl Greeting {
             fields.put_u32(length_of(value));
             fields.put_slice(value);
         }
-        if self.status == MemberStatus::Removed {
-            fields.put_u16(REMOVED);
-            fields.put_u32(0);
+        for (tag, is_set) in [
+            (REMOVED, self.status == MemberStatus::Removed),
+            (EMPTY, self.is_empty),
+        ] {
+            if is_set {
+                fields.put_u16(tag);
+                fields.put_u32(0);
+            }
         }
         for (tag, address) in [(AT, &self.at), (KNOWN_AT, &self.known_at)] {
             let Some(address) = address else { continue };
@@ -211,7 +221,7 @@ impl Greeting {
         let (mut cluster, mut from, mut to) = (None, None, None);
         let mut status = MemberStatus::Member;
         let (mut at, mut known_at, mut incarnation) = (None, None, None);
-        let (mut cluster_id, mut heard) = (None, None);
+        let (mut cluster_id, mut heard, mut is_empty) = (None, None, false);
         while !fields.is_empty() {
             let tag = fields.try_get_u16().map_err(malformed)?;
             let length = fields.try_get_u32().map_err(malformed)? as usize;
@@ -222,6 +232,7 @@ impl Greeting {
                 FROM => from = value.try_into().ok().map(NodeId::from_be_bytes),
                 TO => to = value.try_into().ok().map(NodeId::from_be_bytes),
                 REMOVED => status = MemberStatus::Removed,
+                EMPTY => is_empty = true,
                 AT => at = address(value),
                 KNOWN_AT => known_at = address(value),
                 INCARNATION => incarnation = value.try_into().ok().map(u64::from_be_bytes),
@@ -244,6 +255,7 @@ impl Greeting {
             known_at,
             cluster_id,
             heard,
+            is_empty,
         })
     }
 

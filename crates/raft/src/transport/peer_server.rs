@@ -168,12 +168,13 @@ where
     });
     let checked = match checked {
         Ok(greeting) if server.peers.me.security.was_removed(greeting.from) => {
-            let reply = greeting.answer_to_removed().encode();
-            write_frame(&mut writer, FrameContent::Greeting(reply)).await?;
+            let mut reply = greeting.answer_to_removed();
+            server.peers.me.cluster_id.add_to(&mut reply);
+            write_frame(&mut writer, FrameContent::Greeting(reply.encode())).await?;
             let from = greeting.from;
             Err(GreetingError::Removed { from })
         }
-        Ok(greeting) if server.peers.me.cluster_id.differs_from(greeting.cluster_id) => {
+        Ok(greeting) if server.peers.me.cluster_id.differs_from(&greeting) => {
             let from = greeting.from;
             server.peers.note_other_cluster(from);
             Err(GreetingError::OtherCluster { from })
@@ -202,7 +203,7 @@ where
     let (frames, waiting) = mpsc::channel(WAITING_FRAMES);
     let mut answer = greeting.answer();
     answer.incarnation = server.peers.me.incarnation;
-    answer.cluster_id = server.peers.me.cluster_id.get();
+    server.peers.me.cluster_id.add_to(&mut answer);
     answer.heard = disk_times.heard(greeting.from);
     answer.known_at = known_at.map_err(io::Error::other)?;
     let answer = Frame {

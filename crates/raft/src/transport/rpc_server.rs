@@ -211,6 +211,7 @@ impl RunningRpcs {
             | Service::Snapshot
             | Service::Contents
             | Service::FetchSnapshot
+            | Service::Backup
             | Service::Acknowledged
             | Service::StateHash
             | Service::DataStatus

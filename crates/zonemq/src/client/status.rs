@@ -4,9 +4,11 @@ mod disks;
 pub(crate) mod faults;
 pub(crate) mod queue_groups;
 pub(crate) mod queue_names;
+mod rules;
 pub(crate) mod scale;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
 use tokio::task::JoinSet;
@@ -17,6 +19,9 @@ use crate::client::view::{Process, View, ViewedNode};
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::terminal::style::WITHOUT_MAJORITY;
+
+/// The node waits a second for those that are silent.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The output of `zonemq status --json`, which is a stable format.
 #[derive(Debug, Default, Serialize)]
@@ -29,6 +34,12 @@ pub(crate) struct ClusterStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) spread: Option<SpreadQueues>,
     pub(crate) diagnosis: Diagnosis,
+    /// In a restored cluster: the number of HTTP endpoints of the original that it does not call yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) paused_webhooks: Option<usize>,
+    /// The nodes that responded only through the one at `--endpoint`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unreachable: Vec<u64>,
 }
 
 /// One node, with the status that it reports if it responds.
@@ -72,7 +83,36 @@ pub(crate) async fn collect(
     ask_all(&View::local(folder, cluster)?).await
 }
 
+/// Asks all nodes. Those that this command does not reach are asked by the node at `--endpoint`: behind a port forward,
+/// their own addresses lead nowhere.
 pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
+    let mut statuses = ask_directly(view).await?;
+    let is_missing = |id| statuses.iter().all(|status| status.id != id);
+    let mut relayed = Vec::new();
+    if let Some(named) = view
+        .named()
+        .filter(|_| view.nodes.iter().any(|node| is_missing(node.id)))
+    {
+        relayed = ask_through(view, named).await;
+        relayed.retain(|status| is_missing(status.id));
+    }
+    let unreachable = relayed.iter().map(|status| status.id);
+    let unreachable = unreachable
+        .filter(|id| view.named().is_some_and(|it| it.id != *id))
+        .collect();
+    statuses.extend(relayed);
+    Ok(ClusterStatus {
+        unreachable,
+        ..summarize(view, statuses)
+    })
+}
+
+/// Asks all nodes at their own addresses only, which never waits for the node at `--endpoint`.
+pub(crate) async fn ask_reachable(view: &View) -> anyhow::Result<ClusterStatus> {
+    Ok(summarize(view, ask_directly(view).await?))
+}
+
+async fn ask_directly(view: &View) -> anyhow::Result<Vec<Status>> {
     let mut requests = Vec::new();
     for node in view.nodes.iter().cloned() {
         let client = view.client.clone();
@@ -83,14 +123,39 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
             }
         }));
     }
-    let (mut nodes, mut statuses) = (Vec::new(), Vec::new());
+    let mut statuses = Vec::new();
     for (node, request) in view.nodes.iter().zip(requests) {
-        let status = request.await?;
         // Another node may use its address now.
-        statuses.extend(status.clone().filter(|status| status.id == node.id));
-        nodes.push(NodeStatus::new(node, status));
+        statuses.extend(
+            request
+                .await?
+                .filter(|it| it.id == node.id && it.cluster == view.cluster),
+        );
     }
     statuses.extend(ask_others(view, &statuses).await);
+    Ok(statuses)
+}
+
+/// The statuses of a node and of all that it reaches. An earlier release tells only its own.
+async fn ask_through(view: &View, node: &ViewedNode) -> Vec<Status> {
+    let client = view.client.with_timeout(SURVEY_TIMEOUT).signing(None);
+    let all = client.get(&node.url("/admin/statuses")).await;
+    if let Ok(all) = all.and_then(|response| response.json()) {
+        return all;
+    }
+    let own = client.get(&node.url("/admin/status")).await;
+    own.and_then(|response| response.json())
+        .into_iter()
+        .collect()
+}
+
+fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
+    let status_of = |node: &ViewedNode| statuses.iter().find(|it| it.id == node.id).cloned();
+    let mut nodes: Vec<NodeStatus> = view
+        .nodes
+        .iter()
+        .map(|node| NodeStatus::new(node, status_of(node)))
+        .collect();
     let diagnosis = diagnose(&statuses);
     let groups = statuses
         .iter()
@@ -105,19 +170,22 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
     }
     let most_applied = statuses.iter().max_by_key(|status| status.applied_index);
     let spread = most_applied.and_then(|status| status.spread.clone());
+    let paused_webhooks = most_applied.and_then(|status| status.paused_webhooks);
     // The node in the latest term has the latest member list.
     let latest = statuses.into_iter().max_by_key(|status| status.term);
     set_standings(
         &mut nodes,
         latest.map_or_else(Vec::new, |status| status.members),
     );
-    Ok(ClusterStatus {
+    ClusterStatus {
         cluster: view.cluster.clone(),
         nodes,
         queue_groups,
         spread,
         diagnosis,
-    })
+        paused_webhooks,
+        unreachable: Vec::new(),
+    }
 }
 
 /// Asks the nodes that are missing in the view: those that are being removed, and those that its source has not heard of.
@@ -195,36 +263,6 @@ impl ClusterStatus {
             })
         });
         unfinished.collect()
-    }
-
-    /// The active rules version, and what the next one waits for.
-    pub(crate) fn rules_advice(&self) -> Option<String> {
-        let rules = self.nodes.iter().filter_map(|node| node.rules).max()?;
-        let newest = self
-            .nodes
-            .iter()
-            .filter_map(|node| node.knows_rules)
-            .max()?;
-        if newest <= rules {
-            return Some(format!("Rules version {rules} is active."));
-        }
-        let next = rules + 1;
-        let late = self
-            .nodes
-            .iter()
-            .filter(|node| node.knows_rules < Some(next));
-        let late: Vec<String> = late.map(|node| format!("n{}", node.id)).collect();
-        Some(if late.is_empty() {
-            format!(
-                "Rules version {rules} is active. All nodes support version {next}, which is activated as set \
-                 by --raise-rules."
-            )
-        } else {
-            format!(
-                "Rules version {rules} is active. Version {next} is activated after you upgrade {}.",
-                late.join(", ")
-            )
-        })
     }
 
     /// The leader of the latest term. A deposed leader may still consider itself one, in an older term.
@@ -379,24 +417,6 @@ pub(crate) mod tests {
         };
         assert!(!votes(Some("voter")));
         assert!(votes(None), "no node knows the voters");
-    }
-
-    #[test]
-    fn advice_names_the_nodes_that_block_a_rules_version_upgrade() {
-        let message = |knows: [u16; 3]| {
-            let nodes = (1..).zip(knows).map(|(id, knows)| NodeStatus {
-                knows_rules: Some(knows),
-                ..node(id, "whole", 1)
-            });
-            let status = ClusterStatus {
-                nodes: nodes.collect(),
-                ..ClusterStatus::default()
-            };
-            status.rules_advice().expect("they answer")
-        };
-        assert_eq!(message([1, 1, 1]), "Rules version 1 is active.");
-        assert!(message([2, 1, 1]).contains("Version 2 is activated after you upgrade n2, n3."));
-        assert!(message([2, 2, 2]).contains("All nodes support version 2"));
     }
 
     #[test]

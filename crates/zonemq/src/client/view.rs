@@ -113,6 +113,11 @@ impl View {
         self.nodes.iter().find(|node| self.named == Some(node.id))
     }
 
+    /// Its URL, as it was given.
+    pub(crate) fn endpoint(&self) -> Option<&str> {
+        self.named().map(|node| node.base_url.as_str())
+    }
+
     /// The body of a node's response. An error response becomes a [`Failure`] with its text.
     pub(crate) async fn get_text(&self, node: &ViewedNode, path: &str) -> Result<String, Failure> {
         let response = self.client.get(&node.url(path)).await;

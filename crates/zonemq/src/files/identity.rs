@@ -20,6 +20,19 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
+    /// A restored folder, which gets the name of its cluster and its zone at its first start.
+    pub(crate) fn unclaimed(id: u64) -> Identity {
+        Identity {
+            cluster: String::new(),
+            id,
+            zone: String::new(),
+        }
+    }
+
+    pub(crate) fn is_unclaimed(&self) -> bool {
+        self.cluster.is_empty()
+    }
+
     /// Reads the identity in a folder; `None` if it has none yet.
     pub(crate) fn read(folder: &Path) -> Result<Option<Identity>, Failure> {
         let file = identity_file(folder);

@@ -4,10 +4,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use nix::unistd::Pid;
+use zonemq_node::FolderMark;
 use zonemq_world::real::FileSystem;
 
 use crate::failure::Failure;
 use crate::files::lock::{self, Held};
+use crate::files::{durable_file, text_file};
 
 /// The lock that a running node holds.
 pub(crate) fn node_lock(node_folder: &Path) -> PathBuf {
@@ -31,6 +33,29 @@ pub(crate) fn holder(path: &Path) -> anyhow::Result<Option<Pid>> {
 /// The file in which a node that joined stores the cluster's response.
 pub(crate) fn joined_file(folder: &Path) -> PathBuf {
     folder.join("joined.json")
+}
+
+/// The file that names the cluster key with which the data is encrypted.
+pub(crate) fn key_fingerprint_file(folder: &Path) -> PathBuf {
+    folder.join("key-fingerprint")
+}
+
+/// The fingerprint of the cluster key that has last decrypted the data, if it is known.
+pub(crate) fn last_key(folder: &Path) -> Option<String> {
+    let text = text_file::read(&key_fingerprint_file(folder)).ok()?;
+    Some(text.trim().to_owned()).filter(|it| !it.is_empty())
+}
+
+/// Records that fingerprint.
+pub(crate) fn note_key(disk: &FileSystem, folder: &Path, fingerprint: &str) -> anyhow::Result<()> {
+    let file = key_fingerprint_file(folder);
+    let written = durable_file::replace(disk, &file, &format!("{fingerprint}\n"));
+    written.with_context(|| format!("{} cannot be written", file.display()))
+}
+
+/// The marks of the stored data.
+pub(crate) fn marks(folder: &Path) -> Vec<FolderMark> {
+    FolderMark::all_of(&store_folder(folder), Path::exists)
 }
 
 /// The file that marks the data as that of the image's server for tests.

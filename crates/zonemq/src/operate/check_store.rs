@@ -7,15 +7,17 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount};
+use time::OffsetDateTime;
 use tokio::sync::oneshot;
-use zonemq_node::{OpenError, Progress, Stored};
+use zonemq_node::{BackupError, FolderMark, OpenError, Progress, QueueKey, RestoreError, Stored};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Disk, Urgency, World};
 
 use crate::failure::Failure;
 use crate::files::identity::Identity;
-use crate::files::node_folder::{node_pid, store_folder};
+use crate::files::node_folder::{marks, node_pid, store_folder};
 use crate::local::cluster::DataFolder;
+use crate::operate::backup::new_cluster::read_contents;
 use crate::terminal::output::print_line;
 use crate::terminal::read_progress;
 use crate::terminal::table;
@@ -24,7 +26,7 @@ use crate::terminal::table;
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Exit codes: 0 if all data is intact, 1 if not")]
 pub(crate) struct CheckStoreArgs {
-    /// Data folder of a node, or of a local cluster, to check all of its nodes
+    /// Data folder of a node, or of a local cluster, to check all of its nodes. Or a backup file
     #[arg(value_name = "FOLDER")]
     pub(crate) folder: PathBuf,
 }
@@ -34,6 +36,9 @@ const PROBLEMS_SHOWN: usize = 20;
 
 /// Prints the contents of each node. Succeeds if all data is intact.
 pub(crate) async fn run(args: CheckStoreArgs) -> Result<ExitCode, Failure> {
+    if args.folder.is_file() {
+        return check_backup(&args.folder).await.map(exit_code);
+    }
     let mut is_intact = true;
     for folder in node_folders(&args.folder)? {
         is_intact &= check(&folder).await?;
@@ -62,6 +67,40 @@ fn node_folders(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     }
 }
 
+/// Checks a backup file, which needs no key.
+async fn check_backup(file: &Path) -> Result<bool, Failure> {
+    let shown = file.display();
+    let contents = match read_contents(file).await? {
+        Ok(contents) => contents,
+        Err(RestoreError::Backup(BackupError::NotABackup)) => {
+            return Err(Failure::Usage(format!(
+                "{shown} is neither a data folder nor a backup file"
+            )));
+        }
+        Err(error) => {
+            print_line!("{shown}\n  DAMAGED: {error}\n");
+            return Ok(false);
+        }
+    };
+    let header = &contents.summary().header;
+    print_line!("{shown}: backup of cluster {}", header.cluster);
+    let made =
+        OffsetDateTime::from_unix_timestamp((header.created_at_millis / 1_000).cast_signed());
+    let made = made
+        .ok()
+        .map(|it| format!("{} {:02}:{:02} UTC", it.date(), it.hour(), it.minute()));
+    print_line!(
+        "  made      {}, by release {}",
+        or_none(made),
+        header.release
+    );
+    let keys = Some(header.key_fingerprints.join(" or ")).filter(|it| !it.is_empty());
+    print_line!("  key       {}", or_none(keys));
+    print_messages(&contents.queues(), header.content_bytes);
+    print_line!("  intact: all data is as it was written\n");
+    Ok(true)
+}
+
 /// Checks a node that is not running.
 async fn check(folder: &Path) -> Result<bool, Failure> {
     let shown = folder.display();
@@ -82,12 +121,22 @@ async fn check(folder: &Path) -> Result<bool, Failure> {
 /// Checks a node whose folder is locked, or new.
 pub(crate) async fn check_node(folder: &Path, owner: &Identity) -> Result<bool, Failure> {
     let shown = folder.display();
-    print_line!(
-        "{shown}: node n{} of zone {} in cluster {}",
-        owner.id,
-        owner.zone,
-        owner.cluster
-    );
+    if owner.is_unclaimed() {
+        print_line!(
+            "{shown}: node n{} of a restored cluster that has not run yet",
+            owner.id
+        );
+    } else {
+        print_line!(
+            "{shown}: node n{} of zone {} in cluster {}",
+            owner.id,
+            owner.zone,
+            owner.cluster
+        );
+    }
+    if marks(folder).contains(&FolderMark::Removed) {
+        print_line!("  removed   from its cluster: it does not start with this data");
+    }
     let stored = match read(store_folder(folder)).await? {
         Ok(stored) => stored,
         Err(error) => {
@@ -151,13 +200,16 @@ fn print_contents(stored: &Stored) {
         };
         print_line!("  groups    of {} queue groups, {held}", group.queue_groups);
     }
-    // A node can hold several partitions of a queue.
+    let queues: Vec<_> = stored.groups().flat_map(|it| it.queues.clone()).collect();
+    print_messages(&queues, stored.groups().map(|it| it.content_bytes).sum());
+}
+
+fn print_messages(partitions: &[(QueueKey, u64)], bytes: u64) {
     let mut queues = BTreeMap::new();
-    for (queue, messages) in stored.groups().flat_map(|it| &it.queues) {
+    for (queue, messages) in partitions {
         *queues.entry(queue).or_insert(0) += messages;
     }
     let messages = queues.values().sum();
-    let bytes = stored.groups().map(|it| it.content_bytes).sum();
     print_line!(
         "  messages  {}, {}",
         HumanCount(messages),

@@ -114,7 +114,8 @@ pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
                 print_line!("{}", answer.trim_end());
             } else {
                 print_line!("{}", render_table(&parsed(&answer)?));
-                diagnosis::print(&ask_all(&View::of(&operator).await?).await?.diagnosis);
+                let view = View::of(&operator).await?;
+                diagnosis::print(&ask_all(&view).await?.diagnosis, view.endpoint());
             }
             Ok(())
         }

@@ -140,7 +140,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
         add_queue_names(&view, &mut status.diagnosis).await;
         if status.diagnosis.outages().next().is_some() {
             status.add_names_of_troubled_spread_queues(&view).await;
-            diagnosis::print(&status.diagnosis);
+            diagnosis::print(&status.diagnosis, view.endpoint());
         }
     }
     Ok(())

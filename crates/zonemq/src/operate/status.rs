@@ -15,6 +15,7 @@ use crate::failure::Failure;
 use crate::http::Client;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::router;
+use crate::operate::backup::new_cluster::paused_webhooks;
 use crate::options::EndpointArgs;
 use crate::terminal::diagnosis;
 use crate::terminal::output::{print_line, styled_text};
@@ -66,8 +67,11 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
                 for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them."))
             );
         }
-        diagnosis::print(&status.diagnosis);
-        for sentence in regional.into_iter().chain(remarks(&status)) {
+        diagnosis::print(&status.diagnosis, view.endpoint());
+        let webhooks = status
+            .paused_webhooks
+            .map(|count| paused_webhooks(count, &same_cluster));
+        for sentence in webhooks.into_iter().chain(regional).chain(remarks(&status)) {
             print_line!("{}", for_terminal(&sentence));
         }
     }
@@ -97,6 +101,10 @@ async fn regional(local: Option<&(DataFolder, Cluster)>) -> Option<String> {
 /// What is to be said besides the diagnosis.
 fn remarks(status: &ClusterStatus) -> Vec<String> {
     let mut remarks = Vec::new();
+    if !status.unreachable.is_empty() {
+        let nodes = names(&status.unreachable);
+        remarks.push(format!("Asked through the node at --endpoint, because their API addresses do not respond from here: {nodes}."));
+    }
     for node in &status.nodes {
         if let (Some(false), Some(term)) = (node.hears_majority, node.term) {
             remarks.push(format!("n{} leads in term {term}, but has no connection to a majority: it cannot accept requests.", node.id));
@@ -106,8 +114,10 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     remarks.extend(status.disk_advice());
     remarks.extend(status.scale_advice());
     if !status.queue_groups.is_empty() && status.diagnosis.outages().next().is_none() {
-        let none =
-            || "A backup would now stop a group: no node with its data can be spared.".to_owned();
+        let none = || {
+            "A backup of folders would now stop a group: no node with its data can be spared."
+                .to_owned()
+        };
         remarks.push(
             status
                 .diagnosis

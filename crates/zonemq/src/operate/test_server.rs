@@ -67,6 +67,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         },
         regional_port: None,
         fresh: false,
+        restore: up::RestoreArgs::default(),
         detach: false,
         setup: image::with_mounted_files(args.setup)?,
         given: args.given,

@@ -1,5 +1,7 @@
 //! `zonemq up`: starts the local cluster, waits until it is ready, and, without --detach, runs until Ctrl-C.
 
+mod restore;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -13,6 +15,7 @@ use tokio::task::JoinSet;
 use zonemq_node::Setup;
 use zonemq_node::chaos::Behaviour;
 
+pub(crate) use self::restore::RestoreArgs;
 use crate::client::chaos;
 use crate::client::operator::local_client;
 use crate::client::status;
@@ -48,6 +51,8 @@ pub(crate) struct UpArgs {
     /// Delete the data of the existing cluster first
     #[arg(long)]
     pub(crate) fresh: bool,
+    #[command(flatten)]
+    pub(crate) restore: RestoreArgs,
     /// Return when the cluster is ready; `zonemq down` stops it
     #[arg(long)]
     pub(crate) detach: bool,
@@ -104,7 +109,7 @@ pub(crate) const READY_LINE: &str = "Ready.";
 /// Number of log lines to show if a node does not start.
 const LOG_LINES_SHOWN: usize = 8;
 
-pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
+pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let started = Instant::now();
     let plan = SetupPlan::read(&args.setup)?;
     // Removed when this function returns, whatever it returns.
@@ -115,7 +120,11 @@ pub(crate) async fn run(args: UpArgs) -> Result<(), Failure> {
     let _held = folder
         .lock_for_up()?
         .ok_or_else(|| already_running(&folder))?;
+    let backup = restore::check(&mut args, &folder).await?;
     let mut cluster = prepare_cluster(&args, &plan, &folder).await?;
+    if let Some(backup) = backup {
+        restore::write(backup, &folder, &cluster).await?;
+    }
     stopped_nodes::forget(&folder)?;
     folder.save(&cluster)?;
     folder.make_key()?;

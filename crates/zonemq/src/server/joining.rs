@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::warn;
 use zonemq_bench::Endpoint;
-use zonemq_node::LinkKey;
 use zonemq_node::responses::{Joined, PeerInfo, Status};
+use zonemq_node::{FolderMark, LinkKey};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, Random, World};
 
@@ -18,7 +18,7 @@ use crate::client::operator_request::ask_nodes;
 use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::identity::Identity;
-use crate::files::node_folder::{joined_file, store_folder};
+use crate::files::node_folder::{joined_file, marks, store_folder};
 use crate::local::cluster::{DEFAULT_PORT, PEER_PORT_OFFSET};
 use crate::options::members::MemberArg;
 use crate::server::args::NodeArgs;
@@ -73,6 +73,10 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     }
     args.id = joined.id;
     args.cluster = joined.cluster;
+    // The stored addresses of a copy may lead to its original.
+    if !args.members.is_empty() && marks(&args.data).contains(&FolderMark::Copied) {
+        joined.members.retain(|member| member.id == args.id);
+    }
     // Addresses in the options take precedence, because nodes may have moved.
     for known in joined.members {
         if args.members.iter().all(|member| member.id != known.id) {

@@ -28,7 +28,7 @@ use zonemq_world::{Clock, World};
 use self::args::{NodeArgs, api_at, peers_at};
 use crate::failure::Failure;
 use crate::files::identity::Identity;
-use crate::files::node_folder::{lock_folder, store_folder, test_server_file};
+use crate::files::node_folder::{last_key, lock_folder, marks, store_folder, test_server_file};
 use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
 use crate::options::members::MemberArg;
@@ -125,6 +125,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         }
         () = stop_requested(&node, &mut stop, args.shutdown_delay) => "signal",
         () = &mut parent_ended => "the parent process ended",
+        never = peer_keys::note_fingerprint(&node, &args.data) => match never {},
     };
     info!(reason, "stopping");
     tokio::select! {
@@ -208,6 +209,8 @@ fn config(
         admin_from: args.admin_from.clone(),
         // This crate's files are in the parent folder, because the node recognizes a new disk by an empty folder.
         data: store_folder(&args.data),
+        marks: marks(&args.data),
+        last_key: last_key(&args.data),
         members: args
             .members
             .iter()
@@ -347,13 +350,22 @@ fn claim_folder(args: &NodeArgs, me: &MemberArg, disk: &FileSystem) -> Result<()
     };
     match Identity::read(&args.data)? {
         Some(found) if found == wanted => Ok(()),
+        Some(found) if found.is_unclaimed() && found.id == me.id => {
+            Ok(wanted.write(disk, &args.data)?)
+        }
+        Some(found) if found.is_unclaimed() => Err(Failure::Usage(format!(
+            "{shown} was restored from a backup file, and must be node {} of its new cluster: the other nodes start \
+             with empty folders",
+            found.id
+        ))),
         Some(found) => Err(Failure::Usage(format!(
             "{shown} belongs to node {} of zone {} in cluster {}, not to node {} of zone {} in \
              cluster {}",
             found.id, found.zone, found.cluster, wanted.id, wanted.zone, wanted.cluster
         ))),
         None if store_folder(&args.data).exists() => Err(Failure::Usage(format!(
-            "{shown} contains data, but no identity.json with the node that it belongs to"
+            "{shown} contains data, but no identity.json with the node that it belongs to: if a restore was interrupted, \
+             empty the folder and restore again"
         ))),
         None => {
             wanted.write(disk, &args.data)?;
@@ -376,6 +388,7 @@ fn end_use_for_tests(folder: &std::path::Path, disk: &FileSystem) -> anyhow::Res
 fn failed_start(error: StartError) -> Failure {
     match error {
         StartError::NotAMember(_)
+        | StartError::NoMember(_)
         | StartError::DuplicateNode(_)
         | StartError::UnsupportedRules(_)
         | StartError::LinkKeys(_)

@@ -1,20 +1,28 @@
 //! The keys with which a node authenticates its peers, and encrypts stored data.
 
+use std::convert::Infallible;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::Context;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 use tracing::{info, warn};
 use zonemq_keys::ClusterKey;
-use zonemq_node::{KmsKeys, LinkKey};
-use zonemq_world::real::FileSystem;
+use zonemq_node::{KmsKeys, LinkKey, Node};
+use zonemq_world::World;
+use zonemq_world::real::{FileSystem, RealWorld};
 
 use crate::failure::Failure;
 use crate::files::key_file::{NONE, files_in, new_key, read_file, warn_if_open};
-use crate::files::node_folder::store_folder;
+use crate::files::node_folder::{last_key, note_key, store_folder};
 use crate::files::{durable_file, text_file};
 use crate::options::Auth;
 use crate::options::members::MemberArg;
 use crate::server::args::{NodeArgs, peers_at};
+
+/// The first and the longest pause between two checks which key decrypts the data.
+const KEY_CHECK_PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
 pub(crate) fn read_all(args: &NodeArgs) -> Result<Vec<LinkKey>, Failure> {
     let files = args.cluster_keys.iter().flat_map(|named| files_in(named));
@@ -88,6 +96,27 @@ pub(crate) fn of_itself(
     durable_file::replace(disk, &file, &key.to_text())
         .with_context(|| format!("{} cannot be written", file.display()))?;
     Ok(Some(key))
+}
+
+/// Keeps the fingerprint of the key that decrypts the data in the node's folder, so that a start with another key can
+/// name it.
+pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> Infallible {
+    let (mut noted, mut pause) = (last_key(folder), KEY_CHECK_PAUSES[0]);
+    loop {
+        if let Some(fingerprint) = node
+            .key_fingerprint()
+            .filter(|it| noted.as_ref() != Some(it))
+        {
+            let folder = folder.to_owned();
+            let note = move || {
+                note_key(RealWorld::new().disk(), &folder, &fingerprint).map(|()| fingerprint)
+            };
+            // If the disk is full, the next round tries again.
+            noted = spawn_blocking(note).await.ok().and_then(Result::ok);
+        }
+        sleep(pause).await;
+        pause = KEY_CHECK_PAUSES[1].min(pause * 2);
+    }
 }
 
 /// Whether some peers may have no key, and could not decrypt messages.

@@ -1,23 +1,45 @@
-//! Shows the progress while a node's data is read for more than a second: as a bar in a terminal, and as lines in a
+//! Shows the progress while data is read for more than a second: as a bar in a terminal, and as lines in a
 //! log.
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tracing::info;
 use zonemq_node::Progress;
+
+use super::output::print_error;
 
 /// Shorter reads need no progress.
 const QUIET: Duration = Duration::from_secs(1);
 /// Update interval of the bar. Every tenth update is also logged.
 const STEP: Duration = Duration::from_millis(200);
 const STEPS_IN_A_LINE: u32 = 10;
-const BAR: &str = "reading stored data {wide_bar} {bytes} of {total_bytes}, {eta} left";
+const BAR: &str = "{msg} {wide_bar} {bytes} of {total_bytes}, {eta} left";
 
-/// Runs `work`, which updates `progress`.
+/// Runs `work`, which reads a node's data and updates `progress`.
 pub(crate) async fn shown<T>(progress: &Progress, work: impl Future<Output = T>) -> T {
+    let log = |read, of| info!(read, of, "reading stored data");
+    show("reading stored data", log, progress, work).await
+}
+
+/// The same for a command without a log.
+pub(crate) async fn shown_as<T>(
+    doing: &str,
+    progress: &Progress,
+    work: impl Future<Output = T>,
+) -> T {
+    let print = |done, of| print_error!("{doing}: {} of {}", HumanBytes(done), HumanBytes(of));
+    show(doing, print, progress, work).await
+}
+
+async fn show<T>(
+    doing: &str,
+    line: impl Fn(u64, u64),
+    progress: &Progress,
+    work: impl Future<Output = T>,
+) -> T {
     tokio::pin!(work);
     let mut steps = interval_at(Instant::now() + QUIET, STEP);
     steps.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -33,11 +55,11 @@ pub(crate) async fn shown<T>(progress: &Progress, work: impl Future<Output = T>)
         }
         let (read, of) = (progress.done_bytes(), progress.total_bytes());
         if io::stderr().is_terminal() {
-            let bar = bar.get_or_insert_with(new_bar);
+            let bar = bar.get_or_insert_with(|| new_bar().with_message(doing.to_owned()));
             bar.set_length(of);
             bar.set_position(read);
         } else if step % STEPS_IN_A_LINE == 0 {
-            info!(read, of, "reading stored data");
+            line(read, of);
         }
         step += 1;
     }

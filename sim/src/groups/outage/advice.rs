@@ -8,7 +8,7 @@ use serde_json::json;
 use zonemq_node::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
 use zonemq_raft::GroupId;
 
-use super::Outage;
+use super::{Outage, ZONES};
 use crate::cluster::HostIndex;
 use crate::groups::operator::Request;
 use crate::script::Scripted;
@@ -67,7 +67,7 @@ impl Outage {
                 let mut request = RecoveryRequest {
                     destroyed: silent,
                     abandon_groups: without_data,
-                    execute: false,
+                    ..RecoveryRequest::default()
                 };
                 while let Err(refusal) = self.recover(&request) {
                     // The log of a survivor can name further nodes, which it learns of during the recovery.
@@ -79,7 +79,17 @@ impl Outage {
                     request.destroyed = named;
                 }
             }
-            NextStep::FreeSpace | NextStep::Restore => bail!("the advice does not fit: {step}"),
+            NextStep::AddNodes { .. } => {
+                let cluster = &self.operator.cluster;
+                let is_free =
+                    |zone: &&str| !cluster.hosts.iter().any(|it| it.is_up && it.zone == *zone);
+                self.operator
+                    .add_node(ZONES.into_iter().find(is_free).unwrap_or(ZONES[0]))?;
+                self.operator.pass(Duration::from_secs(1))?;
+            }
+            NextStep::FreeSpace | NextStep::Restore | NextStep::UseKey { .. } => {
+                bail!("the advice does not fit: {step}")
+            }
         }
         Ok(true)
     }
@@ -140,7 +150,11 @@ impl Outage {
         Ok(())
     }
 
-    fn plan(&mut self, node: HostIndex, request: &RecoveryRequest) -> anyhow::Result<RecoveryPlan> {
+    pub(super) fn plan(
+        &mut self,
+        node: HostIndex,
+        request: &RecoveryRequest,
+    ) -> anyhow::Result<RecoveryPlan> {
         let response = self
             .operator
             .ask(node, Request::Admin("/admin/recovery", json!(request)))??;

@@ -25,6 +25,9 @@ use crate::world::SimRandom;
 const MAX_TAGS: usize = 45;
 const DRAINED_WITHIN: Duration = Duration::from_mins(1);
 
+/// The chain of a message, and its body.
+pub(super) type Received = (String, String);
+
 /// What must be there in the end.
 #[derive(Default)]
 struct Stock {
@@ -240,8 +243,17 @@ impl Application {
         }
     }
 
-    /// Drains the queues, and returns the violations.
-    pub(super) fn check(&mut self, operator: &mut Operator) -> anyhow::Result<Vec<String>> {
+    /// The bodies of the messages that were acknowledged so far.
+    pub(super) fn acknowledged(&mut self) -> BTreeSet<String> {
+        self.collect();
+        self.bodies.values().cloned().collect()
+    }
+
+    /// Drains the queues, and returns their messages and the violations.
+    pub(super) fn check(
+        &mut self,
+        operator: &mut Operator,
+    ) -> anyhow::Result<(Vec<Received>, Vec<String>)> {
         let mut violations = Vec::new();
         for queue in &self.queues {
             operator.until_served(|| creation_of(queue))?;
@@ -275,11 +287,11 @@ impl Application {
                 ));
             }
         }
-        Ok(violations)
+        Ok((received, violations))
     }
 
-    /// The chains and bodies of all messages.
-    fn drain(&self, operator: &mut Operator) -> anyhow::Result<Vec<(String, String)>> {
+    /// Receives and deletes all messages.
+    pub(super) fn drain(&self, operator: &mut Operator) -> anyhow::Result<Vec<Received>> {
         let (end, mut received) = (operator.now() + DRAINED_WITHIN, Vec::new());
         let keys: Vec<QueueKey> = self.queues.iter().filter_map(key_of).collect();
         let holds_any = |state: &State| {

@@ -4,8 +4,10 @@
 
 mod advice;
 mod application;
+mod backups;
 mod claims;
 mod ledger;
+mod move_task;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +24,8 @@ use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};
 use crate::script::Scripted;
 use crate::world::SimRandom;
-use application::Application;
+use application::{Application, Received};
+pub(super) use backups::check_backups;
 use ledger::Ledger;
 
 const ZONES: [&str; 3] = ["a", "b", "c"];
@@ -56,44 +59,64 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             1 + u8::from(rng.random_ratio(1, 8)),
         )
     });
-    let mut operator = Operator::in_three_zones(seed, per_zone, queue_groups)?;
-    let mut outage = Outage {
-        ledger: Ledger::begin(&mut operator, queue_groups > 1 && seed % 2 == 1)?,
-        application: Application::begin(&mut operator, seed)?,
-        operator,
-        random,
-        cut_off: Vec::new(),
-        story: Vec::new(),
-        violations: Vec::new(),
+    let first: fn(&mut Outage) -> anyhow::Result<()> = if fails_by_group {
+        Outage::destroy_a_group
+    } else {
+        Outage::grow_and_fail
     };
-    outage.note(&format!(
-        "{} nodes with {queue_groups} queue groups",
-        3 * per_zone
-    ));
-    if let Err(error) = outage.run(fails_by_group) {
-        outage.violations.push(format!("liveness: {error:#}"));
-    }
-    outage.take_invariants();
-    if !outage.violations.is_empty() {
-        outage.violations.append(&mut outage.story);
-    }
-    Ok(outage.violations)
+    Ok(
+        Outage::begin(seed, random, per_zone, queue_groups)?.judge(|outage| {
+            outage.send_for(1_000)?;
+            first(outage)?;
+            outage.follow_until_whole()?;
+            outage.check_messages().map(drop)
+        }),
+    )
 }
 
 impl Outage {
-    fn run(&mut self, fails_by_group: bool) -> anyhow::Result<()> {
-        self.send_for(1_000)?;
-        if fails_by_group {
-            self.destroy_a_group()?;
-        } else {
-            self.grow_and_fail()?;
+    fn begin(
+        seed: u64,
+        random: SimRandom,
+        per_zone: u8,
+        queue_groups: u32,
+    ) -> anyhow::Result<Outage> {
+        let mut operator = Operator::in_three_zones(seed, per_zone, queue_groups)?;
+        let mut outage = Outage {
+            ledger: Ledger::begin(&mut operator, queue_groups > 1 && seed % 2 == 1)?,
+            application: Application::begin(&mut operator, seed)?,
+            operator,
+            random,
+            cut_off: Vec::new(),
+            story: Vec::new(),
+            violations: Vec::new(),
+        };
+        outage.note(&format!(
+            "{} nodes with {queue_groups} queue groups",
+            3 * per_zone
+        ));
+        Ok(outage)
+    }
+
+    /// Runs a script. Returns the violations, followed by what has happened.
+    fn judge(mut self, script: impl FnOnce(&mut Outage) -> anyhow::Result<()>) -> Vec<String> {
+        if let Err(error) = script(&mut self) {
+            self.violations.push(format!("liveness: {error:#}"));
         }
-        self.follow_until_whole()?;
-        let lost = self.application.check(&mut self.operator)?;
+        self.take_invariants();
+        if !self.violations.is_empty() {
+            self.violations.append(&mut self.story);
+        }
+        self.violations
+    }
+
+    /// Drains all queues of the whole cluster. Returns the messages of the application.
+    fn check_messages(&mut self) -> anyhow::Result<Vec<Received>> {
+        let (received, lost) = self.application.check(&mut self.operator)?;
         self.violations.extend(lost);
         let lost = self.ledger.check(&mut self.operator)?;
         self.violations.extend(lost);
-        Ok(())
+        Ok(received)
     }
 
     fn grow_and_fail(&mut self) -> anyhow::Result<()> {

@@ -71,11 +71,19 @@ impl SimDisk {
         state.files = files
             .map(|(number, file)| (*number, file.as_durable()))
             .collect();
+        // The state may be that of another disk.
+        let after_last = past.files.keys().next_back().map_or(0, |last| last + 1);
+        state.next_file = state.next_file.max(after_last);
         state.directories.clone_from(&past.directories);
         state.names.clone_from(&past.names);
         state.durable_names.clone_from(&past.names);
         state.renamings.clear();
         self.coverage.add("disk: rolled back", 1);
+    }
+
+    /// Whether a file exists. This takes no time, like the checks of the command before it starts a node.
+    pub(crate) fn has(&self, path: &Path) -> bool {
+        self.locked().names.contains_key(path)
     }
 
     /// All files with data other than zeros, and their content.

@@ -99,7 +99,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
     Ok(())
 }
 
-async fn sends_per_second(
+pub(super) async fn sends_per_second(
     cluster: &TestCluster,
     case: &Case,
     queues: usize,

@@ -4,7 +4,7 @@
 //! results, and [`table`] prints them. Machines are noisy, so all cases take turns in each round, each ratio compares
 //! two runs of one round, and the result is the median of the rounds.
 //!
-//! [`failovers`], [`elections`], [`stalls`] and [`consoles`] are separate checks that take minutes.
+//! [`failovers`], [`elections`], [`stalls`], [`consoles`] and [`backups`] are separate checks that take minutes.
 
 use std::future::pending;
 use std::path::Path;
@@ -14,6 +14,7 @@ use anyhow::{Context, ensure};
 use zonemq_bench::{Credentials, Endpoint, Options, Results, Trust};
 use zonemq_tests::cluster::{Status, TestCluster};
 
+pub mod backups;
 pub mod cases;
 pub mod command;
 pub mod consoles;

@@ -35,6 +35,14 @@ pub fn of_each_node(cluster: &TestCluster) -> Vec<Footprint> {
     nodes.collect()
 }
 
+/// The most resident memory that a process has had so far.
+pub fn peak_bytes_of(pid: u32) -> Option<u64> {
+    kibibytes(
+        &std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?,
+        "VmHWM:",
+    )
+}
+
 fn kibibytes(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let number: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;

@@ -1,14 +1,9 @@
 //! Adds the names of unavailable queues to a diagnosis, which the public status of nodes leaves out.
 
-use std::time::Duration;
-
 use zonemq_node::diagnosis::{Diagnosis, GroupDiagnosis};
 
-use super::best_node;
+use super::{SURVEY_TIMEOUT, best_node};
 use crate::client::view::View;
-
-/// The node waits a second for those that are silent.
-const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Only the operator's paths name queues. If this command may not read them, it shows their number.
 pub(crate) async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
@@ -20,7 +15,7 @@ pub(crate) async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
         let url = best_node(view).await.ok()?.url("/admin/diagnosis");
         let response = view
             .client
-            .with_timeout(DIAGNOSIS_TIMEOUT)
+            .with_timeout(SURVEY_TIMEOUT)
             .get(&url)
             .await
             .ok()?;

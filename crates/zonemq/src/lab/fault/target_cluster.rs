@@ -96,7 +96,7 @@ impl TargetCluster {
     }
 
     pub(super) async fn status(&self) -> anyhow::Result<ClusterStatus> {
-        status::ask_all(&self.view()?).await
+        status::ask_reachable(&self.view()?).await
     }
 
     /// The number of the Raft group that holds a queue.

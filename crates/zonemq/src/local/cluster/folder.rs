@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use nix::unistd::Pid;
+use zonemq_keys::ClusterKey;
 use zonemq_node::Setup;
 use zonemq_world::{World, real::RealWorld};
 
@@ -155,12 +156,16 @@ impl DataFolder {
 
     /// Creates the cluster key if there is none. No node may be running.
     pub(crate) fn make_key(&self) -> anyhow::Result<()> {
-        let file = self.key_file();
-        if file.exists() {
+        if self.key_file().exists() {
             return Ok(());
         }
-        let text = key_file::new_key().to_text();
-        durable_file::replace(RealWorld::new().disk(), &file, &text)
+        self.save_key(&key_file::new_key())
+    }
+
+    /// Writes the cluster key.
+    pub(crate) fn save_key(&self, key: &ClusterKey) -> anyhow::Result<()> {
+        let file = self.key_file();
+        durable_file::replace(RealWorld::new().disk(), &file, &key.to_text())
             .with_context(|| format!("{} cannot be written", file.display()))
     }
 

@@ -1,12 +1,14 @@
 //! Recovers the whole cluster through one of its nodes: shows the plan, asks, and repeats its steps until all groups serve.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ::http::{Method, StatusCode};
 use anyhow::anyhow;
 use tokio::time::{Instant, sleep};
 use zonemq_node::diagnosis::{
-    Continued, Diagnosis, GroupState, RecoveryPlan, RecoveryRequest, capitalized, group_name,
+    Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRequest, capitalized,
+    group_name,
 };
 use zonemq_node::prediction::names;
 
@@ -55,31 +57,35 @@ pub(super) async fn recover(
     }
     if plan.continued.is_empty() && plan.removed.is_empty() {
         print_line!("There is nothing that a recovery could change.");
-        return outcome(&plan.diagnosis);
+        return outcome(&plan.diagnosis, view);
     }
-    for line in describe(&plan) {
-        print_line!("{line}");
-    }
-    if !is_confirmed && !confirm()? {
+    if !approve(&plan, is_confirmed)? {
         return Err(Failure::Usage("nothing was changed".to_owned()));
     }
-    let diagnosis = coordinator.execute(request).await?;
+    let (diagnosis, removed) = coordinator.execute(request, &plan, is_confirmed).await?;
     if let Some(folder) = operator.local_folder()? {
-        for node in &plan.removed {
+        for node in &removed {
             delete_node(&folder, *node).await?;
         }
     }
-    outcome(&diagnosis)
+    outcome(&diagnosis, view)
+}
+
+/// Shows a plan. Returns whether the operator accepts it.
+fn approve(plan: &RecoveryPlan, is_confirmed: bool) -> Result<bool, Failure> {
+    for line in describe(plan) {
+        print_line!("{line}");
+    }
+    Ok(is_confirmed || confirm()?)
 }
 
 /// Recovers the groups that `zonemq recover NODE` has left without a majority. The operator has accepted the loss.
 pub(super) async fn finish(view: &View) -> Result<(), Failure> {
-    outcome(
-        &Coordinator::of(view)
-            .await?
-            .execute(RecoveryRequest::default())
-            .await?,
-    )
+    let (coordinator, request) = (Coordinator::of(view).await?, RecoveryRequest::default());
+    let plan = coordinator.first_plan(&request).await?;
+    approve(&plan, true)?;
+    let (diagnosis, _) = coordinator.execute(request, &plan, true).await?;
+    outcome(&diagnosis, view)
 }
 
 impl Coordinator<'_> {
@@ -114,25 +120,69 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Repeats the steps until none is left that can help, and returns the state of the cluster.
-    async fn execute(&self, request: RecoveryRequest) -> Result<Diagnosis, Failure> {
-        let request = RecoveryRequest {
-            execute: true,
-            ..request
-        };
-        let until = Instant::now() + TIMEOUT;
+    /// Repeats the steps until none is left that can help. Returns the state of the cluster, and the removed nodes.
+    async fn execute(
+        &self,
+        request: RecoveryRequest,
+        shown: &RecoveryPlan,
+        is_confirmed: bool,
+    ) -> Result<(Diagnosis, BTreeSet<u64>), Failure> {
+        let mut has_begun = false;
+        let executed = self
+            .repeat_steps(request, shown, is_confirmed, &mut has_begun)
+            .await;
+        executed.map_err(|failure| match failure {
+            // Exit code 2 would say that nothing was changed.
+            _ if has_begun => {
+                anyhow!("the recovery has begun, and has not ended: {failure}").into()
+            }
+            failure => failure,
+        })
+    }
+
+    async fn repeat_steps(
+        &self,
+        request: RecoveryRequest,
+        first: &RecoveryPlan,
+        is_confirmed: bool,
+        has_begun: &mut bool,
+    ) -> Result<(Diagnosis, BTreeSet<u64>), Failure> {
+        let (mut shown, mut removed) = (first.sources(), first.removed.clone());
+        let mut until = Instant::now() + TIMEOUT;
+        let mut failures = Vec::new();
         loop {
+            // The plan can change while the operator reads it, and after each step.
             let plan = self.ask(&request).await?;
             if plan.is_done() {
-                return Ok(plan.diagnosis);
+                return Ok((plan.diagnosis, removed));
+            }
+            if !plan.sources().is_subset(&shown) || !plan.removed.is_subset(&removed) {
+                print_line!("The plan has changed.");
+                if !approve(&plan, is_confirmed).unwrap_or(false) {
+                    return Err(Failure::Usage(
+                        "the changed plan was not accepted".to_owned(),
+                    ));
+                }
+                shown.extend(plan.sources());
+                removed.extend(&plan.removed);
+                until = Instant::now() + TIMEOUT;
+                continue;
             }
             if Instant::now() >= until {
-                print(&plan.diagnosis);
-                let failures: String = plan.failures.iter().flat_map(|why| ["; ", why]).collect();
-                return Err(
-                    anyhow!("the recovery has not ended: run the command again{failures}").into(),
-                );
+                print(&plan.diagnosis, self.view.endpoint());
+                let failures: String = failures
+                    .iter()
+                    .flat_map(|why: &String| ["; ", why])
+                    .collect();
+                return Err(anyhow!("run the command again{failures}").into());
             }
+            let step = RecoveryRequest {
+                execute: true,
+                shown: plan.checks_shown.then(|| shown.clone()),
+                ..request.clone()
+            };
+            *has_begun = true;
+            failures = self.ask(&step).await?.failures;
             sleep(PAUSE).await;
         }
     }
@@ -194,22 +244,23 @@ fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
     format!("{name} continues with the data of n{node}{kept}.{missing}")
 }
 
-fn outcome(diagnosis: &Diagnosis) -> Result<(), Failure> {
-    if diagnosis.outages().next().is_some() {
-        print(diagnosis);
+fn outcome(diagnosis: &Diagnosis, view: &View) -> Result<(), Failure> {
+    let has_step = |is_it: fn(&NextStep) -> bool| diagnosis.next_steps.iter().any(is_it);
+    if diagnosis.outages().next().is_some() || has_step(|it| matches!(it, NextStep::UseKey { .. }))
+    {
+        print(diagnosis, view.endpoint());
         return Err(anyhow!("not all groups serve requests").into());
     }
     print_line!("All groups serve requests.");
-    if diagnosis
-        .groups
-        .iter()
-        .any(|it| it.state == GroupState::Degraded)
-    {
+    let groups = &diagnosis.groups;
+    if has_step(|it| matches!(it, NextStep::AddNodes { .. })) {
+        print_line!("The cluster tolerates no further failure.");
+        print(diagnosis, view.endpoint());
+    } else if groups.iter().any(|it| it.state == GroupState::Degraded) {
         print_line!(
             "Some of them have too few copies yet: `zonemq status` shows their progress, and what to do."
         );
-    } else if diagnosis
-        .groups
+    } else if groups
         .first()
         .is_some_and(|own| own.members.all_voters().len() < 3)
     {

@@ -79,7 +79,7 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
         let request = RecoveryRequest {
             destroyed: args.destroyed.into_iter().collect(),
             abandon_groups: args.abandon_group.into_iter().collect(),
-            execute: false,
+            ..RecoveryRequest::default()
         };
         return cluster::recover(&operator, &view, request, args.yes).await;
     };
@@ -94,7 +94,7 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
             cluster::finish(&view).await
         }
         [_, _, ..] if asked.is_ok() && diagnosis.silent.is_empty() => cluster::finish(&view).await,
-        [_, _, ..] => asked.map(|()| print(&diagnosis)),
+        [_, _, ..] => asked.map(|()| print(&diagnosis, view.endpoint())),
         _ => asked,
     }
 }

@@ -1,58 +1,37 @@
-//! `zonemq backup` and `zonemq restore`: copy the data folder of a stopped node, and verify the copy.
+//! Copies the data folder of a stopped node, and verifies the copy. The copy keeps the ids of its node and its cluster.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::Args;
+use zonemq_node::FolderMark;
 use zonemq_world::World;
 use zonemq_world::real::{FileSystem, RealWorld};
 
 use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::identity::{Identity, identity_file};
-use crate::files::node_folder::{lock_stopped, node_lock, node_pid, still_runs};
+use crate::files::node_folder::{
+    last_key, lock_stopped, node_lock, node_pid, still_runs, store_folder,
+};
 use crate::operate::check_store;
 use crate::terminal::output::print_line;
 
 /// Every new ext4 file system contains this folder.
 const LOST_AND_FOUND: &str = "lost+found";
 
-#[derive(Args, Debug)]
-#[command(after_help = "Exit codes: 0 if the copy is intact, 1 if not")]
-pub(crate) struct BackupArgs {
-    /// Data folder of the stopped node, for example `/var/lib/zonemq`
-    #[arg(value_name = "NODE_FOLDER")]
-    node: PathBuf,
-    /// Folder for the copy. It must be empty, or not exist
-    #[arg(value_name = "BACKUP")]
-    backup: PathBuf,
-}
-
-#[derive(Args, Debug)]
-#[command(after_help = "Exit codes: 0 if the copy is intact, 1 if not")]
-pub(crate) struct RestoreArgs {
-    /// Folder that `zonemq backup` has written
-    #[arg(value_name = "BACKUP")]
-    backup: PathBuf,
-    /// Data folder of the node, for example `/var/lib/zonemq`. It must be empty, or not exist. Its owner becomes the
-    /// owner of the files
-    #[arg(value_name = "NODE_FOLDER")]
-    node: PathBuf,
-}
-
 /// Copies the data folder of a node. Succeeds if the copy is intact.
-pub(crate) async fn backup(args: BackupArgs) -> Result<ExitCode, Failure> {
-    let owner = owner_of(&args.node)?;
+pub(super) async fn backup(node: &Path, backup: &Path) -> Result<ExitCode, Failure> {
+    let owner = owner_of(node)?;
     let world = RealWorld::new();
-    let _held = lock_stopped(&args.node, world.disk())?;
-    prepare(&args.node, &args.backup, world.disk())?;
-    copy(&args.node, &args.backup, world.disk())?;
-    let is_intact = check_store::check_node(&args.backup, &owner).await?;
+    let _held = lock_stopped(node, world.disk())?;
+    prepare(node, backup, world.disk())?;
+    copy(node, backup, world.disk()).await?;
+    let is_intact = check_store::check_node(backup, &owner).await?;
     print_line!(
         "If the node is started with --cluster-key, also back up that file, because messages are encrypted \
          with it."
@@ -61,16 +40,21 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<ExitCode, Failure> {
 }
 
 /// Copies a backup into the data folder of a node. Succeeds if the copy is intact.
-pub(crate) async fn restore(args: RestoreArgs) -> Result<ExitCode, Failure> {
-    let owner = owner_of(&args.backup)?;
+pub(super) async fn restore(backup: &Path, node: &Path) -> Result<ExitCode, Failure> {
+    let owner = owner_of(backup)?;
     let world = RealWorld::new();
-    if node_pid(&args.node)?.is_some() {
-        return Err(still_runs(&args.node));
+    if node_pid(node)?.is_some() {
+        return Err(still_runs(node));
     }
-    prepare(&args.backup, &args.node, world.disk())?;
-    let _held = lock_stopped(&args.node, world.disk())?;
-    copy(&args.backup, &args.node, world.disk())?;
-    let is_intact = check_store::check_node(&args.node, &owner).await?;
+    prepare(backup, node, world.disk())?;
+    let _held = lock_stopped(node, world.disk())?;
+    copy(backup, node, world.disk()).await?;
+    let is_intact = check_store::check_node(node, &owner).await?;
+    if let Some(fingerprint) = last_key(node) {
+        print_line!(
+            "Its messages are encrypted with the cluster key that has the fingerprint {fingerprint}."
+        );
+    }
     Ok(check_store::exit_code(is_intact))
 }
 
@@ -100,22 +84,37 @@ fn prepare(from: &Path, to: &Path, disk: &FileSystem) -> Result<(), Failure> {
             from.display()
         )));
     }
-    if names_in(to)?.is_empty() {
-        Ok(())
-    } else {
-        Err(Failure::Usage(format!(
+    check_empty(to)
+}
+
+/// Fails if a folder exists and has files.
+pub(super) fn check_empty(folder: &Path) -> Result<(), Failure> {
+    if folder.exists() && !names_in(folder)?.is_empty() {
+        let shown = folder.display();
+        return Err(Failure::Usage(format!(
             "{shown} is not empty: move or delete its files, or choose another folder"
-        )))
+        )));
     }
+    Ok(())
 }
 
 /// Copies all files of a node into an empty folder. If this fails, the copied files are deleted.
-fn copy(from: &Path, to: &Path, disk: &FileSystem) -> anyhow::Result<()> {
-    let identity = identity_file(Path::new(""));
-    let mut names = names_in(from)?;
-    // Last, so that an incomplete copy does not count as the folder of a node.
-    names.sort_by_key(|name| identity == Path::new(name));
-    copy_all(&names, from, to, disk).inspect_err(|_| {
+async fn copy(from: &Path, to: &Path, disk: &FileSystem) -> anyhow::Result<()> {
+    let names = names_in(from)?;
+    // The identity is last, so that an incomplete copy does not count as the folder of a node.
+    let is_identity = |name: &OsString| identity_file(Path::new("")) == Path::new(name);
+    let (identity, data): (Vec<OsString>, Vec<OsString>) =
+        names.iter().cloned().partition(is_identity);
+    let copied = async {
+        copy_all(&data, from, to, disk)?;
+        let store = store_folder(to);
+        if store.exists() {
+            let marked = FolderMark::Copied.set(disk, &store).await;
+            marked.with_context(|| format!("{} cannot be written", store.display()))?;
+        }
+        copy_all(&identity, from, to, disk)
+    };
+    copied.await.inspect_err(|_| {
         for name in &names {
             let copied = to.join(name);
             // The original error is more important.

@@ -1,0 +1,147 @@
+//! `/admin/backup` streams a backup file of the whole cluster, and `/admin/webhooks/resume` lets a restored cluster call
+//! the HTTP endpoints of its original.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use bytes::Bytes;
+use futures_util::stream;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use zonemq_queue::cluster::access_keys::AccessKeyCommand;
+use zonemq_queue::command::Command;
+use zonemq_raft::backup::{BackupHeader, BackupWriter};
+use zonemq_world::{Clock, World};
+
+use super::cut::{self, Cut};
+use crate::access::operator_request::error_response;
+use crate::node_state::NodeState;
+
+/// The path that responds to a POST request with a backup file.
+pub const BACKUP_PATH: &str = "/admin/backup";
+/// The path that resumes the deliveries to HTTP endpoints in a restored cluster.
+pub const RESUME_WEBHOOKS_PATH: &str = "/admin/webhooks/resume";
+/// The limit for the backups that one node makes.
+pub(crate) const MAX_AT_ONCE: usize = 2;
+/// No space is freed during a backup, so it ends if a leader or the caller makes no progress for this long.
+const STALL_TIMEOUT: Duration = Duration::from_mins(1);
+
+pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+    Router::new()
+        .route(BACKUP_PATH, post(backup::<W>))
+        .route(RESUME_WEBHOOKS_PATH, post(resume_webhooks::<W>))
+        .with_state(node.clone())
+}
+
+/// A failure after the beginning of the response is the last record of the file.
+async fn backup<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+    let Ok(turn) = node.backups.clone().try_acquire_owned() else {
+        let why =
+            format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
+        return error_response(StatusCode::TOO_MANY_REQUESTS, &why);
+    };
+    let mut stopping = node.router.stopping.clone();
+    let cut = tokio::select! {
+        biased;
+        _ = stopping.wait_for(|it| *it) => Err("this node is stopping".to_owned()),
+        cut = cut::take(&node) => cut,
+    };
+    let cut = match cut {
+        Ok(cut) => cut,
+        Err(why) => return error_response(StatusCode::SERVICE_UNAVAILABLE, &why),
+    };
+    let (to, mut file) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let _turn = turn;
+        let mut writer = BackupWriter::default();
+        let written = tokio::select! {
+            biased;
+            _ = stopping.wait_for(|it| *it) => Err("the node is stopping".to_owned()),
+            written = write(header_of(&node, &cut), cut, &mut writer, &to) => written,
+        };
+        match written {
+            Ok(()) => tracing::info!("a backup was made"),
+            Err(why) => {
+                tracing::warn!(why, "a backup has failed");
+                // A file that ends without the reason is incomplete all the same.
+                let _ = send(&to, || writer.failure(why)).await;
+            }
+        }
+    });
+    let body = stream::poll_fn(move |context| {
+        file.poll_recv(context)
+            .map(|it| it.map(Ok::<_, Infallible>))
+    });
+    (
+        [(header::CONTENT_TYPE, "application/octet-stream")],
+        Body::from_stream(body),
+    )
+        .into_response()
+}
+
+fn header_of<W: World>(node: &NodeState<W>, cut: &Cut) -> BackupHeader {
+    let (config, captured) = (&node.config, || cut.iter().map(|(_, it)| it));
+    let missing = node.keyring.missing_key(config.last_key.as_ref());
+    let mut key_fingerprints = node.keyring.fingerprints();
+    key_fingerprints.extend(missing.and_then(|key| key.fingerprint));
+    BackupHeader {
+        cluster: config.cluster.clone(),
+        release: config.build.release.clone(),
+        created_at_millis: node.world.clock().now_millis(),
+        account: config.account.clone(),
+        region: config.region.clone(),
+        key_fingerprints,
+        needs_kms_keys: config.kms_keys.is_some(),
+        groups: captured().next().map_or(0, |own| own.groups),
+        messages: captured().map(|it| it.messages).sum(),
+        content_bytes: captured().map(|it| it.content_bytes).sum(),
+    }
+}
+
+async fn write(
+    header: BackupHeader,
+    cut: Cut,
+    writer: &mut BackupWriter,
+    to: &mpsc::Sender<Bytes>,
+) -> Result<(), String> {
+    send(to, || writer.header(header)).await?;
+    for (group, (mut source, _)) in (0..).zip(cut) {
+        loop {
+            let part = timeout(STALL_TIMEOUT, source.next_part()).await;
+            let part = part.map_err(|_| cut::about(group, &"its node does not respond"))?;
+            match part.map_err(|error| cut::about(group, &error))? {
+                Some(part) => send(to, || writer.part(part)).await?,
+                None => break,
+            }
+        }
+    }
+    send(to, || writer.end()).await
+}
+
+/// Encodes a record only once there is room for it: the checksum of the next one depends on it.
+async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Result<(), String> {
+    let room = timeout(STALL_TIMEOUT, to.reserve())
+        .await
+        .ok()
+        .and_then(Result::ok);
+    room.ok_or("the caller does not read it")?.send(record());
+    Ok(())
+}
+
+async fn resume_webhooks<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+    let command = Command::AccessKey(Box::new(AccessKeyCommand::resume_webhooks()));
+    match node.router.execute(command, None).await {
+        Ok(Ok(_)) => StatusCode::NO_CONTENT.into_response(),
+        Ok(Err(refused)) => error_response(StatusCode::CONFLICT, &refused.to_string()),
+        Err(unavailable) => {
+            error_response(StatusCode::SERVICE_UNAVAILABLE, &unavailable.to_string())
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Empty files in the data folder that tell a node what has happened to that folder. They are not in the log, so that an
+//! operator can see them, and delete one on purpose.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use zonemq_world::{Disk, OpenMode};
+
+/// A fact about a data folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FolderMark {
+    /// The node has learned that it was removed. With other removed nodes it could form a majority, so it does not start.
+    Removed,
+    /// The data may come from other machines, so the addresses in it may lead to the original cluster.
+    Copied,
+}
+
+impl FolderMark {
+    /// The marks of a [data folder](crate::NodeConfig::data).
+    pub fn all_of(data: &Path, exists: impl Fn(&Path) -> bool) -> Vec<FolderMark> {
+        let all = [FolderMark::Removed, FolderMark::Copied].into_iter();
+        all.filter(|mark| exists(&mark.file(data))).collect()
+    }
+
+    /// Its file in a data folder.
+    pub fn file(self, data: &Path) -> PathBuf {
+        data.join(match self {
+            FolderMark::Removed => "removed",
+            FolderMark::Copied => "copied",
+        })
+    }
+
+    /// Marks a folder durably, unless it has this mark.
+    pub async fn set(self, disk: &impl Disk, data: &Path) -> io::Result<()> {
+        match disk.open(&self.file(data), OpenMode::CreateNew).await {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
+            _ => disk.sync_dir(data).await,
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! What a backup needs of the state: whether the groups are from one moment, and their state in a new cluster.
+
+use super::State;
+use super::hash::stable_hash;
+use super::sessions::Sessions;
+use crate::cluster::members::Members;
+
+impl State {
+    /// A hash of everything that this group has learned from other groups, and of what they learn from the cluster's
+    /// own.
+    ///
+    /// If each group has the same hash at two times, and all first times precede all second ones, the states at the
+    /// second times are consistent: none of them has the effect of an event that another one lacks. So each message that
+    /// moves between groups is in exactly one of them.
+    pub fn hash_of_exchanges(&self) -> u64 {
+        let keys = &self.access_keys;
+        let of_cluster = (self.cluster.rules, keys.revision(), keys.wrapped_keys());
+        stable_hash(&(self.channels.hash_of_exchanges(), of_cluster))
+    }
+
+    /// The URLs of all HTTP endpoints that are subscribed.
+    pub fn webhook_urls(&self) -> impl Iterator<Item = String> {
+        let endpoints = self.topics.webhooks().filter_map(|it| it.http_endpoint);
+        endpoints.map(|endpoint| endpoint.url.clone())
+    }
+
+    /// Forgets the nodes of the original cluster, and the replies to their requests.
+    pub fn forget_nodes(&mut self) {
+        self.cluster.nodes.clear();
+        self.sessions = Sessions::default();
+    }
+
+    /// Makes this the own group of a new cluster, whose queue groups are all on one node. It records its members when it
+    /// has a leader, like any new cluster.
+    pub fn begin_cluster(&mut self, id: u128, node: u64, paused_webhooks: &[String]) {
+        let queue_groups = self.directory().all_groups().skip(1);
+        self.members = Members::placing(queue_groups.map(|_| vec![node]).collect());
+        self.access_keys.begin_cluster(id, paused_webhooks);
+    }
+}

@@ -1,0 +1,198 @@
+//! The parts in which a snapshot is sent to a peer or written to a backup: first its frames, then the message bodies,
+//! in the order of the log.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use zonemq_queue::message::ContentLocation;
+use zonemq_wal::Part;
+
+use crate::codec;
+use crate::repair::content_repair::ContentRepair;
+use crate::snapshots::file::{
+    self, AppliedState, FILE_HEADER_BYTES, Frame, SnapshotError, SnapshotFile,
+};
+use crate::storage::compaction::whole_entries;
+use crate::storage::entry;
+use crate::storage::log_store::LogStore;
+
+/// Message bodies are sent together up to about this size.
+const MESSAGE_BYTES: usize = 1 << 20;
+
+/// What the receiver already has.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Resume {
+    /// The bytes of the snapshot file that arrived before.
+    pub(crate) offset: u64,
+    /// The bodies of messages in entries up to this one.
+    pub(crate) contents_through: Option<u64>,
+}
+
+/// The codec writes the position of a variant: add new ones at the end only.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum SnapshotMessage {
+    Frame(Bytes),
+    Contents(Vec<EntryContents>),
+    /// The transfer is complete. If the connection breaks, this is missing.
+    End,
+}
+
+/// The bodies in one entry that are still needed, with their offsets.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct EntryContents {
+    pub(crate) index: u64,
+    pub(crate) parts: Vec<(u32, Bytes)>,
+}
+
+/// The parts of a snapshot that the receiver lacks.
+pub(crate) struct Parts {
+    frames: Frames,
+    log: LogStore,
+    /// Present if the receiver cannot ask other nodes for the bodies that are missing here.
+    repair: Option<ContentRepair>,
+    resume: Resume,
+    offset: u64,
+    /// The locations of the missing message bodies: collected while the frames are read, then sorted once.
+    locations: Vec<ContentLocation>,
+    /// The size of these bodies.
+    missing_bytes: u64,
+    step: Step,
+}
+
+enum Frames {
+    OfFile(SnapshotFile),
+    OfState(Box<dyn Iterator<Item = Frame> + Send>),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Frames,
+    /// The next position in `locations`.
+    Contents(usize),
+    End,
+}
+
+impl Frames {
+    /// The next frame, which is at this offset in a file, and its encoding.
+    async fn next(&mut self, offset: u64) -> Result<Option<(Frame, Vec<u8>)>, SnapshotError> {
+        match self {
+            Frames::OfFile(file) => match file.frame(offset).await? {
+                Some(bytes) => Ok(Some((file::decode_frame(&bytes, offset)?, bytes))),
+                None => Ok(None),
+            },
+            Frames::OfState(frames) => Ok(frames.next().map(|frame| {
+                let mut bytes = Vec::new();
+                file::encode_frame(&frame, offset, &mut bytes);
+                (frame, bytes)
+            })),
+        }
+    }
+}
+
+impl Parts {
+    /// For a peer. Bodies that cannot be read were deleted since the snapshot, or are damaged. They are left out, and the
+    /// peer asks all nodes for them.
+    pub(crate) fn new(snapshot_file: SnapshotFile, log: LogStore, resume: Resume) -> Parts {
+        Parts::of(Frames::OfFile(snapshot_file), log, resume)
+    }
+
+    /// For a backup, which needs every body.
+    pub(crate) fn complete(applied: AppliedState, repair: ContentRepair) -> Parts {
+        let frames = Frames::OfState(Box::new(file::frames(0, applied)));
+        let parts = Parts::of(frames, repair.log.clone(), Resume::default());
+        Parts {
+            repair: Some(repair),
+            ..parts
+        }
+    }
+
+    fn of(frames: Frames, log: LogStore, resume: Resume) -> Parts {
+        Parts {
+            frames,
+            log,
+            repair: None,
+            resume,
+            offset: FILE_HEADER_BYTES,
+            locations: Vec::new(),
+            missing_bytes: 0,
+            step: Step::Frames,
+        }
+    }
+
+    /// The size of the missing message bodies in the frames that were read so far.
+    pub(crate) fn contents_bytes(&self) -> u64 {
+        self.missing_bytes
+    }
+
+    /// Returns the next encoded part; `None` at the end.
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, SnapshotError> {
+        while self.step == Step::Frames {
+            let offset = self.offset;
+            let Some((frame, bytes)) = self.frames.next(offset).await? else {
+                self.locations.sort_unstable();
+                self.locations.dedup();
+                self.step = Step::Contents(0);
+                break;
+            };
+            let through = self.resume.contents_through;
+            let is_missing = |location: &ContentLocation| Some(location.index) > through;
+            let missing = frame.content_locations().into_iter().filter(is_missing);
+            let before = self.locations.len();
+            self.locations.extend(missing);
+            let added = self.locations[before..].iter();
+            self.missing_bytes += added
+                .map(|location| u64::from(location.length))
+                .sum::<u64>();
+            self.offset += bytes.len() as u64;
+            if offset >= self.resume.offset {
+                let message = SnapshotMessage::Frame(bytes.into());
+                return Ok(Some(codec::encode(&message)));
+            }
+        }
+        let Step::Contents(from) = self.step else {
+            return Ok(None);
+        };
+        let Some(locations) = whole_entries(&self.locations[from..], MESSAGE_BYTES).next() else {
+            self.step = Step::End;
+            return Ok(Some(codec::encode(&SnapshotMessage::End)));
+        };
+        self.step = Step::Contents(from + locations.len());
+        let contents = read_contents(&self.log, self.repair.as_ref(), locations).await?;
+        Ok(Some(codec::encode(&SnapshotMessage::Contents(contents))))
+    }
+}
+
+async fn read_contents(
+    log: &LogStore,
+    repair: Option<&ContentRepair>,
+    locations: &[ContentLocation],
+) -> Result<Vec<EntryContents>, SnapshotError> {
+    let mut entries: Vec<EntryContents> = Vec::new();
+    for (location, read) in locations.iter().zip(log.contents(locations).await) {
+        let bytes = match (read.ok().filter(|bytes| entry::is_content(bytes)), repair) {
+            (Some(bytes), _) => bytes,
+            (None, Some(repair)) => {
+                let restored = repair.restore(*location).await;
+                restored.ok_or(SnapshotError::BodyMissing(location.index))?
+            }
+            (None, None) => continue,
+        };
+        let part = (location.offset, bytes);
+        match entries.last_mut() {
+            Some(entry) if entry.index == location.index => entry.parts.push(part),
+            _ => entries.push(EntryContents {
+                index: location.index,
+                parts: vec![part],
+            }),
+        }
+    }
+    Ok(entries)
+}
+
+/// The bodies in the form in which the log stores them.
+pub(crate) fn retained(entries: Vec<EntryContents>) -> Vec<(u64, Vec<Part>)> {
+    let part = |(offset, bytes)| Part { offset, bytes };
+    entries
+        .into_iter()
+        .map(|entry| (entry.index, entry.parts.into_iter().map(part).collect()))
+        .collect()
+}
