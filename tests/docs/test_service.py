@@ -80,9 +80,29 @@ def test_the_unit_file_is_one_that_systemd_takes(machine: Machine) -> None:
     assert machine.types(f"systemd-analyze verify --man=no {unit}") == ""
 
 
-def test_a_backup_of_the_service_is_made_and_restored_as_the_page_says(machine: Machine) -> None:
+def test_a_backup_file_of_the_service_is_made_tried_and_restored_as_the_page_says(
+    machine: Machine,
+) -> None:
     enable, *_ = blocks("install")
-    backup, restore, *_ = blocks("recover")
+    backup, trial, restore = blocks("recover")
+    machine.types(f"{enable} mkdir /backup")
+    until_it_serves(machine)
+    send(machine, "before the backup")
+    assert "node.key" in machine.types(backup)
+    machine.types("cp /var/lib/zonemq/node.key cluster.key")
+    send(machine, "after the backup")
+    assert "orders" in machine.types(trial)
+    give_key(machine, "cluster.key")
+    machine.types(restore)
+    until_it_serves(machine)
+    assert bodies(machine) == ["before the backup"]
+
+
+def test_the_folder_of_the_service_is_copied_and_restored_as_the_page_says(
+    machine: Machine,
+) -> None:
+    enable, *_ = blocks("install")
+    backup, restore, *_ = blocks("storage")
     machine.types(enable)
     until_it_serves(machine)
     send(machine, "before the backup")
@@ -105,7 +125,7 @@ def test_files_of_root_in_the_data_folder_are_given_to_the_service_as_the_page_s
     machine: Machine,
 ) -> None:
     enable, *_ = blocks("install")
-    *_, give = blocks("recover")
+    *_, give = blocks("storage")
     machine.types(enable)
     until_it_serves(machine)
     machine.types("systemctl stop zonemq; chown -R root /var/lib/zonemq/*; systemctl start zonemq")
@@ -123,7 +143,7 @@ def test_the_service_goes_on_from_the_data_of_a_node_without_a_vote_as_the_page_
     wait_until_copied(machine)
     machine.types("zonemq down; mv .zonemq/n2 .zonemq/cluster.key .", USER)
 
-    (adopt,) = (block for block in blocks("recover", "text") if "--copy" in block)
+    (adopt,) = (block for block in blocks("storage", "text") if "--copy" in block)
     machine.types("zonemq backup /home/reader/n2 /backup/zonemq")
     machine.types(adopt)
     found = machine.types("zonemq check-store /var/lib/zonemq")

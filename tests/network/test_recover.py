@@ -1,4 +1,4 @@
-"""What docs/recover.md tells an operator to do on several machines."""
+"""What docs/storage.md tells an operator to do on several machines."""
 
 import json
 import os
@@ -9,7 +9,7 @@ import subprocess
 
 from conftest import NODES, Cluster
 
-PAGE = pathlib.Path(__file__).parents[2] / "docs" / "recover.md"
+PAGE = pathlib.Path(__file__).parents[2] / "docs" / "storage.md"
 LOST = (2, 3)
 
 
