@@ -2,15 +2,18 @@
 # They are available at http://localhost:9324, 9325 and 9326. Clients need no access key, so do not publish these ports
 # on addresses that other machines can reach.
 # With `--profile regional` before `up`, http://localhost:9879 is one address that outlasts the loss of any of them.
+# Run commands for the operator in a container: docker compose exec zonemq-1 zonemq recover --endpoint http://127.0.0.1:9324
 x-node: &node
   image: zonemq
-  restart: on-failure
+  # With `on-failure`, the nodes would stay down after a restart of Docker or of the machine.
+  restart: unless-stopped
 x-settings: &settings
   # The network of these containers is private, so the nodes need no key. For several machines, see docs/operate.md.
   ZONEMQ_CLUSTER_KEY: none
   ZONEMQ_MEMBERS: 1=a@zonemq-1:9324/zonemq-1:9424,2=b@zonemq-2:9324/zonemq-2:9424,3=c@zonemq-3:9324/zonemq-3:9424
 
 services:
+  # This node bootstraps. That can stay if it loses its volume: it creates a cluster only if all nodes are empty.
   zonemq-1:
     <<: *node
     environment: { <<: *settings, ZONEMQ_ID: 1 }
