@@ -24,6 +24,7 @@ prerequisites_of() {
     terraform | macos) echo python micromamba ;;
     arm) echo python micromamba debian ;;
     alerts) echo debian ;;
+    guest) echo python git debian x86 debootstrap-root ;;
     kubernetes) echo python micromamba openssl ;;
     esac
     case $1 in network | manual | packages) ! $is_strict || echo root ;; esac
@@ -61,6 +62,8 @@ describe_if_missing() {
     valgrind) command -v valgrind apt-get >&2 || echo "valgrind" ;;
     ip) command -v ip >&2 || echo "ip: apt install iproute2" ;;
     root) [ "$(id -u)" = 0 ] || echo "root, or it skips tests: use sudo, or leave out --strict" ;;
+    debootstrap-root) [ "$(id -u)" = 0 ] || echo "root, to build its Debian system: use sudo" ;;
+    x86) [ "$(uname -m)" = x86_64 ] || echo "a machine with a 64-bit x86 processor" ;;
     debian) command -v apt-get >&2 || echo "Debian or Ubuntu" ;;
     micromamba) command -v micromamba >&2 || echo "micromamba: see \"Micromamba Installation\" in Mamba's manual" ;;
     *) command -v "$1" >&2 || echo "$1: apt install $1" ;;

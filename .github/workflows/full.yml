@@ -27,6 +27,7 @@ jobs:
           - { name: bugs, suites: bugs }
           - { name: clients, suites: boto3 node clients chaos combinations regional }
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }
+          - { name: guest, suites: guest, needs_root: true }
           - { name: browser, suites: browser engines }
           - { name: upgrades, suites: upgrade }
           - { name: terraform, suites: terraform, needs_micromamba: true }
@@ -46,7 +47,7 @@ jobs:
         with: { key: "${{ matrix.name }}" }
       - if: ${{ !matrix.needs_root }}
         run: scripts/test --strict ${{ matrix.suites }}
-      # For mounts, network namespaces and chroot.
+      # For mounts, network namespaces, chroot and debootstrap.
       - if: matrix.needs_root
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" scripts/test --strict ${{ matrix.suites }}
 
