@@ -1,4 +1,6 @@
-//! The data of each earlier release opens whole. Its own program wrote the folders in `tests/earlier-data`, and
+//! The data of each earlier release opens whole, and so does a backup file of it.
+//!
+//! Its own program wrote the folders in `tests/earlier-data`, and
 //! `scripts/record-data` says with which requests: `early` messages are in snapshots, and `late` ones only in the log.
 
 use std::path::Path;
@@ -51,6 +53,19 @@ async fn check(format: u32) {
     assert!(checked.status.success(), "{checked:?}");
 
     let cluster = TestCluster::start_in(home.path(), &[]);
+    let [file, key] = [
+        home.path().join("backup"),
+        cluster.data().join("cluster.key"),
+    ]
+    .map(|it| it.display().to_string());
+    cluster.stdout(&["backup", &file]);
+    contents_are_kept(&cluster, format).await;
+    drop(cluster);
+    let restored = TestCluster::start_with(&["--restore", &file, "--cluster-key", &key]);
+    contents_are_kept(&restored, format).await;
+}
+
+async fn contents_are_kept(cluster: &TestCluster, format: u32) {
     let queue = |name: &str| Queue {
         client: cluster.client(2),
         url: format!("http://{}/000000000000/{name}", cluster.api(2)),
@@ -66,7 +81,7 @@ async fn check(format: u32) {
     }
     if format >= WITH_TOPICS {
         for message in [r#"{"paid":"now"}"#, r#"{"open":"now"}"#] {
-            Api::of(&cluster, 3).publish(TOPIC, message).await;
+            Api::of(cluster, 3).publish(TOPIC, message).await;
         }
         let paid = ["early", "late", "now"].map(|when| format!(r#"{{"paid":"{when}"}}"#));
         assert_eq!(sorted(&receive_all(&queue("paid")).await), paid);

@@ -57,8 +57,8 @@ use crate::leader::service::LeaderService;
 use crate::leader::tasks::{self, WAITING_EVENTS};
 use crate::leader::topic_contracts::ContractChecker;
 use crate::membership::member_list::MemberList;
-use crate::membership::reconciler;
-use crate::membership::stored_addresses::{self, Trust};
+use crate::membership::stored_addresses::Trust;
+use crate::membership::{address_reset, reconciler};
 use crate::metrics::registry::Metrics;
 use crate::node_state::NodeState;
 use crate::placement::planner;
@@ -381,7 +381,7 @@ fn watch<W: World>(
 ) {
     background.spawn(rules_upgrade(&state.config, settled).run(state.clone()));
     background.spawn(reconciler::run(state.clone()));
-    background.spawn(stored_addresses::run(state.clone()));
+    background.spawn(address_reset::run(state.clone()));
     background.spawn(planner::run(state.clone()));
     background.spawn(survey::run(state.clone()));
     background.spawn(readings::run(state.clone()));

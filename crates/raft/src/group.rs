@@ -14,7 +14,7 @@ use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, RecoveredGroup};
 use zonemq_world::World;
 
-use crate::backup::source::BackupSupport;
+use crate::backup::capture::BackupSupport;
 use crate::batching::batch::{Attached, PendingReply, ProposeError};
 use crate::batching::proposer::Proposer;
 use crate::bootstrap::discovery::Discovery;
@@ -25,6 +25,7 @@ use crate::elections::Elections;
 use crate::elections::candidate::Candidacy;
 use crate::elections::heartbeat_replies::HeartbeatReplies;
 use crate::elections::leadership::{Leadership, publish_leadership};
+use crate::elections::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
 use crate::group_config::GroupConfig;
 use crate::host::Host;
 use crate::membership::members::{GroupMembers, Membership};
@@ -196,7 +197,14 @@ impl Group {
             pace: background.scrub_pace.clone(),
         };
         let scrubbed = scrub.start(&background.scrub);
-        let backups = BackupSupport::new(host, store.compactor.clone(), repair.clone());
+        let backups = BackupSupport {
+            held_until: watch::Sender::default(),
+            raft: raft.clone(),
+            heartbeat_replies: heartbeat_replies.clone(),
+            compactor: store.compactor.clone(),
+            repair: repair.clone(),
+            pace: background.first_copy_pace.clone(),
+        };
         host.schedule(Scheduled::new(
             config.group,
             raft.clone(),
@@ -372,7 +380,10 @@ impl Group {
     /// Whether this node is certainly the leader and has applied everything that was committed before this call. Sends
     /// no message if a majority has answered a heartbeat recently.
     pub async fn confirm_leadership(&self) -> bool {
-        self.service.confirm_leadership().await
+        let replies = &self.service.heartbeat_replies;
+        replies
+            .confirm_leadership(&self.raft, LEADERSHIP_PROOF_TTL.get(), QUORUM_LEASE.get())
+            .await
     }
 
     /// On the leader: the last entry that each node has acknowledged as durable. Empty on other nodes.

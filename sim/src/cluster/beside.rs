@@ -89,9 +89,9 @@ impl Cluster {
                 );
                 async move {
                     if let Some(source) = source {
-                        restore(source, &software.world, &software.config).await?;
+                        Box::pin(restore(source, &software.world, &software.config)).await?;
                     }
-                    software.run().await
+                    Box::pin(software.run()).await
                 }
             });
         }

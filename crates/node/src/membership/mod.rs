@@ -3,6 +3,7 @@
 //! The desired members are part of the replicated state (`queue/src/cluster/members.rs`). `plan` decides on them,
 //! `reconciler` changes Raft's membership accordingly, and `endpoints` serves requests of the operator.
 
+pub(crate) mod address_reset;
 pub(crate) mod catch_up;
 pub(crate) mod destroyed;
 pub(crate) mod endpoints;

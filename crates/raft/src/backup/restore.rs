@@ -95,7 +95,7 @@ impl<F: DiskFile> CheckedBackup<F> {
             let reader = &pass.reader;
             match part {
                 SnapshotMessage::Frame(frame) => {
-                    assembly.push(&frame).map_err(|it| reader.explain(it))?
+                    assembly.push(&frame).map_err(|it| reader.explain(it))?;
                 }
                 SnapshotMessage::Contents(entries) => bodies.extend(locations(&entries)),
                 SnapshotMessage::End => {

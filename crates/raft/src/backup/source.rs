@@ -1,77 +1,18 @@
 //! Takes one group out of its leader, on this node or on another one.
-//!
-//! The leader *captures* its state, and keeps the message bodies of that state in its log until the source is dropped. It
-//! need not lead any more while they are read.
 
 use std::fmt;
-use std::time::Duration;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use zonemq_wal::GroupId;
 
-use crate::background::Pace;
+use super::capture::{Capture, Captured, Order};
 use crate::codec;
 use crate::group::Group;
-use crate::host::Host;
-use crate::repair::content_repair::ContentRepair;
-use crate::replication::applied;
-use crate::replication::rpc_handlers::{GroupService, Refusal};
-use crate::snapshots::parts::Parts;
-use crate::snapshots::transfer::time_to_copy;
-use crate::storage::compaction::{CompactionPause, Compactor};
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::transport::rpc_client::{RpcError, StreamReceiver, StreamSender};
 use crate::types::NodeId;
-
-/// After a capture, channels continue by themselves after this time, in case the node that makes the backup is gone.
-const LONGEST_HOLD: Duration = Duration::from_secs(3);
-
-/// The codec writes the position of a variant: add new ones at the end only.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) enum Order {
-    Capture,
-    ReleaseChannels,
-    /// The reply is empty after the last part.
-    NextPart,
-}
-
-/// What a leader tells of the state that it has captured. It is part of the format on the link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Captured {
-    /// See [`State::hash_of_exchanges`](zonemq_queue::state::State::hash_of_exchanges).
-    pub exchanges: u64,
-    /// The number of groups in the cluster, with its own, as far as this group knows.
-    pub groups: u32,
-    /// The number of messages in queues and channels.
-    pub messages: u64,
-    /// The size of their bodies. Shared ones count for each message.
-    pub content_bytes: u64,
-}
-
-/// What the backups of one group need on its node. Clones share it.
-#[derive(Clone, Debug)]
-pub(crate) struct BackupSupport {
-    /// Until when channels are held.
-    held_until: watch::Sender<Option<Instant>>,
-    compactor: Compactor,
-    repair: ContentRepair,
-    pace: Pace,
-}
-
-impl BackupSupport {
-    pub(crate) fn new(host: &Host, compactor: Compactor, repair: ContentRepair) -> BackupSupport {
-        BackupSupport {
-            held_until: watch::Sender::default(),
-            compactor,
-            repair,
-            pace: host.background.first_copy_pace.clone(),
-        }
-    }
-}
 
 impl Group {
     /// Whether the leader should neither deliver nor acknowledge items of channels now, so that a backup finds a moment
@@ -88,93 +29,11 @@ impl Group {
             let until = *held_until.borrow_and_update();
             match until {
                 Some(until) if Instant::now() < until => {
-                    drop(timeout_at(until, held_until.changed()).await)
+                    drop(timeout_at(until, held_until.changed()).await);
                 }
                 _ => return,
             }
         }
-    }
-}
-
-/// The side of the node that has the replica.
-pub(crate) struct Source {
-    service: GroupService,
-    parts: Option<Parts>,
-    /// The end of the hold that this source has begun.
-    held_until: Option<Instant>,
-    /// What the node had written to its log before the last part.
-    written_bytes: u64,
-    _pause: CompactionPause,
-}
-
-impl Source {
-    pub(crate) fn new(service: GroupService) -> Source {
-        Source {
-            _pause: service.backups.compactor.pause(),
-            service,
-            parts: None,
-            held_until: None,
-            written_bytes: 0,
-        }
-    }
-
-    /// Returns the encoded reply.
-    pub(crate) async fn carry_out(&mut self, order: Order) -> Result<Vec<u8>, Refusal> {
-        match order {
-            Order::Capture => Ok(codec::encode(&self.capture().await?)),
-            Order::ReleaseChannels => {
-                self.release_channels();
-                Ok(Vec::new())
-            }
-            Order::NextPart => self.next_part().await,
-        }
-    }
-
-    async fn capture(&mut self) -> Result<Captured, Refusal> {
-        let service = &self.service;
-        self.held_until = Some(Instant::now() + LONGEST_HOLD);
-        service.backups.held_until.send_replace(self.held_until);
-        if !service.confirm_leadership().await {
-            return Err("it does not lead the group with a majority".to_owned());
-        }
-        let applied = applied::cloned(&service.applied);
-        let state = &applied.state;
-        let captured = Captured {
-            exchanges: state.hash_of_exchanges(),
-            groups: state
-                .directory()
-                .all_groups()
-                .next_back()
-                .map_or(1, |last| last.0 + 1),
-            messages: state.messages(),
-            content_bytes: state.content_bytes(),
-        };
-        self.parts = Some(Parts::complete(applied, service.backups.repair.clone()));
-        Ok(captured)
-    }
-
-    /// A later hold belongs to another backup.
-    fn release_channels(&mut self) {
-        let own = self.held_until.take();
-        let held_until = &self.service.backups.held_until;
-        held_until.send_if_modified(|until| until.take_if(|until| Some(*until) == own).is_some());
-    }
-
-    async fn next_part(&mut self) -> Result<Vec<u8>, Refusal> {
-        let parts = self.parts.as_mut().ok_or("nothing was captured")?;
-        let part = parts.next().await.map_err(|error| error.to_string())?;
-        let (part, backups) = (part.unwrap_or_default(), &self.service.backups);
-        let written = backups.repair.wal.stats().written_bytes();
-        if std::mem::replace(&mut self.written_bytes, written) != written {
-            backups.pace.pause(time_to_copy(part.len())).await;
-        }
-        Ok(part)
-    }
-}
-
-impl Drop for Source {
-    fn drop(&mut self) {
-        self.release_channels();
     }
 }
 
@@ -197,7 +56,7 @@ pub struct BackupSource {
 }
 
 enum Way {
-    Here(Box<Source>),
+    Here(Box<Capture>),
     Peer(StreamSender, StreamReceiver),
 }
 
@@ -210,7 +69,7 @@ impl fmt::Debug for BackupSource {
 impl BackupSource {
     /// A replica on this node.
     pub fn here(group: &Group) -> BackupSource {
-        let way = Way::Here(Box::new(Source::new(group.service().clone())));
+        let way = Way::Here(Box::new(Capture::new(group.service().backups.clone())));
         BackupSource {
             node: group.me(),
             way,
@@ -245,8 +104,8 @@ impl BackupSource {
 
     async fn order(&mut self, order: Order) -> Result<Bytes, RpcError> {
         match &mut self.way {
-            Way::Here(source) => {
-                let reply = source.carry_out(order).await;
+            Way::Here(capture) => {
+                let reply = capture.carry_out(order).await;
                 reply
                     .map(Bytes::from)
                     .map_err(|why| RpcError::Refused(self.node, why))

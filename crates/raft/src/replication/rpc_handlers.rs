@@ -11,12 +11,11 @@ use openraft::raft::SnapshotResponse;
 use tokio::sync::{Mutex, mpsc};
 use zonemq_recording::{MessageStep, Recorder};
 
-use crate::backup::source::{BackupSupport, Source};
+use crate::backup::capture::{BackupSupport, Capture};
 use crate::clock::clock_sync;
 use crate::clock::queue_time::QueueTime;
 use crate::codec;
 use crate::elections::heartbeat_replies::HeartbeatReplies;
-use crate::elections::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
 use crate::elections::vote_guard::{Completeness, VoteGuard};
 use crate::elections::voter::Voter;
 use crate::raft::Raft;
@@ -140,14 +139,6 @@ impl GroupService {
             }
         };
         Ok(reply.into())
-    }
-
-    /// See [`Group::confirm_leadership`](crate::Group::confirm_leadership).
-    pub(crate) async fn confirm_leadership(&self) -> bool {
-        let (ttl, within) = (LEADERSHIP_PROOF_TTL.get(), QUORUM_LEASE.get());
-        self.heartbeat_replies
-            .confirm_leadership(&self.raft, ttl, within)
-            .await
     }
 
     /// Encodes the reply to a candidate.
@@ -301,10 +292,10 @@ impl GroupService {
 
     /// Carries out the orders of the node that makes a backup, until that ends the stream.
     async fn serve_backup(&self, rpc: &mut RequestStream) -> Result<(), Refusal> {
-        let mut source = Source::new(self.clone());
+        let mut capture = Capture::new(self.backups.clone());
         while let Some(order) = rpc.incoming.recv().await {
             let order = codec::decode(&order).map_err(refusal)?;
-            rpc.responder.reply(source.carry_out(order).await?).await;
+            rpc.responder.reply(capture.carry_out(order).await?).await;
         }
         Ok(())
     }

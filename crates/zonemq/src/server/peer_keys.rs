@@ -101,18 +101,18 @@ pub(crate) fn of_itself(
 /// Keeps the fingerprint of the key that decrypts the data in the node's folder, so that a start with another key can
 /// name it.
 pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> Infallible {
-    let (mut noted, mut pause) = (last_key(folder), KEY_CHECK_PAUSES[0]);
+    let (mut written, mut pause) = (last_key(folder), KEY_CHECK_PAUSES[0]);
     loop {
         if let Some(fingerprint) = node
             .key_fingerprint()
-            .filter(|it| noted.as_ref() != Some(it))
+            .filter(|it| written.as_ref() != Some(it))
         {
             let folder = folder.to_owned();
             let note = move || {
                 note_key(RealWorld::new().disk(), &folder, &fingerprint).map(|()| fingerprint)
             };
             // If the disk is full, the next round tries again.
-            noted = spawn_blocking(note).await.ok().and_then(Result::ok);
+            written = spawn_blocking(note).await.ok().and_then(Result::ok);
         }
         sleep(pause).await;
         pause = KEY_CHECK_PAUSES[1].min(pause * 2);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ::http::{Method, StatusCode};
 use anyhow::{Context, anyhow};
-use http_body_util::{BodyExt, Limited};
+use http_body_util::{BodyExt, Collected, Limited};
 use indicatif::{HumanBytes, HumanCount};
 use tokio::time::timeout;
 use zonemq_node::{BACKUP_PATH, BackupReader, BackupSummary, Progress};
@@ -177,7 +177,7 @@ async fn from_node(
         let text = text
             .ok()
             .and_then(Result::ok)
-            .map(|it| it.to_bytes())
+            .map(Collected::to_bytes)
             .unwrap_or_default();
         return Err(refusal(
             node,

@@ -96,7 +96,7 @@ pub(crate) async fn webhooks(args: WebhooksArgs) -> Result<(), Failure> {
     let response = response.map_err(|error| no_response(&url, error))?;
     match response.status {
         StatusCode::NO_CONTENT => {
-            print_line!("The cluster calls all HTTP endpoints that are subscribed.")
+            print_line!("The cluster calls all HTTP endpoints that are subscribed.");
         }
         StatusCode::FORBIDDEN => return Err(Failure::Usage(response.message())),
         status => {

@@ -149,7 +149,7 @@ impl CheckedFile {
                     .write(&own, &store, NodeConfig::SEGMENT_BYTES, counted)
                     .await
             };
-            in_thread("restoring", &progress, write).await??;
+            in_thread("restoring", &progress, Box::pin(write)).await??;
             if let Some(key) = key {
                 note_key(world.disk(), node, &key.fingerprint())?;
             }

@@ -1,0 +1,143 @@
+//! The leader's side of a backup. It *captures* its state, and keeps the message bodies of that state in its log until the
+//! backup ends. It need not lead any more while they are read.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::background::Pace;
+use crate::codec;
+use crate::elections::heartbeat_replies::HeartbeatReplies;
+use crate::elections::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
+use crate::raft::Raft;
+use crate::repair::content_repair::ContentRepair;
+use crate::replication::applied;
+use crate::snapshots::parts::Parts;
+use crate::snapshots::transfer::time_to_copy;
+use crate::storage::compaction::{CompactionPause, Compactor};
+
+/// After a capture, channels continue by themselves after this time, in case the node that makes the backup is gone.
+const LONGEST_HOLD: Duration = Duration::from_secs(3);
+
+/// The codec writes the position of a variant: add new ones at the end only.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Order {
+    Capture,
+    ReleaseChannels,
+    /// The reply is empty after the last part.
+    NextPart,
+}
+
+/// What a leader tells of the state that it has captured. It is part of the format on the link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Captured {
+    /// See [`State::hash_of_exchanges`](zonemq_queue::state::State::hash_of_exchanges).
+    pub exchanges: u64,
+    /// The number of groups in the cluster, with its own, as far as this group knows.
+    pub groups: u32,
+    /// The number of messages in queues and channels.
+    pub messages: u64,
+    /// The size of their bodies. Shared ones count for each message.
+    pub content_bytes: u64,
+}
+
+/// What the backups of one group need on its node. Clones share it.
+#[derive(Clone, Debug)]
+pub(crate) struct BackupSupport {
+    /// Until when channels are held.
+    pub(crate) held_until: watch::Sender<Option<Instant>>,
+    pub(crate) raft: Raft,
+    pub(crate) heartbeat_replies: HeartbeatReplies,
+    pub(crate) compactor: Compactor,
+    pub(crate) repair: ContentRepair,
+    pub(crate) pace: Pace,
+}
+
+/// One backup of a group.
+pub(crate) struct Capture {
+    support: BackupSupport,
+    parts: Option<Parts>,
+    /// The end of the hold that this backup has begun.
+    held_until: Option<Instant>,
+    /// What the node had written to its log before the last part.
+    written_bytes: u64,
+    _pause: CompactionPause,
+}
+
+impl Capture {
+    pub(crate) fn new(support: BackupSupport) -> Capture {
+        Capture {
+            _pause: support.compactor.pause(),
+            support,
+            parts: None,
+            held_until: None,
+            written_bytes: 0,
+        }
+    }
+
+    /// Returns the encoded reply, or why there is none.
+    pub(crate) async fn carry_out(&mut self, order: Order) -> Result<Vec<u8>, String> {
+        match order {
+            Order::Capture => Ok(codec::encode(&self.capture().await?)),
+            Order::ReleaseChannels => {
+                self.release_channels();
+                Ok(Vec::new())
+            }
+            Order::NextPart => self.next_part().await,
+        }
+    }
+
+    async fn capture(&mut self) -> Result<Captured, String> {
+        let support = &self.support;
+        self.held_until = Some(Instant::now() + LONGEST_HOLD);
+        support.held_until.send_replace(self.held_until);
+        let (ttl, within) = (LEADERSHIP_PROOF_TTL.get(), QUORUM_LEASE.get());
+        if !support
+            .heartbeat_replies
+            .confirm_leadership(&support.raft, ttl, within)
+            .await
+        {
+            return Err("it does not lead the group with a majority".to_owned());
+        }
+        let applied = applied::cloned(&support.repair.applied);
+        let state = &applied.state;
+        let captured = Captured {
+            exchanges: state.hash_of_exchanges(),
+            groups: state
+                .directory()
+                .all_groups()
+                .next_back()
+                .map_or(1, |last| last.0 + 1),
+            messages: state.messages(),
+            content_bytes: state.content_bytes(),
+        };
+        self.parts = Some(Parts::complete(applied, support.repair.clone()));
+        Ok(captured)
+    }
+
+    /// A later hold belongs to another backup.
+    fn release_channels(&mut self) {
+        let own = self.held_until.take();
+        let held_until = &self.support.held_until;
+        held_until.send_if_modified(|until| until.take_if(|until| Some(*until) == own).is_some());
+    }
+
+    async fn next_part(&mut self) -> Result<Vec<u8>, String> {
+        let parts = self.parts.as_mut().ok_or("nothing was captured")?;
+        let part = parts.next().await.map_err(|error| error.to_string())?;
+        let (part, support) = (part.unwrap_or_default(), &self.support);
+        let written = support.repair.wal.stats().written_bytes();
+        if std::mem::replace(&mut self.written_bytes, written) != written {
+            support.pace.pause(time_to_copy(part.len())).await;
+        }
+        Ok(part)
+    }
+}
+
+impl Drop for Capture {
+    fn drop(&mut self) {
+        self.release_channels();
+    }
+}
