@@ -154,6 +154,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::HalfDoneLooksDone => "groups outage",
         Bug::RestoredFolderCallsOriginal
         | Bug::RemovalForgotten
+        | Bug::EmptyNodeJoinsCopy
         | Bug::BackupOfDifferentMoments
         | Bug::RestoreKeepsClusterId => "groups backup",
         Bug::OutdatedKeysServe => "groups deleted-key",

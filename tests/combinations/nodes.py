@@ -85,6 +85,11 @@ class Cluster:
     def address(self, node):
         return f"127.0.0.1:{self._ports[2 * node - 2]}"
 
+    def take_addresses(self, other, nodes):
+        """Gives these nodes the addresses that they have in another cluster."""
+        for node in nodes:
+            self._ports[2 * node - 2 : 2 * node] = other._ports[2 * node - 2 : 2 * node]
+
     def peer_port(self, node):
         return self._ports[2 * node - 1]
 

@@ -55,8 +55,13 @@ def test_a_backup_under_load_survives_a_killed_leader(start, beside, threads, vi
     killed = cluster.leader(last)
     ballast = add_ballast(cluster, last, 60)
     spread, ordered = Queue(cluster, "spread").spread(), fifo_queue(cluster, 1).spread()
-    published, dead = Queue(cluster, name_in(cluster, 2, "mail")), Queue(cluster, name_in(cluster, 1, "dead"))
-    failing = Queue(cluster, name_in(cluster, 3, "failing"), RedrivePolicy=dead.as_dead_letter_queue())
+    published, dead = (
+        Queue(cluster, name_in(cluster, 2, "mail")),
+        Queue(cluster, name_in(cluster, 1, "dead")),
+    )
+    failing = Queue(
+        cluster, name_in(cluster, 3, "failing"), RedrivePolicy=dead.as_dead_letter_queue()
+    )
     targets = {
         "spread": spread.through(retries=False),
         "published": Topic(cluster, name_in(cluster, 3, "news"), published).through(retries=False),
@@ -96,7 +101,12 @@ def test_a_backup_under_load_survives_a_killed_leader(start, beside, threads, vi
     eventually(copy.in_channels, 0)
     # A receive from the first queue would move more dead letters.
     copy.client().set_queue_attributes(QueueUrl=failing.url, Attributes={"RedrivePolicy": ""})
-    places = {"spread": [spread], "published": [published], "ordered": [ordered], "failing": [failing, dead]}
+    places = {
+        "spread": [spread],
+        "published": [published],
+        "ordered": [ordered],
+        "failing": [failing, dead],
+    }
     for name, queues in places.items():
         found = [body for it in queues for body in bodies(in_copy(copy, it).drain())]
         assert (before[name] - set(found), len(found)) == (set(), len(set(found))), name
@@ -235,3 +245,41 @@ def test_a_laptop_runs_the_backup_of_a_large_cluster_with_one_command(start):
         finally:
             up.terminate()
     assert cluster.outcome(*words)[0] == 2
+
+
+@pytest.mark.parametrize("groups", [0, 3])
+def test_an_empty_node_does_not_connect_a_copy_with_its_original(start, beside, groups):
+    original = start(3, groups=groups)
+    queue = Queue(original, "orders")
+    original.operate("backup", "file")
+    queue.send("after the backup")
+    copy = beside(original, 3)
+    copy.take_addresses(original, [2, 3])
+    copy.run("restore", original.folder / "file", copy.data(1), f"--cluster-key={copy.key}")
+    copy.start([1], wait=False)
+    eventually(lambda: "restored from a backup file (n1)" in copy.advice())
+    original.kill([1])
+    original.destroy([3])
+    original.start([3], wait=False)
+    eventually(lambda: "may be a copy of this one" in original.log(3))
+    original.start([1], wait=False)
+    original.until_whole()
+    assert bodies(queue.through(node=3).drain()) == ["after the backup"]
+
+
+def test_an_empty_node_between_two_clusters_takes_entries_from_only_one(start):
+    cluster = start(3, groups=0)
+    queue = Queue(cluster, "orders")
+    queue.send("before the backup")
+    cluster.operate("backup", "file")
+    queue.send_batch((f"after{number}", None) for number in range(10))
+    cluster.destroy([1])
+    cluster.run("restore", "file", cluster.data(1), f"--cluster-key={cluster.key}")
+    cluster.start([1], wait=False)
+    eventually(lambda: "restored from a backup file (n1)" in cluster.advice(2))
+    queue.through(node=2).send("the original has a leader")
+    for node in (2, 3):
+        cluster.destroy([node])
+        cluster.start([node])
+    cluster.until_whole()
+    assert bodies(queue.drain()) == ["before the backup"]

@@ -102,7 +102,9 @@ def test_one_copy_of_three_is_degraded(start):
 
 def test_status_behind_a_port_forward_sees_all_nodes(machines):
     cluster = machines(3, groups=0)
-    cluster.announced = {node: f"127.0.0.1:{it}" for node, it in zip(FIRST, free_ports(3), strict=True)}
+    cluster.announced = {
+        node: f"127.0.0.1:{it}" for node, it in zip(FIRST, free_ports(3), strict=True)
+    }
     cluster.begin()
     eventually(lambda: "\nAvailable.\n" in cluster.advice(), seconds=10)
     cluster.kill([3])
@@ -177,7 +179,7 @@ def test_an_interrupted_recovery_does_not_say_that_nothing_was_changed(start):
             self.end_headers()
             self.wfile.write(text.encode())
 
-        do_POST = do_GET  # noqa: N815
+        do_POST = do_GET
 
     with http.server.HTTPServer(("127.0.0.1", 0), KillsAfterTheFirstStep) as proxy:
         threading.Thread(target=proxy.serve_forever).start()

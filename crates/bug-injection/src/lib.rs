@@ -161,6 +161,8 @@ bugs! {
     BackupOfDifferentMoments = "backup-of-different-moments",
     /// A cluster that is restored from a backup file keeps the id of its original.
     RestoreKeepsClusterId = "restore-keeps-cluster-id",
+    /// An empty node accepts a restored cluster from any address.
+    EmptyNodeJoinsCopy = "empty-node-joins-copy",
     /// Each answer of a node counts as that of its replica, even a refusal because its disk is empty.
     RefusalCountsAsAnswer = "refusal-counts-as-answer",
     /// A new replica sets its queue time back for each old term that it replays, and never asks the leader.

@@ -234,6 +234,13 @@ pub(crate) fn no_response(target: &str, error: anyhow::Error) -> anyhow::Error {
     error.context(format!("{target} does not respond"))
 }
 
+/// Explains why a node has refused the operator. To a node in a container, its host is another machine.
+pub(crate) fn forbidden(why: &str) -> Failure {
+    Failure::Usage(format!(
+        "{why} If the node runs in a container, you can run this command there."
+    ))
+}
+
 /// The plain HTTP URL of a path of a node.
 pub(crate) fn url(api: impl Display, path: &str) -> String {
     format!("http://{api}{path}")

@@ -44,6 +44,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/admin/members", ""),
     ("GET", "/admin/diagnosis", ""),
     ("POST", "/admin/recovery", "{}"),
+    ("POST", "/admin/backup", ""),
+    ("POST", "/admin/webhooks/resume", ""),
     // Only a node that led knows of messages that broke a contract.
     ("GET", "/admin/topics?of=this-node", ""),
     (
@@ -108,8 +110,10 @@ const FAULT: &str = r#"{"words": "our-fault", "left_millis": 600000, "effects": 
     {"on": "disk", "node": 1, "rule": {"fsync_millis": 1, "bytes_per_second": 1000000000}},
     {"on": "clients", "node": 1, "rule": {}}]}"#;
 /// Paths that other tests ask: they need a link that `zonemq console` prints, the certificate of a real topic, a
-/// message that a queue holds, a node that waits for its setup, or a cluster that they may change for good.
-const TESTED_SEPARATELY: [&str; 9] = [
+/// message that a queue holds, a node that waits for its setup, or a cluster that they may change for good. The first is a
+/// list of `/admin/status`.
+const TESTED_SEPARATELY: [&str; 10] = [
+    "/admin/statuses",
     "/admin/scale",
     "/admin/queues/{name}/spread",
     "/_aws/sqs/messages",

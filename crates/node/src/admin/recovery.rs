@@ -55,7 +55,7 @@ async fn recover_cluster<W: World>(
     {
         plan.failures = execute(&node, &plan).await;
     }
-    Json(plan).into_response()
+    Json(plan.for_any_release()).into_response()
 }
 
 /// The cluster's own group comes first: only its leader knows all nodes, and so all replicas of the other groups.

@@ -81,6 +81,9 @@ pub struct Status {
     /// Nodes that were removed, and still hold data or votes.
     #[serde(default)]
     pub leaving: Vec<StatusMember>,
+    /// Whether the cluster was restored from a backup file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_restored: bool,
     /// Whether a recovery has removed voters from a cluster that had three.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_replicated: bool,

@@ -87,6 +87,7 @@ impl Status {
             queue_groups: queue_groups(node),
             bootstraps_queue_groups: desired.is_bootstrapping(),
             spread: spread_queues(node, QueueNames::Hidden),
+            is_restored: node.router.peers.is_restored(),
             was_replicated: node
                 .cluster()
                 .read(|state| state.access_keys().was_replicated()),

@@ -86,6 +86,9 @@ fn next_steps(
     groups: &[GroupDiagnosis],
     silent: &BTreeSet<u64>,
 ) -> Vec<NextStep> {
+    if let Some([restored, original]) = reports.restored_and_others.clone() {
+        return vec![NextStep::Separate { restored, original }];
+    }
     if !reports.strangers.is_empty() {
         return vec![NextStep::Stop {
             nodes: reports.strangers.clone(),

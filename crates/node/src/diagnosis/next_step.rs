@@ -37,6 +37,13 @@ pub enum NextStep {
     },
     /// No node that responds has any data: start those that have, restore a backup, or create the cluster.
     Restore,
+    /// Choose between a restored cluster and its original, whose member lists have the same addresses.
+    Separate {
+        /// The nodes of the cluster that was restored from a backup file.
+        restored: BTreeSet<u64>,
+        /// The other nodes with data.
+        original: BTreeSet<u64>,
+    },
     /// Add nodes, because a recovery has left fewer than three.
     AddNodes {
         /// How many.
@@ -49,6 +56,16 @@ pub enum NextStep {
         /// The key.
         key: MissingKey,
     },
+}
+
+impl NextStep {
+    /// Whether the command line of 0.2.0 can read it. That fails on a whole response if it cannot.
+    pub(crate) fn is_known_to_earlier_releases(&self) -> bool {
+        !matches!(
+            self,
+            NextStep::Separate { .. } | NextStep::AddNodes { .. } | NextStep::UseKey { .. }
+        )
+    }
 }
 
 /// A list in the form that options take.
@@ -119,9 +136,18 @@ impl fmt::Display for NextStep {
             NextStep::Recover { silent, without_data } => write_recovery(f, silent, without_data),
             NextStep::AddNodes { count } => write!(
                 f,
-                "Add {count} more {}, so that there are three in different zones: `zonemq node --join` (in a local \
-                 cluster: `zonemq member add`). The ids of removed nodes cannot be used again.",
+                "Add {count} more {}, so that there are three in different zones: `zonemq node --join`, which \
+                 needs a cluster key (in a local cluster: `zonemq member add`). The ids of removed nodes cannot be used again.",
                 if *count == 1 { "node" } else { "nodes" }
+            ),
+            NextStep::Separate { restored, original } => write!(
+                f,
+                "A cluster that was restored from a backup file ({restored}) shares addresses with another one \
+                 ({original}). If the restore is a trial, stop {restored}, empty their folders, and restore again with \
+                 a --member list of other addresses. Only if it replaces the other cluster, stop {original}, and \
+                 then start each with an empty folder.",
+                restored = names(restored),
+                original = names(original)
             ),
             NextStep::UseKey { nodes, key } => write!(
                 f,

@@ -45,6 +45,9 @@ pub struct RecoveryPlan {
     /// Whether the node knows [`RecoveryRequest::shown`]. Earlier releases refuse it.
     #[serde(default)]
     pub checks_shown: bool,
+    /// The next steps that are left out of `diagnosis` in a response, because earlier releases could not read it then.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_steps: Vec<NextStep>,
 }
 
 impl RecoveryPlan {
@@ -60,6 +63,16 @@ impl RecoveryPlan {
             GroupState::Available | GroupState::Degraded => it.members.is_majority(responds),
             GroupState::WithoutMajority | GroupState::Lost => true,
         })
+    }
+
+    /// Moves the steps that earlier releases do not know to `further_steps`.
+    pub(crate) fn for_any_release(mut self) -> RecoveryPlan {
+        let is_new = |step: &mut NextStep| !step.is_known_to_earlier_releases();
+        self.further_steps = self.diagnosis.next_steps.extract_if(.., is_new).collect();
+        for group in &mut self.diagnosis.groups {
+            group.next_step.take_if(is_new);
+        }
+        self
     }
 
     /// The groups that continue, each with its node.
@@ -174,6 +187,7 @@ pub fn plan_recovery(
         diagnosis,
         failures: Vec::new(),
         checks_shown: true,
+        further_steps: Vec::new(),
     };
     // A group in an unknown state may turn out to need the backup of a destroyed node.
     if !plan.without_data.is_empty() || !plan.is_complete() {

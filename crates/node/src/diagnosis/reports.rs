@@ -15,6 +15,8 @@ pub(super) struct Reports<'s> {
     latest: Option<&'s Status>,
     /// Members that have created another cluster. They count as silent.
     pub(super) strangers: BTreeSet<u64>,
+    /// The nodes of restored clusters, and those of others, if there are both.
+    pub(super) restored_and_others: Option<[BTreeSet<u64>; 2]>,
 }
 
 impl<'s> Reports<'s> {
@@ -25,6 +27,16 @@ impl<'s> Reports<'s> {
             .filter(|it| it.cluster_fingerprint.is_some());
         let first = first.max_by_key(|it| (it.members.len(), it.last_log_index));
         let first = first.and_then(|it| it.cluster_fingerprint);
+        let of_kind = |is_restored| -> BTreeSet<u64> {
+            let known = statuses
+                .iter()
+                .filter(|it| it.cluster_fingerprint.is_some());
+            known
+                .filter(|it| it.is_restored == is_restored)
+                .map(|it| it.id)
+                .collect()
+        };
+        let kinds = [of_kind(true), of_kind(false)];
         let (strangers, statuses): (Vec<&Status>, Vec<&Status>) = statuses
             .iter()
             .partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != first);
@@ -52,6 +64,7 @@ impl<'s> Reports<'s> {
             statuses: statuses.iter().map(|status| (status.id, *status)).collect(),
             replicas,
             latest: statuses.into_iter().max_by_key(age),
+            restored_and_others: Some(kinds).filter(|it| !it.iter().any(BTreeSet::is_empty)),
             strangers: strangers.iter().map(|it| it.id).collect(),
         }
     }

@@ -231,6 +231,20 @@ fn single_copy_is_degraded_only_if_the_cluster_had_three() {
 }
 
 #[test]
+fn original_is_not_blamed_for_a_restored_node_at_one_of_its_addresses() {
+    let mut statuses = cluster(&[&[1, 2, 3]], 3);
+    for status in &mut statuses {
+        (status.is_restored, status.cluster_fingerprint) =
+            (status.id == 1, Some(u32::from(status.id == 1)));
+    }
+    let step = NextStep::Separate {
+        restored: [1].into(),
+        original: [2, 3].into(),
+    };
+    assert_eq!(diagnose(&statuses).next_steps, [step]);
+}
+
+#[test]
 fn leader_that_only_other_nodes_hear_leaves_the_state_unknown() {
     assert_eq!(states(&after(&[4], &[], &[]))[2], "unknown");
 }

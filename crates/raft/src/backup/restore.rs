@@ -22,7 +22,7 @@ use crate::types::{LogId, Membership, NodeId, StoredMembership, Vote};
 
 /// The id of the node that has the restored data.
 pub const RESTORED_NODE: NodeId = 1;
-/// The new cluster shares no log id with its original, since their nodes never meet.
+/// The new cluster may use the log ids of its original again, since no node takes entries from both.
 const FIRST_TERM: u64 = 1;
 const READ_BYTES: u64 = 1 << 20;
 

@@ -3,11 +3,17 @@
 //!
 //! A node with data may not know its id: an early release has created its cluster, or it has not applied its log yet. Such
 //! a node is accepted, except by a cluster that was restored from a backup file, whose original it may belong to.
+//!
+//! An empty node can be connected to a restored cluster and to its original. Before it follows a leader, it therefore takes
+//! the id of that leader, which ends its connections to the other cluster.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::collections::BTreeMap;
+
+use tokio::sync::watch;
 
 use crate::bootstrap::note::ClusterId;
 use crate::transport::handshake::Greeting;
+use crate::types::NodeId;
 
 /// The lowest bits of the id of a restored cluster. Each of its nodes knows that id as soon as it has any data.
 const RESTORED: u32 = u32::from_be_bytes(*b"rest");
@@ -17,74 +23,114 @@ pub(crate) fn for_restored(random: u128) -> ClusterId {
     (random << u32::BITS) | u128::from(RESTORED)
 }
 
-fn is_restored(cluster_id: ClusterId) -> bool {
+/// Whether this is the id of such a cluster.
+pub(crate) fn is_restored(cluster_id: ClusterId) -> bool {
     cluster_id & u128::from(u32::MAX) == u128::from(RESTORED)
 }
 
 /// The cluster id that is sent to peers. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OwnClusterId(Arc<Mutex<Known>>);
+pub(crate) struct OwnClusterId(watch::Sender<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
     cluster_id: Option<ClusterId>,
     /// Whether this process bootstrapped the cluster.
     is_mine: bool,
-    /// Whether this process has started without data, and has not learned an id since.
+    /// Whether this node has no data that tells its cluster.
     is_empty: bool,
+    /// The id with which each peer has last answered a call of this node.
+    of_peers: BTreeMap<NodeId, Option<ClusterId>>,
+}
+
+impl Known {
+    fn differs_from(&self, theirs: &Greeting) -> bool {
+        match (self.cluster_id, theirs.cluster_id) {
+            (Some(ours), Some(theirs)) => ours != theirs,
+            (Some(ours), None) => is_restored(ours) && !theirs.is_empty,
+            (None, Some(theirs)) => is_restored(theirs) && !self.is_empty,
+            (None, None) => false,
+        }
+    }
 }
 
 impl OwnClusterId {
     /// Returns `None` if the id is not known yet, or if this node has no data.
     pub(crate) fn get(&self) -> Option<ClusterId> {
-        self.locked().cluster_id
+        self.0.borrow().cluster_id
     }
 
     pub(crate) fn is_mine(&self) -> bool {
-        self.locked().is_mine
+        self.0.borrow().is_mine
+    }
+
+    fn replace(&self, cluster_id: Option<ClusterId>, is_mine: bool, is_empty: bool) {
+        self.0.send_modify(|it| {
+            (it.cluster_id, it.is_mine, it.is_empty) = (cluster_id, is_mine, is_empty)
+        });
     }
 
     /// Sets the id of the cluster that this process is bootstrapping.
     pub(crate) fn begin(&self, cluster_id: ClusterId) {
-        *self.locked() = Known {
-            cluster_id: Some(cluster_id),
-            is_mine: true,
-            is_empty: false,
-        };
+        self.replace(Some(cluster_id), true, false);
     }
 
     /// Sets the id that was found in the stored data.
     pub(crate) fn set(&self, cluster_id: Option<ClusterId>) {
-        let mut known = self.locked();
-        if known.cluster_id != cluster_id {
-            *known = Known {
-                cluster_id,
-                is_mine: false,
-                is_empty: false,
-            };
+        if self.get() != cluster_id || self.0.borrow().is_empty {
+            self.replace(cluster_id, false, false);
         }
     }
 
-    pub(crate) fn note_empty_disk(&self) {
-        self.locked().is_empty = true;
+    /// Records that this node has no data that tells its cluster.
+    pub(crate) fn set_empty(&self) {
+        self.replace(None, false, true);
+    }
+
+    /// Records the answer of a peer that this node has called.
+    pub(crate) fn note_answer(&self, answer: &Greeting) {
+        // No connection depends on this.
+        self.0.send_if_modified(|it| {
+            it.of_peers.insert(answer.from, answer.cluster_id);
+            false
+        });
+    }
+
+    /// Takes the id of the node from which an empty one is about to get its data.
+    pub(crate) fn adopt(&self, peer: NodeId) {
+        if self.0.borrow().is_empty {
+            let theirs = self.0.borrow().of_peers.get(&peer).copied();
+            self.set(theirs.flatten());
+        }
     }
 
     /// Tells a peer what this node knows.
     pub(crate) fn add_to(&self, greeting: &mut Greeting) {
-        let known = self.locked();
+        let known = self.0.borrow();
         (greeting.cluster_id, greeting.is_empty) = (known.cluster_id, known.is_empty);
     }
 
-    /// Whether a peer belongs to another cluster, or may belong to the original of this one.
+    /// Whether a peer belongs to another cluster, or one of the two is restored and the other may be its original.
     pub(crate) fn differs_from(&self, theirs: &Greeting) -> bool {
-        self.get().is_some_and(|ours| match theirs.cluster_id {
-            Some(theirs) => ours != theirs,
-            None => is_restored(ours) && !theirs.is_empty,
-        })
+        self.0.borrow().differs_from(theirs)
     }
 
-    fn locked(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Resolves when that is so.
+    pub(crate) async fn until_differs_from(&self, theirs: &Greeting) {
+        // The sender lives as long as `self`.
+        let _ = self
+            .0
+            .subscribe()
+            .wait_for(|it| it.differs_from(theirs))
+            .await;
+    }
+
+    /// Whether this node is empty, and a restored cluster calls that it has not reached itself under this node id.
+    pub(crate) fn is_unknown_copy(&self, caller: &Greeting) -> bool {
+        let known = self.0.borrow();
+        known.is_empty
+            && caller.cluster_id.is_some_and(is_restored)
+            && known.of_peers.get(&caller.from) != Some(&caller.cluster_id)
     }
 }
 
@@ -103,7 +149,7 @@ mod tests {
         let (restored, peer) = (for_restored(7), OwnClusterId::default());
         assert!(!refuses(7, &peer));
         assert!(refuses(restored, &peer));
-        peer.note_empty_disk();
+        peer.set_empty();
         assert!(!refuses(restored, &peer));
         peer.set(Some(7));
         assert!(refuses(restored, &peer));

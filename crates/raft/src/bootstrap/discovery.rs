@@ -122,7 +122,11 @@ impl Discovery {
             .unwrap_or(self.cluster_id);
         loop {
             let answers = self.ask().await;
-            match next(self.me, bootstrap, cluster_id, &answers) {
+            let next = next(self.me, bootstrap, cluster_id, &answers);
+            if let (Next::CatchUp(_), Some(source)) = (next, source_among(&answers)) {
+                self.own_cluster_id().adopt(source);
+            }
+            match next {
                 Next::CatchUp(until) if is_empty && !is_cluster => {
                     tracing::info!(group = self.group.0, "receiving a copy of a queue group");
                     return self.voter.guard.set_missing(until).await;
@@ -147,7 +151,7 @@ impl Discovery {
                         self.bootstrap().await;
                         return Ok(());
                     }
-                    own.set(None);
+                    own.set_empty();
                 }
                 Next::Wait => {}
             }
@@ -268,6 +272,16 @@ impl Discovery {
             );
         }
     }
+}
+
+/// The node whose log is the one to catch up with.
+fn source_among(answers: &Answers) -> Option<NodeId> {
+    let leads = |held: &Option<DataStatus>| matches!(held, Some(DataStatus::LeaderLog(_)));
+    // Without a leader, there is only one answer.
+    answers
+        .iter()
+        .min_by_key(|(_, held)| !leads(held))
+        .map(|(node, _)| *node)
 }
 
 fn next(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -> Next {

@@ -103,6 +103,10 @@ impl GroupStore {
             begun: watch::Sender::new(0),
         });
         let loaded = usable(snapshot_store.load(progress).await, &log, knows);
+        if group == GroupId::CLUSTER {
+            // The id is in the snapshot, which may have to be fetched.
+            peers.me.cluster_id.set_empty();
+        }
         let (latest, applied) =
             loaded_or_fetched(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;
         if group == GroupId::CLUSTER {
@@ -203,8 +207,6 @@ async fn announce_cluster_id(peers: &Peers, state: &State, log: &LogStore, guard
         peers.know_cluster_id(cluster_id);
     } else if log.last().is_some() {
         peers.me.cluster_id.set(guard.cluster_id().await);
-    } else {
-        peers.me.cluster_id.note_empty_disk();
     }
 }
 

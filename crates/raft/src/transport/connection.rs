@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{SetOnce, mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use zonemq_world::{Address, Network};
 
@@ -154,15 +154,32 @@ impl<N: Network> Connector<N> {
     ) -> io::Result<()> {
         let (reader, writer) = tokio::io::split(stream);
         self.reach.unanswered.heard();
+        let answer = SetOnce::new();
+        let served = async {
+            tokio::select! {
+                result = self.read(BufReader::with_capacity(FRAME_BUFFER_BYTES, reader), &answer) => result,
+                result = self.write(writer, first, waiting) => result,
+            }
+        };
+        let differs = async {
+            self.cluster_id
+                .until_differs_from(answer.wait().await)
+                .await
+        };
         let ended = tokio::select! {
-            result = self.read(BufReader::with_capacity(FRAME_BUFFER_BYTES, reader)) => result,
-            result = self.write(writer, first, waiting) => result,
+            biased;
+            () = differs => Err(io::Error::other(GreetingError::OtherCluster { from: self.reach.node })),
+            result = served => result,
         };
         self.reach.is_met.store(false, Ordering::Relaxed);
         ended
     }
 
-    async fn read(&self, mut reader: impl AsyncRead + Unpin) -> io::Result<()> {
+    async fn read(
+        &self,
+        mut reader: impl AsyncRead + Unpin,
+        accepted: &SetOnce<Greeting>,
+    ) -> io::Result<()> {
         loop {
             let frame = Frame::read_from(&mut reader).await?;
             self.reach.unanswered.heard();
@@ -189,6 +206,9 @@ impl<N: Network> Connector<N> {
                         let from = me;
                         return Err(io::Error::other(GreetingError::Removed { from }));
                     }
+                    self.cluster_id.note_answer(&greeting);
+                    // A peer greets once.
+                    let _ = accepted.set(greeting.clone());
                     self.disk_times.compare(greeting.from, greeting.heard);
                     if let Some(known_at) = greeting.known_at {
                         self.peer_report

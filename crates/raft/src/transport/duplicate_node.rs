@@ -35,7 +35,9 @@ pub(crate) async fn at<N: Network>(
 ) -> Option<Incarnation> {
     let modes = me.security.modes_for(me.node).ok()?;
     let dialer = Dialer { network, modes };
-    let greeting = Greeting::new(&me.cluster, me.node, me.node);
+    let mut greeting = Greeting::new(&me.cluster, me.node, me.node);
+    // Whatever cluster id the other process has, it has the id of this node.
+    greeting.is_empty = true;
     let answer = dialer.greet([&address].into_iter(), &greeting);
     let answer = timeout(REPLY_TIMEOUT, answer).await.ok()?.ok()?;
     answer.check(&me.cluster, me.node).ok()?;

@@ -41,7 +41,7 @@ const KNOWN_AT: u16 = 7;
 const CLUSTER_ID: u16 = 8;
 /// The latest disk time that the sender has received from the addressee.
 const HEARD: u16 = 9;
-/// No value: the sender has started without data, and knows no cluster id.
+/// No value: the sender has no data that tells its cluster.
 const EMPTY: u16 = 10;
 
 /// A greeting.
@@ -64,7 +64,7 @@ pub(crate) struct Greeting {
     pub(crate) cluster_id: Option<ClusterId>,
     /// The latest disk time that the sender has received from the addressee.
     pub(crate) heard: Option<DiskTime>,
-    /// Whether the sender has started without data, and knows no cluster id.
+    /// Whether the sender has no data that tells its cluster.
     pub(crate) is_empty: bool,
 }
 
@@ -111,10 +111,15 @@ pub(crate) enum GreetingError {
     Removed { from: NodeId },
     #[error(
         "node {from} has data of another cluster with the same name. If one of the two was restored from a backup \
-         file, correct the addresses in --member. Otherwise one was started with --bootstrap and an empty data \
+         file, `zonemq status` shows what to do. Otherwise one was started with --bootstrap and an empty data \
          directory although the cluster existed: start it again with an empty directory and without --bootstrap"
     )]
     OtherCluster { from: NodeId },
+    #[error(
+        "node {from} belongs to a cluster that was restored from a backup file, and calls from another address than \
+         this empty node has for it: that cluster may be a copy of this one"
+    )]
+    UnknownCopy { from: NodeId },
 }
 
 impl Greeting {

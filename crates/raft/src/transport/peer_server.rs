@@ -179,6 +179,11 @@ where
             server.peers.note_other_cluster(from);
             Err(GreetingError::OtherCluster { from })
         }
+        Ok(greeting) if server.peers.may_be_of_a_copy(&greeting) => {
+            Err(GreetingError::UnknownCopy {
+                from: greeting.from,
+            })
+        }
         checked => checked,
     };
     let greeting = match checked {
@@ -212,9 +217,19 @@ where
     };
     // The queue is empty, so this cannot fail.
     let _ = frames.try_send(answer);
+    let from = greeting.from;
+    let served = async {
+        tokio::select! {
+            result = read(reader, from, frames, server) => result,
+            result = write(writer, waiting) => result,
+        }
+    };
     tokio::select! {
-        result = read(reader, greeting.from, frames, server) => result,
-        result = write(writer, waiting) => result,
+        biased;
+        () = server.peers.me.cluster_id.until_differs_from(&greeting) => {
+            Err(io::Error::other(GreetingError::OtherCluster { from }))
+        }
+        result = served => result,
     }
 }
 

@@ -10,13 +10,16 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::sleep;
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::GroupId;
 use zonemq_world::{Address, Random, World};
 
+use crate::bootstrap::cluster_id;
 use crate::transport::connection::PeerAddresses;
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{ExclusionReason, PeerReport};
 use crate::transport::frame::{Service, TrafficClass};
+use crate::transport::handshake::Greeting;
 use crate::transport::identity::{Incarnation, NodeIdentity};
 use crate::transport::link_security::LinkKeyError;
 use crate::transport::rpc_client::{RpcClient, RpcError, StreamReceiver, StreamSender};
@@ -185,6 +188,24 @@ impl Peers {
             self.peer_report
                 .send_replace(PeerReport::BootstrappedTwice(peer));
         }
+    }
+
+    /// Whether a caller may belong to a copy of the cluster that this empty node is waiting for: its cluster is restored,
+    /// and this node knows its id at another address.
+    pub(crate) fn may_be_of_a_copy(&self, caller: &Greeting) -> bool {
+        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let is_elsewhere = |peer: &Peer| {
+            let addresses = &peer.addresses.borrow().known;
+            !addresses.is_empty() && !caller.at.as_ref().is_some_and(|at| addresses.contains(at))
+        };
+        self.me.cluster_id.is_unknown_copy(caller)
+            && known.get(&caller.from).is_some_and(is_elsewhere)
+            && !is_injected(Bug::EmptyNodeJoinsCopy)
+    }
+
+    /// Whether the cluster was restored from a backup file, as far as this node knows.
+    pub fn is_restored(&self) -> bool {
+        self.cluster_id().is_some_and(cluster_id::is_restored)
     }
 
     /// Sets the cluster id that is stored in the replicated state.

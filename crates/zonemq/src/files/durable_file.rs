@@ -6,7 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use zonemq_world::give_to_folder_owner;
-use zonemq_world::real::FileSystem;
+use zonemq_world::real::{FileSystem, or_fsync};
 
 /// Replaces the contents of a file atomically and durably. Only the owner of the folder can read it.
 pub(crate) fn replace(disk: &FileSystem, file: &Path, text: &str) -> io::Result<()> {
@@ -17,7 +17,7 @@ pub(crate) fn replace(disk: &FileSystem, file: &Path, text: &str) -> io::Result<
     private.write(true).truncate(true).mode(0o600);
     let mut written = open_or_create(&private, &new)?;
     written.write_all(text.as_bytes())?;
-    written.sync_all()?;
+    or_fsync(written.sync_all(), &written)?;
     fs::rename(&new, file)?;
     let folder = file.parent().unwrap_or(Path::new("/"));
     disk.sync_folder(folder)

@@ -66,6 +66,12 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     for own in joined.members.iter_mut().filter(|it| it.id == joined.id) {
         update_addresses(own, &args)?;
     }
+    // The stored addresses of a copy may lead to its original.
+    if !args.members.is_empty() && marks(&args.data).contains(&FolderMark::Copied) {
+        joined.members.retain(|member| member.id == joined.id);
+        let others = args.members.iter().filter(|member| member.id != joined.id);
+        joined.members.extend(others.map(PeerInfo::from));
+    }
     joining.joined = Some(joined.clone());
     // Write only changes, because the disk may be full.
     if joining.joined != before {
@@ -73,10 +79,6 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     }
     args.id = joined.id;
     args.cluster = joined.cluster;
-    // The stored addresses of a copy may lead to its original.
-    if !args.members.is_empty() && marks(&args.data).contains(&FolderMark::Copied) {
-        joined.members.retain(|member| member.id == args.id);
-    }
     // Addresses in the options take precedence, because nodes may have moved.
     for known in joined.members {
         if args.members.iter().all(|member| member.id != known.id) {
@@ -232,6 +234,17 @@ async fn local_address(url: &str) -> Result<IpAddr, Failure> {
         .local_addr()
         .context("this machine has no address")?;
     Ok(here.ip())
+}
+
+impl From<&MemberArg> for PeerInfo {
+    fn from(member: &MemberArg) -> PeerInfo {
+        PeerInfo {
+            id: member.id,
+            zone: member.zone.clone(),
+            api: member.api.to_string(),
+            peer: member.peer.to_string(),
+        }
+    }
 }
 
 impl TryFrom<PeerInfo> for MemberArg {

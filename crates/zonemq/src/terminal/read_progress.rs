@@ -30,7 +30,10 @@ pub(crate) async fn shown_as<T>(
     progress: &Progress,
     work: impl Future<Output = T>,
 ) -> T {
-    let print = |done, of| print_error!("{doing}: {} of {}", HumanBytes(done), HumanBytes(of));
+    let print = |done, of| match of {
+        0 => print_error!("{doing}: waiting"),
+        _ => print_error!("{doing}: {} of {}", HumanBytes(done), HumanBytes(of)),
+    };
     show(doing, print, progress, work).await
 }
 

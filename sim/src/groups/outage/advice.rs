@@ -87,7 +87,10 @@ impl Outage {
                     .add_node(ZONES.into_iter().find(is_free).unwrap_or(ZONES[0]))?;
                 self.operator.pass(Duration::from_secs(1))?;
             }
-            NextStep::FreeSpace | NextStep::Restore | NextStep::UseKey { .. } => {
+            NextStep::FreeSpace
+            | NextStep::Restore
+            | NextStep::Separate { .. }
+            | NextStep::UseKey { .. } => {
                 bail!("the advice does not fit: {step}")
             }
         }

@@ -220,7 +220,7 @@ impl Outage {
         Ok(received)
     }
 
-    /// The copy calls the other nodes of the original, while the node whose id it has is stopped.
+    /// The copy calls the other nodes of the original, while the node whose id it has is stopped, and one loses its disk.
     fn try_file_with_wrong_addresses(&mut self, file: Vec<u8>) -> anyhow::Result<()> {
         self.stop_for_a_copy(HostIndex(0))?;
         self.note("the file is restored, with the addresses of the original in the member list");
@@ -231,6 +231,21 @@ impl Outage {
         };
         let copy = self.operator.cluster.start_beside("mistake", copy);
         self.watch_original(HostIndex(0))?;
+        self.note("the disk of n3 is replaced");
+        let id_at = |it: &Outage, host| {
+            it.operator
+                .cluster
+                .group(host)?
+                .read(|it| it.access_keys().cluster_id())
+        };
+        self.wipe(HostIndex(2));
+        self.operator.cluster.restart(HostIndex(2));
+        self.operator.pass(WATCHED_FOR)?;
+        if id_at(self, HostIndex(2)).is_some_and(|id| Some(id) != id_at(self, HostIndex(1))) {
+            self.violations
+                .push("isolation: n3 has joined the copy".to_owned());
+            bail!("two histories have met");
+        }
         self.shut_down(copy)?;
         self.operator.cluster.restart(HostIndex(0));
         self.operator.settle()

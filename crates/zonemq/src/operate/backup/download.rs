@@ -12,12 +12,12 @@ use indicatif::{HumanBytes, HumanCount};
 use tokio::time::timeout;
 use zonemq_node::{BACKUP_PATH, BackupReader, BackupSummary, Progress};
 use zonemq_world::World;
-use zonemq_world::real::RealWorld;
+use zonemq_world::real::{RealWorld, or_fsync};
 
 use crate::client::status::best_node;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
-use crate::http::no_response;
+use crate::http::{forbidden, no_response};
 use crate::options::ClusterArgs;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::for_terminal;
@@ -200,7 +200,7 @@ async fn from_node(
         file.write_all(&bytes).map_err(unwritten)?;
         unsynced += bytes.len();
         if unsynced >= SYNC_BYTES {
-            file.sync_data().map_err(unwritten)?;
+            or_fsync(file.sync_data(), file).map_err(unwritten)?;
             unsynced = 0;
         }
         progress.add_done(bytes.len() as u64);
@@ -212,13 +212,13 @@ async fn from_node(
         progress.add_total(expected.saturating_sub(progress.total_bytes()));
     }
     let summary = reader.finish().map_err(|error| lost(error.into()))?;
-    file.sync_all().map_err(unwritten)?;
+    or_fsync(file.sync_all(), file).map_err(unwritten)?;
     Ok(summary)
 }
 
 fn refusal(node: &ViewedNode, status: StatusCode, text: &str) -> Failed {
     Failed::ForGood(match status {
-        StatusCode::FORBIDDEN => Failure::Usage(text.to_owned()),
+        StatusCode::FORBIDDEN => forbidden(text),
         StatusCode::NOT_FOUND => Failure::Usage(format!(
             "n{} runs an earlier release, which cannot back up while it runs: stop it, and copy its folder with \
              `zonemq backup NODE_FOLDER BACKUP`",

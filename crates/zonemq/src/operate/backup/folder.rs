@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use zonemq_node::FolderMark;
 use zonemq_world::World;
-use zonemq_world::real::{FileSystem, RealWorld};
+use zonemq_world::real::{FileSystem, RealWorld, or_fsync};
 
 use crate::failure::Failure;
 use crate::files::durable_file;
@@ -147,7 +147,7 @@ fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
     private.write(true).mode(0o600);
     let mut copy = durable_file::open_or_create(&private, to)?;
     io::copy(&mut source, &mut copy)?;
-    copy.sync_all()
+    or_fsync(copy.sync_all(), &copy)
 }
 
 /// The files in a folder, except those that a copy does not need.

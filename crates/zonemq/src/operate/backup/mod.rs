@@ -16,7 +16,7 @@ use zonemq_node::RESUME_WEBHOOKS_PATH;
 use crate::client::status::best_node;
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::http::no_response;
+use crate::http::{forbidden, no_response};
 use crate::options::ClusterArgs;
 use crate::terminal::output::print_line;
 
@@ -98,7 +98,12 @@ pub(crate) async fn webhooks(args: WebhooksArgs) -> Result<(), Failure> {
         StatusCode::NO_CONTENT => {
             print_line!("The cluster calls all HTTP endpoints that are subscribed.");
         }
-        StatusCode::FORBIDDEN => return Err(Failure::Usage(response.message())),
+        StatusCode::FORBIDDEN => return Err(forbidden(&response.message())),
+        StatusCode::NOT_FOUND => {
+            return Err(Failure::Usage(
+                "the node runs an earlier release, which pauses no webhooks".to_owned(),
+            ));
+        }
         status => {
             return Err(anyhow!("the node responds with {status}: {}", response.message()).into());
         }

@@ -15,7 +15,7 @@ use zonemq_node::prediction::names;
 use crate::client::status::best_node;
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::http::no_response;
+use crate::http::{forbidden, no_response};
 use crate::operate::member::delete_node;
 use crate::options::ClusterArgs;
 use crate::terminal::confirmation::confirm;
@@ -100,11 +100,16 @@ impl Coordinator<'_> {
         let response = client.send(Method::POST, &self.url, json).await;
         let response = response.map_err(|error| no_response(&self.url, error))?;
         match response.status {
-            StatusCode::CONFLICT | StatusCode::FORBIDDEN => Err(Failure::Usage(response.message())),
+            StatusCode::CONFLICT => Err(Failure::Usage(response.message())),
+            StatusCode::FORBIDDEN => Err(forbidden(&response.message())),
             StatusCode::NOT_FOUND => Err(Failure::Usage(
                 "the node runs an earlier release: name the node whose data to keep, as in `zonemq recover n1`".to_owned(),
             )),
-            _ => Ok(response.json()?),
+            _ => {
+                let mut plan: RecoveryPlan = response.json()?;
+                plan.diagnosis.next_steps.append(&mut plan.further_steps);
+                Ok(plan)
+            }
         }
     }
 
