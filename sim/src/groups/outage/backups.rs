@@ -116,6 +116,9 @@ impl Outage {
                 self.name(far)
             ));
             let mut pending = self.operator.begin(node, Request::Backup(to));
+            if is_faulty && node != far && self.random.draw(|rng| rng.random_bool(0.6)) {
+                self.stall_link(node, far)?;
+            }
             self.send_for(1_500)?;
             if is_faulty {
                 self.disturb(victim)?;
@@ -139,6 +142,26 @@ impl Outage {
             self.work_for(NOTICED_WITHIN, true)?;
         }
         bail!("no backup succeeds, although the faults have ended")
+    }
+
+    /// Delays the capture on one node, while its group goes on exchanging messages with the others.
+    fn stall_link(&mut self, from: HostIndex, to: HostIndex) -> anyhow::Result<()> {
+        self.note(&format!(
+            "the link from {} to {} stalls",
+            self.name(from),
+            self.name(to)
+        ));
+        let [from, to] = [from, to].map(|host| self.operator.cluster.host(host).ip);
+        self.operator
+            .cluster
+            .fabric
+            .set(from, to, LinkRule::passing(Passage::Held));
+        self.work_for(Duration::from_millis(1_500), true)?;
+        self.operator
+            .cluster
+            .fabric
+            .set(from, to, LinkRule::default());
+        Ok(())
     }
 
     /// Kills a node or cuts it off for a moment, or does nothing.
