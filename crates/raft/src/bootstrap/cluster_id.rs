@@ -66,7 +66,7 @@ impl OwnClusterId {
 
     fn replace(&self, cluster_id: Option<ClusterId>, is_mine: bool, is_empty: bool) {
         self.0.send_modify(|it| {
-            (it.cluster_id, it.is_mine, it.is_empty) = (cluster_id, is_mine, is_empty)
+            (it.cluster_id, it.is_mine, it.is_empty) = (cluster_id, is_mine, is_empty);
         });
     }
 

@@ -164,7 +164,7 @@ impl<N: Network> Connector<N> {
         let differs = async {
             self.cluster_id
                 .until_differs_from(answer.wait().await)
-                .await
+                .await;
         };
         let ended = tokio::select! {
             biased;

@@ -218,7 +218,7 @@ where
     // The queue is empty, so this cannot fail.
     let _ = frames.try_send(answer);
     let from = greeting.from;
-    let served = async {
+    let traffic = async {
         tokio::select! {
             result = read(reader, from, frames, server) => result,
             result = write(writer, waiting) => result,
@@ -229,7 +229,7 @@ where
         () = server.peers.me.cluster_id.until_differs_from(&greeting) => {
             Err(io::Error::other(GreetingError::OtherCluster { from }))
         }
-        result = served => result,
+        result = traffic => result,
     }
 }
 

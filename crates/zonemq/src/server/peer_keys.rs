@@ -108,11 +108,11 @@ pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> Infallible {
             .filter(|it| written.as_ref() != Some(it))
         {
             let folder = folder.to_owned();
-            let note = move || {
+            let write = move || {
                 note_key(RealWorld::new().disk(), &folder, &fingerprint).map(|()| fingerprint)
             };
             // If the disk is full, the next round tries again.
-            written = spawn_blocking(note).await.ok().and_then(Result::ok);
+            written = spawn_blocking(write).await.ok().and_then(Result::ok);
         }
         sleep(pause).await;
         pause = KEY_CHECK_PAUSES[1].min(pause * 2);
