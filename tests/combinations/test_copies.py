@@ -25,8 +25,19 @@ def filled(cluster, count=5):
     return queue
 
 
+def catch_up(cluster):
+    """Waits until each replica has all messages, which only a majority has acknowledged."""
+
+    def is_level():
+        texts = [cluster.http(it["id"], "/metrics")[1] for it in cluster.status()["nodes"]]
+        applied = set(re.findall(r"^zonemq_raft_applied_index(\S*) (\d+)", "".join(texts), re.M))
+        return 0 < len(applied) == len(dict(applied))
+
+    eventually(is_level)
+
+
 def back_up_folder(cluster, node=1):
-    eventually(lambda: len({it["applied_index"] for it in cluster.status()["nodes"]}), 1)
+    catch_up(cluster)
     cluster.stop([node])
     cluster.run("backup", cluster.data(node), cluster.folder / "backup")
     cluster.start([node])
@@ -79,6 +90,7 @@ def test_a_restored_folder_rejoins_its_own_cluster_and_finds_nodes_that_have_joi
 def test_removed_nodes_do_not_start_again(start, groups):
     cluster = start(3, groups=groups)
     filled(cluster)
+    catch_up(cluster)
     cluster.kill([2, 3])
     cluster.operate("recover", "--destroyed=n2,n3", "--yes")
     eventually(lambda: cluster.status()["diagnosis"]["silent"], [])
@@ -115,7 +127,7 @@ def test_status_behind_a_port_forward_sees_all_nodes(machines):
 def test_the_first_advice_makes_a_cluster_with_fixed_ids_whole(start, groups):
     cluster = start(3, groups=groups)
     filled(cluster)
-    eventually(lambda: len({it["applied_index"] for it in cluster.status()["nodes"]}), 1)
+    catch_up(cluster)
     cluster.destroy([2, 3])
     eventually(lambda: "zonemq recover" in cluster.advice())
     advice = cluster.advice()
