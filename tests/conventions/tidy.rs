@@ -17,7 +17,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-policy", &[]),
     ("zonemq-signature", &["zonemq-keys"]),
     ("zonemq-test", &[]),
-    ("zonemq-world", &[]),
+    ("zonemq-world", &["zonemq-faults"]),
+    ("zonemq-faults", &[]),
     ("zonemq-filter", &[]),
     ("zonemq-recording", &[]),
     ("zonemq-queue", &["zonemq-filter", "zonemq-bug-injection"]),
@@ -46,6 +47,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq-node",
         &[
+            "zonemq-faults",
             "zonemq-keys",
             "zonemq-lessons",
             "zonemq-bug-injection",
@@ -129,7 +131,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 const TEST_SUPPORT: [&str; 2] = ["zonemq-test", "zonemq-tests"];
 
 /// Crates that are functions over data: no runtime, no socket, no randomness, no logging.
-const PURE: [&str; 13] = [
+const PURE: [&str; 14] = [
+    "zonemq-faults",
     "zonemq-contracts",
     "zonemq-recording",
     "zonemq-filter",

@@ -64,9 +64,11 @@ pub use console::{lecture_of, lecture_page, sandbox_page};
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
-pub use fault_injection::chaos;
-pub use fault_injection::fault::{Effect, Fault, FaultError};
 pub use folder_marks::FolderMark;
+pub use zonemq_faults::Effect;
+pub use zonemq_faults::Fault;
+pub use zonemq_faults::FaultError;
+pub use zonemq_faults::chaos;
 
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::Node;

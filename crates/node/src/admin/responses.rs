@@ -9,13 +9,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use zonemq_queue::spread::Spreading;
-
+use zonemq_faults::Fault;
 pub use zonemq_queue::spread::ChangeKind;
+use zonemq_queue::spread::Spreading;
 pub use zonemq_raft::GroupMembers;
 
 pub use crate::disk_space::monitor::DiskSpace;
-use crate::fault_injection::fault::Fault;
 
 /// The number of queue groups that `/admin/scale` creates unless it is told another.
 pub const DEFAULT_QUEUE_GROUPS: u32 = 12;

@@ -12,11 +12,11 @@ use axum::http::{Method, StatusCode};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
+use zonemq_faults::Fault;
 use zonemq_world::World;
 
 use crate::cluster_query::peer::send_as_operator;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
-use crate::fault_injection::fault::Fault;
 use crate::node_state::NodeState;
 
 /// A paused node does not respond. A fault that it missed ends by itself, or is removed later.

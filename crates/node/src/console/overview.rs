@@ -8,6 +8,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
+use zonemq_faults::Fault;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
@@ -15,7 +16,6 @@ use super::raft_log::{Log, log_of};
 use crate::admin::responses::Status;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::fault_injection::active_faults::ActiveFaults;
-use crate::fault_injection::fault::Fault;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::message_counts::Counts;
 use crate::leader::service::LeaderService;

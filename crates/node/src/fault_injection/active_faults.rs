@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
+use zonemq_faults::{Effect, Fault, FaultError, FaultRules, MAX_FAULTS};
 use zonemq_recording::{EventKind, Recorder};
 use zonemq_world::Address;
-use zonemq_world::faulty::{FaultRules, SharedFaultRules};
+use zonemq_world::faulty::SharedFaultRules;
 
 use super::chaos::Chaos;
-use super::fault::{Effect, Fault, FaultError, MAX_FAULTS};
 
 /// Ends faults when their time is over, if fault injection is enabled.
 pub(crate) async fn keep_time(injected: Option<ActiveFaults>) {
@@ -273,7 +273,7 @@ impl ActiveFaults {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
+    use zonemq_faults::{ClientRule, DiskRule, LinkRule, Passage};
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Faults between a node and its clients. They affect requests rather than connections, since the endpoint that
 //! removes faults is on the same port.
 
-use zonemq_world::faulty::{FaultRules, Passage};
+use zonemq_faults::{FaultRules, Passage};
 
 use super::active_faults::ActiveFaults;
 

@@ -8,10 +8,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Json, Router};
 use serde::Deserialize;
+use zonemq_faults::chaos::Report;
+use zonemq_faults::{Fault, FaultError, MAX_MILLIS};
 
 use super::active_faults::ActiveFaults;
-use super::chaos::{Chaos, Report};
-use super::fault::{Fault, FaultError, MAX_MILLIS};
+use super::chaos::Chaos;
 use crate::admin::responses::FaultList;
 
 const ALL: &str = "/admin/faults";

@@ -4,7 +4,6 @@
 //! applies its own. The remaining time is kept here, so that a fault ends even if its creator is gone.
 
 pub(crate) mod active_faults;
-pub mod chaos;
+pub(crate) mod chaos;
 pub(crate) mod client_requests;
 pub(crate) mod endpoints;
-pub(crate) mod fault;

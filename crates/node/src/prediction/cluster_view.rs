@@ -1,9 +1,7 @@
 //! The cluster as the prediction sees it: processes, leader and links. Pure data.
 
 use serde::Deserialize;
-use zonemq_world::faulty::FaultRules;
-
-use crate::fault_injection::fault::Effect;
+use zonemq_faults::{Effect, FaultRules};
 
 /// Members, leader and faults at one point in time.
 #[derive(Clone, Debug, Deserialize)]

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::rules::{DiskRule, FaultRules, SharedFaultRules};
+use zonemq_faults::{DiskRule, FaultRules};
+
+use super::rules::SharedFaultRules;
 use crate::{Disk, DiskFile, OpenMode, Urgency};
 
 /// A disk with rules.

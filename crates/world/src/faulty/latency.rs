@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::rules::LinkRule;
+use zonemq_faults::LinkRule;
+
 use crate::Random;
 
 /// TCP's first retransmission timeout. Each further one is twice as long.
@@ -10,15 +11,25 @@ const RETRANSMISSION: Duration = Duration::from_millis(200);
 /// The timeout stops growing after this many, so that a fault is visible and does not last for minutes.
 const RETRANSMISSIONS: u32 = 6;
 
-impl LinkRule {
+/// The delays that a rule causes.
+pub trait Latency {
     /// The total delay of a packet.
-    pub fn lateness(&self, random: &impl Random) -> Duration {
+    fn lateness(&self, random: &impl Random) -> Duration;
+    /// The delay of a packet that is not lost.
+    fn delay(&self, random: &impl Random) -> Duration;
+    /// The delay by TCP retransmissions; zero if the packet is not lost.
+    fn retransmission(&self, random: &impl Random) -> Duration;
+    /// How long it takes to send this many bytes after everything before them.
+    fn transmission(&self, bytes: usize) -> Duration;
+}
+
+impl Latency for LinkRule {
+    fn lateness(&self, random: &impl Random) -> Duration {
         let delay = self.delay(random);
         delay.saturating_add(self.retransmission(random))
     }
 
-    /// The delay of a packet that is not lost.
-    pub fn delay(&self, random: &impl Random) -> Duration {
+    fn delay(&self, random: &impl Random) -> Duration {
         let late = Duration::from_millis(self.latency_millis);
         if self.jitter_millis == 0 {
             return late;
@@ -27,8 +38,7 @@ impl LinkRule {
         late.saturating_add(most.mul_f64(share(random)))
     }
 
-    /// The delay by TCP retransmissions; zero if the packet is not lost.
-    pub fn retransmission(&self, random: &impl Random) -> Duration {
+    fn retransmission(&self, random: &impl Random) -> Duration {
         let mut late = Duration::ZERO;
         if self.loss > 0.0 {
             let mut pause = RETRANSMISSION;
@@ -43,8 +53,7 @@ impl LinkRule {
         late
     }
 
-    /// How long it takes to send this many bytes after everything before them.
-    pub fn transmission(&self, bytes: usize) -> Duration {
+    fn transmission(&self, bytes: usize) -> Duration {
         let Some(rate) = self.bytes_per_second else {
             return Duration::ZERO;
         };

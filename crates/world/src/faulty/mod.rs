@@ -17,11 +17,12 @@ mod transit;
 
 use std::sync::Arc;
 
+pub use zonemq_faults::{ClientRule, DiskRule, FaultRules, LinkRule, Passage};
+
 pub use self::disk::{FaultyDisk, FaultyFile};
+pub use self::latency::Latency;
 pub use self::network::{FaultyListener, FaultyNetwork};
-pub use self::rules::{
-    ClientRule, DiskRule, FaultHooks, FaultRules, LinkRule, Passage, SharedFaultRules,
-};
+pub use self::rules::{FaultHooks, SharedFaultRules};
 pub use self::stream::FaultyStream;
 use crate::{Usage, World};
 

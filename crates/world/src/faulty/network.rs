@@ -4,7 +4,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use super::rules::{FaultHooks, FaultRules, Passage};
+use zonemq_faults::{FaultRules, Passage};
+
+use super::latency::Latency;
+use super::rules::FaultHooks;
 use super::stream::{Ends, FaultyStream};
 use crate::{Address, Listener, Network, Random};
 

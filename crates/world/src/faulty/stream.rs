@@ -10,8 +10,9 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
+use zonemq_faults::{LinkRule, Passage};
 
-use super::rules::{LinkRule, Passage, SharedFaultRules};
+use super::rules::SharedFaultRules;
 use super::transit::{Transit, Wait};
 use crate::Random;
 

@@ -6,8 +6,10 @@ use std::pin::Pin;
 use std::task::Context;
 
 use tokio::time::{Instant, Sleep, sleep_until};
+use zonemq_faults::LinkRule;
 
-use super::rules::{LinkRule, SharedFaultRules};
+use super::latency::Latency;
+use super::rules::SharedFaultRules;
 use crate::Random;
 
 /// Data in order, with the time at which each part arrives.

@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use zonemq_faults::chaos::{Behaviour, Counts, Example, Finding, FindingKind, Report};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueId};
 use zonemq_queue::message::ReceivedMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
-
-use super::behaviour::Behaviour;
-use super::report::{Counts, Example, Finding, FindingKind, Report};
 
 /// Chaos leaves further queues and topics alone.
 const MAX_TARGETS: usize = 10_000;

@@ -4,9 +4,7 @@
 //! knows nothing of it. A queue or topic has at most one behaviour, which acts at every chance. Its only state is in
 //! the memory of this node (`ledger`). Several nodes may each act once, which AWS may as well.
 
-mod behaviour;
 mod ledger;
-mod report;
 mod requests;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,9 +13,8 @@ use axum::http::Request;
 use bytes::Bytes;
 use zonemq_queue::ids::MessageId;
 
-pub use self::behaviour::Behaviour;
 use self::ledger::Ledger;
-pub use self::report::{Counts, Example, Finding, FindingKind, Report};
+use zonemq_faults::chaos::{Behaviour, Example, Report};
 
 /// Chaos on a node that allows it.
 #[derive(Debug, Default)]

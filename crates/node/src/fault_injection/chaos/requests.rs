@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use zonemq_faults::chaos::Behaviour;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Notified, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
@@ -12,7 +13,6 @@ use zonemq_queue::time::Seconds;
 use zonemq_queue::topics::command::{Publication, TopicCommand};
 
 use super::Chaos;
-use super::behaviour::Behaviour;
 use super::ledger::{Request, Target, fingerprint};
 use crate::routing::router::{Router, Unavailable};
 

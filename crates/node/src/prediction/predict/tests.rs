@@ -1,9 +1,8 @@
 //! Tests of the predicted impact of faults on leadership and on clients.
 
-use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
+use zonemq_faults::{ClientRule, DiskRule, Effect, LinkRule, Passage};
 
 use super::*;
-use crate::fault_injection::fault::Effect;
 
 /// Nodes 1, 2, ... in zones a, b, c, a, b.
 fn cluster(count: usize, leader: Option<u64>) -> ClusterView {

@@ -86,7 +86,8 @@ impl Report {
             .for_each(|finding| self.add(finding));
     }
 
-    pub(super) fn add(&mut self, finding: Finding) {
+    /// Adds a finding, or counts it with one of the same kind.
+    pub fn add(&mut self, finding: Finding) {
         let is_alike = |known: &&mut Finding| {
             (known.kind, known.is_proven) == (finding.kind, finding.is_proven)
         };

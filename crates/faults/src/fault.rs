@@ -1,12 +1,12 @@
 //! Definition and validation of faults.
 
 use serde::{Deserialize, Serialize};
-use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
 
-use super::chaos::Behaviour;
+use crate::chaos::Behaviour;
+use crate::rules::{ClientRule, DiskRule, LinkRule, Passage};
 
 /// More active faults are a mistake in a script.
-pub(super) const MAX_FAULTS: usize = 100;
+pub const MAX_FAULTS: usize = 100;
 /// All links of nine nodes, several times.
 const MAX_EFFECTS: usize = 1000;
 /// Enough for a list of all groups and links.
@@ -16,7 +16,7 @@ const MAX_NAME_BYTES: usize = 256;
 /// Leaves room for the next number.
 const MAX_NUMBER: u64 = 1_000_000_000;
 /// Longer than any experiment.
-pub(super) const MAX_MILLIS: u64 = 24 * 60 * 60 * 1000;
+pub const MAX_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// An injected fault. Its number is needed to remove it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -73,7 +73,7 @@ pub enum Effect {
 
 impl Effect {
     /// The behaviour and its queue, if this is chaos.
-    pub(super) fn chaos(&self) -> Option<(Behaviour, Option<String>)> {
+    pub fn chaos(&self) -> Option<(Behaviour, Option<String>)> {
         match self {
             Effect::Chaos { behaviour, queue } => Some((*behaviour, queue.clone())),
             _ => None,
@@ -81,7 +81,7 @@ impl Effect {
     }
 
     /// The sender and the receiver, if nothing passes between them.
-    pub(super) fn cut_link(&self) -> Option<(u64, u64)> {
+    pub fn cut_link(&self) -> Option<(u64, u64)> {
         match *self {
             Effect::Link { from, to, rule } if !rule.passage.is_open() => Some((from, to)),
             _ => None,
@@ -112,7 +112,8 @@ pub enum FaultError {
 }
 
 impl Fault {
-    pub(super) fn check(&self) -> Result<(), FaultError> {
+    /// Rejects values that are out of range.
+    pub fn check(&self) -> Result<(), FaultError> {
         if self.effects.is_empty() || self.effects.len() > MAX_EFFECTS {
             return Err(FaultError::Effects);
         }
