@@ -4,5 +4,6 @@ pub mod access_keys;
 pub mod facts;
 pub mod legacy_policies;
 pub mod members;
+pub mod raft_groups;
 pub mod requester;
 pub mod rules;

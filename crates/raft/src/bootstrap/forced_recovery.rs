@@ -8,29 +8,17 @@
 
 use std::collections::BTreeSet;
 
+pub use zonemq_queue::cluster::raft_groups::Continuation;
 use zonemq_queue::state::State;
 
 use crate::group::Group;
 use crate::replication::applied;
 use crate::snapshots::file::{AppliedState, Snapshot};
-use crate::types::{AppendRequest, LogId, Membership, NO_NODE, NodeId, StoredMembership, Vote};
+use crate::types::{AppendRequest, LogId, Membership, NO_NODE, StoredMembership, Vote};
 
 /// Lost nodes may have used more terms and indexes than the remaining ones know.
 pub(super) const SKIPPED_TERMS: u64 = 1_000;
 const SKIPPED_INDEXES: u64 = 1_000_000;
-
-/// How a group continues from one replica.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Continuation {
-    /// The highest term of the group that any node knows.
-    pub term: u64,
-    /// The highest index of the group that any node knows.
-    pub index: u64,
-    /// The nodes that stay members, without a vote until they have caught up.
-    pub learners: BTreeSet<NodeId>,
-    /// Whether the group begins anew, without any queues.
-    pub is_empty: bool,
-}
 
 /// Why a group does not continue from this replica.
 #[derive(Debug, thiserror::Error)]

@@ -11,6 +11,7 @@ use openraft::raft::Precondition;
 use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
 
+use super::members::members_in;
 use crate::group::Group;
 use crate::membership::members::GroupMembers;
 use crate::types::NodeId;
@@ -116,7 +117,7 @@ impl Group {
         let metrics = self.raft().server_metrics();
         let now = metrics.borrow_watched();
         let is_committed = now.membership_config == now.committed_membership_config;
-        is_committed.then(|| GroupMembers::of(&now.membership_config))
+        is_committed.then(|| members_in(&now.membership_config))
     }
 
     /// Executes a step if this node leads.

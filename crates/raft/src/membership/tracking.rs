@@ -5,6 +5,7 @@ use std::sync::Arc;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
 
+use super::members::members_in;
 use crate::membership::members::GroupMembers;
 use crate::raft::Raft;
 use crate::types::{NodeId, StoredMembership};
@@ -41,7 +42,7 @@ pub(crate) async fn until_may_lead(raft: &Raft) {
 pub(crate) async fn follow(raft: Raft, sender: watch::Sender<Arc<GroupMembers>>) {
     let mut metrics = raft.server_metrics();
     loop {
-        let now = GroupMembers::of(&metrics.borrow_and_update().membership_config);
+        let now = members_in(&metrics.borrow_and_update().membership_config);
         // An empty log has no members.
         if !now.all_voters().is_empty() {
             sender.send_if_modified(|known| {
