@@ -47,6 +47,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq-node",
         &[
+            "zonemq-admin",
             "zonemq-faults",
             "zonemq-keys",
             "zonemq-lessons",
@@ -61,6 +62,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-wal",
             "zonemq-world",
         ],
+    ),
+    (
+        "zonemq-admin",
+        &["zonemq-bug-injection", "zonemq-faults", "zonemq-queue"],
     ),
     ("zonemq-plot", &[]),
     (
@@ -131,7 +136,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 const TEST_SUPPORT: [&str; 2] = ["zonemq-test", "zonemq-tests"];
 
 /// Crates that are functions over data: no runtime, no socket, no randomness, no logging.
-const PURE: [&str; 14] = [
+const PURE: [&str; 15] = [
+    "zonemq-admin",
     "zonemq-faults",
     "zonemq-contracts",
     "zonemq-recording",

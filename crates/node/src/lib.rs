@@ -48,12 +48,9 @@ mod setup;
 // For operators.
 mod admin;
 mod console;
-pub mod diagnosis;
 mod fault_injection;
 mod metrics;
-pub mod prediction;
 
-pub use admin::responses;
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
 pub use config::{
@@ -65,6 +62,7 @@ pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
 pub use folder_marks::FolderMark;
+pub use zonemq_admin::responses;
 pub use zonemq_faults::Effect;
 pub use zonemq_faults::Fault;
 pub use zonemq_faults::FaultError;
@@ -82,6 +80,7 @@ pub use setup::endpoints::SETUP_PATH;
 pub use setup::readiness::FILE_IS_PENDING;
 pub use tls::certificate::{Certificate, CertificateError, ShownCertificate, Validity};
 pub use webhooks::tls::{Authorities, InvalidAuthorities};
+pub use zonemq_admin::{diagnosis, prediction};
 pub use zonemq_keys::KmsKeys;
 pub use zonemq_policy::{InvalidSubnet, Subnet};
 pub use zonemq_queue::cluster::rules::{Build, RulesVersion};

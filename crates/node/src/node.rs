@@ -9,9 +9,11 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, join_all};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
+use zonemq_admin::prediction;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_raft::{
     ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica,
+    timing,
 };
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
@@ -22,12 +24,12 @@ use crate::access::authentication::Authenticator;
 use crate::access::policies::authorizer::Authorizer;
 use crate::api::endpoints::Endpoints;
 use crate::backup;
+use crate::cluster_query::latest_diagnosis::LatestDiagnosis;
 use crate::cluster_query::survey;
 use crate::config::{ClientTls, NodeConfig, log_folder};
 use crate::console::queue_ranking::QueueReadings;
 use crate::console::viewers::{ClusterViews, Detail};
 use crate::console::{self, aggregation, peer_queries};
-use crate::diagnosis::latest::LatestDiagnosis;
 use crate::disk_space::coordination::exchange_reports;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::cipher::Randomness;
@@ -66,14 +68,19 @@ use crate::placement::replicas::Replicas;
 use crate::placement::reports::Reports;
 use crate::routing::forwarding;
 use crate::routing::groups::Groups;
-use crate::spread::{readings, repair};
-
 use crate::routing::route::Absence;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
+use crate::spread::{readings, repair};
 use crate::tls::acceptor::TlsDetector;
 use crate::tls::certificate_authority::issue_own_certificate;
 use crate::webhooks::workers;
+
+// The predictions do not depend on Raft's crate, but must assume its times.
+const _: () = {
+    assert!(prediction::ELECTION_TIMEOUT_MILLIS == timing::ELECTION_TIMEOUT.released_millis());
+    assert!(prediction::MAX_ROUND_TRIP_MILLIS == timing::MAX_ROUND_TRIP.released_millis());
+};
 
 const WAITING_FORWARDED: usize = 1024;
 /// Queries of peers are answered in sequence. Each peer sends one at a time.

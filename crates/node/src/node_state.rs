@@ -14,10 +14,10 @@ use zonemq_world::World;
 
 use crate::access::authentication::Authenticator;
 use crate::access::request_time::Now;
+use crate::cluster_query::latest_diagnosis::LatestDiagnosis;
 use crate::config::NodeConfig;
 use crate::console::queue_ranking::QueueReadings;
 use crate::console::viewers::ClusterViews;
-use crate::diagnosis::latest::LatestDiagnosis;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;

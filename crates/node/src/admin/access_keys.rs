@@ -16,6 +16,7 @@ use bytes::Bytes;
 use http::Method;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
+use zonemq_admin::responses::KeyInfo;
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
 use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
@@ -24,7 +25,6 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
-use super::responses::KeyInfo;
 use crate::access::operator_request::{OperatorRequest, error_response};
 use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::cluster_query::group_queries::GroupQuery;

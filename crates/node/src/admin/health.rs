@@ -7,10 +7,10 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use zonemq_admin::diagnosis::GroupState;
 use zonemq_raft::{CopyState, GroupStatus, Role};
 use zonemq_world::World;
 
-use crate::diagnosis::GroupState;
 use crate::node_state::NodeState;
 use crate::placement::status as queue_groups;
 use crate::setup::readiness::{FILE_IS_PENDING, is_file_pending};

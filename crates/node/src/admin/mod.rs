@@ -6,5 +6,4 @@ pub(crate) mod clock;
 pub(crate) mod health;
 pub(crate) mod recovery;
 pub(crate) mod reset;
-pub mod responses;
 pub(crate) mod status;

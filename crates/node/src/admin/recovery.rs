@@ -11,13 +11,13 @@ use axum::{Json, Router};
 use futures_util::future::join_all;
 use serde::Deserialize;
 use tokio::time::Instant;
+use zonemq_admin::diagnosis::{
+    Continued, Diagnosis, RecoveryPlan, RecoveryRequest, diagnose, group_name, plan_recovery,
+};
 use zonemq_raft::RecoveryError;
 use zonemq_world::World;
 
 use crate::cluster_query::survey;
-use crate::diagnosis::{
-    Continued, Diagnosis, RecoveryPlan, RecoveryRequest, diagnose, group_name, plan_recovery,
-};
 use crate::membership::destroyed;
 use crate::node_state::NodeState;
 

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_admin::diagnosis::group_name;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::state::State;
 use zonemq_raft::backup::{BackupSource, Captured};
 use zonemq_world::World;
 
-use crate::diagnosis::group_name;
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use zonemq_admin::diagnosis::partitions_unavailable;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
-use crate::diagnosis::partitions_unavailable;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 

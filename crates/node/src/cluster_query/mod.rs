@@ -2,6 +2,7 @@
 
 pub(crate) mod group_queries;
 pub(crate) mod inspection;
+pub(crate) mod latest_diagnosis;
 pub(crate) mod left_out;
 pub(crate) mod peer;
 pub(crate) mod preview;

@@ -1,4 +1,4 @@
-//! Asks all nodes for their status, from which a [diagnosis](crate::diagnosis) is made.
+//! Asks all nodes for their status, from which a [diagnosis](zonemq_admin::diagnosis) is made.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,12 +6,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
+use zonemq_admin::diagnosis::diagnose;
+use zonemq_admin::responses::Status;
 use zonemq_raft::GroupId;
 use zonemq_world::World;
 
 use super::inspection::Inspection;
-use crate::admin::responses::Status;
-use crate::diagnosis::diagnose;
+use crate::admin::status::status_with_replicas;
 use crate::node_state::NodeState;
 use crate::placement::replica_status::QueueNames;
 
@@ -34,7 +35,7 @@ pub(crate) async fn ask_all<W: World>(node: &NodeState<W>) -> Vec<Status> {
         async move { serde_json::from_slice(&answer.await.ok()?.ok()?).ok() }
     });
     let mut statuses: Vec<Status> = join_all(asked).await.into_iter().flatten().collect();
-    statuses.push(Status::with_replicas(node, QueueNames::Shown));
+    statuses.push(status_with_replicas(node, QueueNames::Shown));
     statuses
 }
 

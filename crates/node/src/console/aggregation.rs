@@ -1,7 +1,6 @@
 //! Aggregates the view of the cluster from all nodes, once for all viewers, and only while there are any.
 
 use std::collections::BTreeMap;
-
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -10,13 +9,13 @@ use serde_json::json;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
+use zonemq_admin::diagnosis::diagnose;
 use zonemq_world::World;
 
 use super::node_queries;
 use super::viewers::Detail;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
-use crate::diagnosis::diagnose;
 use crate::node_state::NodeState;
 
 /// Pause between two rounds of queries. Each round may produce a view.

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use zonemq_admin::diagnosis::partitions_unavailable;
 
-use crate::diagnosis::partitions_unavailable;
 use crate::leader::queue_history::Rates;
 
 /// A queue needs attention once its oldest message has waited for so long.

@@ -9,16 +9,14 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
-
+use zonemq_admin::responses::Contents;
 use zonemq_world::World;
 
 use super::aggregation::nodes_json;
 use super::node_queries::query_node;
 use super::viewers::Detail;
-use crate::admin::responses::Contents;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
-
 use crate::http::url_query::number_in;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;

@@ -11,7 +11,7 @@ use super::queue_list::{curves_here, page_of, part_in};
 use super::queue_report::QueueReport;
 use super::raft_log::log_of_group;
 use super::recording::recorded_here;
-use crate::admin::responses::Status;
+use crate::admin::status::status_with_replicas;
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::cluster_query::peer::query_peer;
 use crate::config::Member;
@@ -49,7 +49,7 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
             serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())], None)).ok()
         }
         Inspection::Status => {
-            serde_json::to_string(&Status::with_replicas(node, QueueNames::Shown)).ok()
+            serde_json::to_string(&status_with_replicas(node, QueueNames::Shown)).ok()
         }
         Inspection::Recording { millis, group } => {
             serde_json::to_string(&recorded_here(node, *group, *millis).await).ok()

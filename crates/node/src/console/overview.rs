@@ -8,12 +8,13 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
+use zonemq_admin::responses::Status;
 use zonemq_faults::Fault;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use super::raft_log::{Log, log_of};
-use crate::admin::responses::Status;
+use crate::admin::status::status_with_replicas;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::http::url_query::{number_in, text_in};
@@ -114,7 +115,7 @@ pub(super) async fn overview_of<W: World>(
         more_queues,
         faults_enabled: faults.is_some(),
         faults: faults.as_ref().map_or_else(Vec::new, ActiveFaults::active),
-        status: Status::with_replicas(node, QueueNames::Shown),
+        status: status_with_replicas(node, QueueNames::Shown),
         log,
     }
 }

@@ -7,14 +7,12 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use serde::Serialize;
+use zonemq_admin::prediction::{ClusterView, Prediction, describe_groups, predict};
+use zonemq_admin::responses::QueueGroupStatus;
 use zonemq_world::World;
 
-use crate::admin::responses::QueueGroupStatus;
 use crate::node_state::NodeState;
 use crate::placement::status::queue_groups;
-use crate::prediction::cluster_view::ClusterView;
-use crate::prediction::predict::{Prediction, predict};
-use crate::prediction::queue_groups::describe_groups;
 
 /// As many as a page shows.
 const MAX_NODES: usize = 9;

@@ -7,10 +7,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_admin::responses::DiskSpace;
 use zonemq_raft::{Group, GroupId, Peers};
 
 use super::decision::{Decision, FreeSpace, decide, pausable_followers};
-use super::monitor::{CHECK_PAUSES, DiskMonitor, DiskSpace, LeaderDecision};
+use super::monitor::{CHECK_PAUSES, DiskMonitor, LeaderDecision, check_pause};
 use crate::cluster_query::inspection::Inspection;
 
 /// A node that does not respond in time is queried again in the next round.
@@ -138,7 +139,7 @@ impl Coordinator {
                 tracing::info!("sends are accepted again");
             }
         }
-        let looks = lead.disks.values().map(|disk| disk.pause());
+        let looks = lead.disks.values().map(|disk| check_pause(*disk));
         looks.min().unwrap_or(CHECK_PAUSES[0])
     }
 

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use zonemq_admin::responses::DiskSpace;
 use zonemq_raft::GroupMembers;
-
-use super::monitor::DiskSpace;
 
 /// A new leader needs this many times its reserve. With less, nodes with nearly full disks would hand over leadership
 /// again and again.
@@ -98,8 +97,9 @@ pub(super) fn pausable_followers(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use FreeSpace::{Ample, Full, Low};
+
+    use super::*;
 
     /// The decision for voters 1, 2, ..., of which node 1 leads.
     fn decided(free_space: &[Option<FreeSpace>]) -> Decision {

@@ -5,15 +5,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_admin::prediction::names;
+use zonemq_admin::responses::DiskSpace;
 use zonemq_queue::state::State;
 use zonemq_raft::Group;
 use zonemq_wal::{Stats, Wal};
 use zonemq_world::{Disk, Urgency, World};
-
-use crate::prediction::node_names::names;
 
 /// The longest and the shortest pause between checks of free space.
 pub(super) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_millis(100)];
@@ -33,27 +32,14 @@ const SNAPSHOT_FRACTION: u64 = 8;
 /// Otherwise the next snapshot is taken after this time, plus a second for every 10,000 messages.
 const SNAPSHOT_PAUSE: Duration = Duration::from_secs(10);
 
-/// Free space on the disk of the data folder, as reported to other nodes and tools.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DiskSpace {
-    /// Includes the reserve.
-    pub free_bytes: u64,
-    /// Space that sends may not use.
-    pub reserve_bytes: u64,
-    /// Whether less than the reserve is free, or the log ran out of space: quotas are visible in no other way.
-    pub is_full: bool,
-}
-
-impl DiskSpace {
-    /// Time until the next check.
-    pub(crate) fn pause(self) -> Duration {
-        let [longest, shortest] = CHECK_PAUSES;
-        if self.is_full {
-            return longest;
-        }
-        let margin = self.free_bytes.saturating_sub(self.reserve_bytes);
-        Duration::from_millis(margin / MAX_BYTES_PER_MILLISECOND).clamp(shortest, longest)
+/// Time until the next check.
+pub(crate) fn check_pause(disk: DiskSpace) -> Duration {
+    let [longest, shortest] = CHECK_PAUSES;
+    if disk.is_full {
+        return longest;
     }
+    let margin = disk.free_bytes.saturating_sub(disk.reserve_bytes);
+    Duration::from_millis(margin / MAX_BYTES_PER_MILLISECOND).clamp(shortest, longest)
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -214,7 +200,7 @@ impl DiskMonitor {
                         let _ = wal.check_files().await;
                         log_seen = Some(Instant::now());
                     }
-                    let pause = space.disk().pause();
+                    let pause = check_pause(space.disk());
                     sleep(pause).await;
                 }
             })
@@ -298,7 +284,7 @@ mod tests {
                 reserve_bytes: 64 << 20,
                 is_full,
             };
-            disk.pause().as_millis()
+            check_pause(disk).as_millis()
         };
         assert_eq!(pause(u64::MAX, false), 1000);
         assert_eq!(pause((64 + 512) << 20, false), 512);

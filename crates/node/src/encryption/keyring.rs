@@ -3,12 +3,11 @@
 
 use std::sync::{Arc, OnceLock};
 
+use zonemq_admin::responses::MissingKey;
 use zonemq_keys::{ClusterKey, MasterKey, Sealer, Secret};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_raft::Group;
 use zonemq_world::Random;
-
-use crate::admin::responses::MissingKey;
 
 /// Name of the wrapped key, which is authenticated with it.
 const KEY_NAME: &str = "the key that seals secrets";

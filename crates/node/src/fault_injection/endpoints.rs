@@ -8,12 +8,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Json, Router};
 use serde::Deserialize;
+use zonemq_admin::responses::FaultList;
 use zonemq_faults::chaos::Report;
 use zonemq_faults::{Fault, FaultError, MAX_MILLIS};
 
 use super::active_faults::ActiveFaults;
 use super::chaos::Chaos;
-use crate::admin::responses::FaultList;
 
 const ALL: &str = "/admin/faults";
 const ONE: &str = "/admin/faults/{number}";

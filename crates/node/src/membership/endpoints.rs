@@ -10,6 +10,8 @@ use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
+use zonemq_admin::diagnosis::diagnose;
+use zonemq_admin::responses::{AcceptedChange, Joined, PeerInfo, Status};
 use zonemq_queue::cluster::members::{MemberCommand, NodeAddresses, NodeRole};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_raft::CopyState;
@@ -17,12 +19,11 @@ use zonemq_world::{Address, World};
 
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::{OperatorRequest, error_response};
-use crate::admin::responses::{AcceptedChange, Joined, PeerInfo, Status};
+use crate::admin::status::status_of;
 use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::peer::{query_peer, responds};
 use crate::cluster_query::survey;
 use crate::config::Member;
-use crate::diagnosis::diagnose;
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
 
@@ -162,7 +163,7 @@ async fn query_members<W: World>(
         let node = node.clone();
         asking.spawn(async move {
             let status = if member.id == node.config.id {
-                Some(Status::of(&node))
+                Some(status_of(&node))
             } else {
                 // An overview contains the status.
                 let answer = query_peer(&node, &member, &Inspection::NODE_STATE).await;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use zonemq_admin::prediction::names;
 use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole};
 use zonemq_queue::command::Command;
 use zonemq_raft::{GroupMembers, Role, Step, WantedMembers};
@@ -16,7 +17,6 @@ use super::member_list::addresses_of;
 use super::plan::{Change, MemberStatus, Plan, plan};
 use super::unresponsive::Unresponsive;
 use crate::node_state::NodeState;
-use crate::prediction::node_names::names;
 
 /// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use zonemq_world::World;
 
 use super::reports::REPORTS;
-use crate::disk_space::monitor::DiskSpace;
+use crate::disk_space::monitor::check_pause;
 use crate::node_state::NodeState;
 
 /// News that comes together is reported together.
@@ -35,7 +35,7 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
             std::future::pending::<()>().await;
         };
         // A disk that is nearly full is reported more often.
-        let pause = DiskSpace::pause(node.disk_monitor.disk());
+        let pause = check_pause(node.disk_monitor.disk());
         // A slow peer holds up nothing: it sends its own report anyway.
         tokio::select! {
             () = send_to_all => {}

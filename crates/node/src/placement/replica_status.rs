@@ -1,14 +1,14 @@
-//! The replicas of this node, as it reports them for a [diagnosis](crate::diagnosis).
+//! The replicas of this node, as it reports them for a [diagnosis](zonemq_admin::diagnosis).
 
+use zonemq_admin::responses::{
+    Contents, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues, SpreadQueues,
+};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{CopyState, GroupMembers};
 use zonemq_world::World;
 
-use crate::admin::responses::{
-    Contents, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues, SpreadQueues,
-};
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
 use crate::routing::route::{Absence, Route};

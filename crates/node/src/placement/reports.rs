@@ -8,12 +8,13 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use zonemq_admin::responses::DiskSpace;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::state::State;
 use zonemq_raft::{CopyState, GroupId, GroupMembers, codec};
 
 use crate::disk_space::decision::FreeSpace;
-use crate::disk_space::monitor::{DiskMonitor, DiskSpace};
+use crate::disk_space::monitor::DiskMonitor;
 use crate::leader::service::LeaderService;
 use crate::routing::groups::Groups;
 use crate::routing::route::{GroupReport, REPORT_TTL};

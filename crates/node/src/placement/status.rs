@@ -1,25 +1,14 @@
 //! The queue groups as this node sees them, for `/admin/status` and `/health`.
 
 use axum::http::StatusCode;
+use zonemq_admin::responses::{QueueGroup, QueueGroupStatus};
 use zonemq_raft::CopyState;
 use zonemq_world::World;
 
 use super::reports::wanted_voters;
-use crate::admin::responses::{QueueGroup, QueueGroupStatus};
 use crate::config::Member;
 use crate::node_state::NodeState;
-use crate::prediction::queue_groups::GroupView;
 use crate::routing::route::Route;
-
-impl QueueGroupStatus {
-    pub(crate) fn view(&self) -> GroupView {
-        GroupView {
-            group: self.report.group,
-            leader: self.report.leader,
-            voters: self.report.voters.iter().copied().collect(),
-        }
-    }
-}
 
 /// Empty in a cluster without queue groups.
 pub(crate) fn queue_groups<W: World>(node: &NodeState<W>) -> Vec<QueueGroupStatus> {

@@ -9,6 +9,7 @@ use axum::routing::post;
 use axum::{Json, Router};
 use serde::Deserialize;
 use tokio::time::timeout;
+use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::MemberError;
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -18,7 +19,6 @@ use zonemq_queue::spread::Spreading;
 use zonemq_world::World;
 
 use crate::access::operator_request::OperatorRequest;
-use crate::admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use crate::cluster_query::queue_key::queue_named;
 use crate::node_state::NodeState;
 use crate::placement::planner;

@@ -3,6 +3,7 @@
 use super::cluster_view::ClusterView;
 use super::node_names::names;
 use super::predict::{Leadership, leadership};
+use crate::responses::QueueGroupStatus;
 
 /// A queue group before a fault.
 #[derive(Clone, Debug)]
@@ -70,6 +71,17 @@ pub fn describe_groups(
         }
     }
     says
+}
+
+impl QueueGroupStatus {
+    /// What a prediction needs of it.
+    pub fn view(&self) -> GroupView {
+        GroupView {
+            group: self.report.group,
+            leader: self.report.leader,
+            voters: self.report.voters.iter().copied().collect(),
+        }
+    }
 }
 
 #[cfg(test)]

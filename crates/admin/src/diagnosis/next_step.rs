@@ -5,8 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::admin::responses::MissingKey;
-use crate::prediction::node_names::names;
+use crate::prediction::names;
+use crate::responses::MissingKey;
 
 /// A step towards a whole cluster. Field names are part of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use super::group::{GroupDiagnosis, GroupState, Need, diagnose_group};
 use super::next_step::NextStep;
 use super::reports::{Reports, should_vote};
 use super::spread_queues::{UnavailablePartitions, pending_changes, unavailable_partitions};
-use crate::admin::responses::{PendingChanges, Status, StatusMember};
+use crate::responses::{PendingChanges, Status, StatusMember};
 
 /// The state of a cluster. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::group::{GroupDiagnosis, GroupState, Need};
 use super::reports::Reports;
-use crate::admin::responses::{ChangeKind, PendingChange, PendingChanges, SomeQueues};
+use crate::responses::{ChangeKind, PendingChange, PendingChanges, SomeQueues};
 
 /// More would hide the rest of a diagnosis.
 const MAX_CHANGES: usize = 10;

@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::admin::responses::{
-    GroupMembers, QueueGroup, Replica, ReplicaCopy, Status, StatusMember,
-};
+use crate::responses::{GroupMembers, QueueGroup, Replica, ReplicaCopy, Status, StatusMember};
 
 /// The reports of all nodes that respond.
 pub(super) struct Reports<'s> {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::admin::responses::{
+use crate::responses::{
     ChangeKind, Contents, GroupMembers, PendingChange, PendingChanges, QueueGroup,
     QueueGroupStatus, Replica, ReplicaCopy, SomeQueues, SpreadQueues, Status, StatusMember,
 };

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
-
-use super::cluster::Diagnosis;
+use zonemq_admin::diagnosis::Diagnosis;
 
 /// Renewals go on for this long after a request, so that the next scrape or health check need not wait.
 const WANTED_FOR: Duration = Duration::from_mins(1);

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::Diagnosis;
 use super::group::{GroupDiagnosis, GroupState, group_name};
 use super::spread_queues::first_names;
-use crate::admin::responses::Contents;
+use crate::responses::Contents;
 
 /// A diagnosis in words. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

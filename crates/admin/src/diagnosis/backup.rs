@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::group::GroupDiagnosis;
-use crate::prediction::node_names::names;
+use crate::prediction::names;
 
 /// The search gives up after this many sets. With equal zones, its first choice succeeds.
 const MAX_ATTEMPTS: u32 = 2_000;

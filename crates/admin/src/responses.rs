@@ -10,11 +10,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use zonemq_faults::Fault;
+pub use zonemq_queue::cluster::raft_groups::GroupMembers;
 pub use zonemq_queue::spread::ChangeKind;
 use zonemq_queue::spread::Spreading;
-pub use zonemq_raft::GroupMembers;
-
-pub use crate::disk_space::monitor::DiskSpace;
 
 /// The number of queue groups that `/admin/scale` creates unless it is told another.
 pub const DEFAULT_QUEUE_GROUPS: u32 = 12;
@@ -99,7 +97,7 @@ pub struct Status {
 
 impl Status {
     /// Removes what must not be on a public path.
-    pub(crate) fn hide_queue_names(&mut self) {
+    pub fn hide_queue_names(&mut self) {
         for replica in self.replicas.iter_mut().flatten() {
             replica
                 .contents
@@ -119,6 +117,17 @@ impl Status {
                 .for_each(|it| it.queue_names.clear());
         }
     }
+}
+
+/// Free space on the disk of the data folder, as reported to other nodes and tools.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskSpace {
+    /// Includes the reserve.
+    pub free_bytes: u64,
+    /// Space that sends may not use.
+    pub reserve_bytes: u64,
+    /// Whether less than the reserve is free, or the log ran out of space: quotas are visible in no other way.
+    pub is_full: bool,
 }
 
 /// The cluster key with which the stored data is encrypted.
@@ -274,7 +283,7 @@ pub struct Contents {
 
 impl Contents {
     /// Follows the name of a spread queue in `queue_names`.
-    pub(crate) const PARTITION_MARK: &str = " (a partition)";
+    pub const PARTITION_MARK: &str = " (a partition)";
 }
 
 /// A queue group, and this node's replica of it.

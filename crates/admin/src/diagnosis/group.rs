@@ -8,8 +8,8 @@ use zonemq_queue::cluster::facts::SAFE_COPIES;
 
 use super::next_step::NextStep;
 use super::reports::{Reports, queue_group};
-use crate::admin::responses::{Contents, GroupMembers, Replica, ReplicaCopy};
-use crate::prediction::node_names::names;
+use crate::prediction::names;
+use crate::responses::{Contents, GroupMembers, Replica, ReplicaCopy};
 
 /// Whether a group serves requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

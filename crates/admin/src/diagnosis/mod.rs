@@ -8,7 +8,6 @@ mod backup;
 mod cluster;
 mod description;
 mod group;
-pub(crate) mod latest;
 mod next_step;
 mod recovery_plan;
 mod reports;

@@ -4,16 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
-use zonemq_raft::timing;
 
 use super::cluster_view::{ClusterView, ProcessState};
 use super::disks::{accepts_sends, describe_full_disks, describe_throttled_disks};
 use super::node_names::names;
 
 /// Followers start an election after this time without a heartbeat.
-const ELECTION_TIMEOUT_MILLIS: u64 = timing::ELECTION_TIMEOUT.released_millis();
+pub const ELECTION_TIMEOUT_MILLIS: u64 = 320;
 /// Without responses within this time, a leader accepts no writes.
-const MAX_ROUND_TRIP_MILLIS: u64 = timing::MAX_ROUND_TRIP.released_millis();
+pub const MAX_ROUND_TRIP_MILLIS: u64 = 600;
 /// Slower votes miss the first round of an election.
 const QUICK_VOTE_MILLIS: u64 = 100;
 /// Lost packets are retransmitted. With this loss rate, some packet is lost twice every few seconds, and is late.

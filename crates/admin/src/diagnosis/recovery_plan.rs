@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_raft::Continuation;
+use zonemq_queue::cluster::raft_groups::Continuation;
 
 use super::cluster::Diagnosis;
 use super::group::{GroupDiagnosis, GroupState, Need};
 use super::next_step::NextStep;
 use super::reports::Reports;
-use crate::admin::responses::Status;
+use crate::responses::Status;
 
 /// What the operator has decided. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +66,7 @@ impl RecoveryPlan {
     }
 
     /// Moves the steps that earlier releases do not know to `further_steps`.
-    pub(crate) fn for_any_release(mut self) -> RecoveryPlan {
+    pub fn for_any_release(mut self) -> RecoveryPlan {
         let is_new = |step: &mut NextStep| !step.is_known_to_earlier_releases();
         self.further_steps = self.diagnosis.next_steps.extract_if(.., is_new).collect();
         for group in &mut self.diagnosis.groups {

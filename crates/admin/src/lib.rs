@@ -1,0 +1,6 @@
+//! What operators see of a cluster: the responses of the admin API, the diagnosis that follows from them, and the
+//! predicted impact of faults. The server, the console and the command line share all of it.
+
+pub mod diagnosis;
+pub mod prediction;
+pub mod responses;
