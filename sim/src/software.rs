@@ -14,7 +14,7 @@ use zonemq_raft::Group;
 use zonemq_scenario::Store;
 use zonemq_wal::OpenError;
 use zonemq_workload::Credentials;
-use zonemq_world::World;
+use zonemq_world::{AnyWorld, World};
 
 use crate::addresses::{AddressBook, FIRST_PEER_PORT};
 use crate::builds::Installed;
@@ -108,7 +108,7 @@ impl Software {
 
 async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -> turmoil::Result {
     config.marks = FolderMark::all_of(&config.data, |file| world.disk().has(file));
-    let end = match Node::start(world, config).await {
+    let end = match Node::start(AnyWorld::new(world), config).await {
         Ok(node) => {
             let mut news = node.group_news();
             let show_groups = async {

@@ -2,6 +2,9 @@
 //!
 //! The modules are listed in the order in which a request passes through them; its reply takes the same way back.
 
+// The future of a request nests all layers down to openraft.
+#![recursion_limit = "256"]
+
 mod node;
 
 mod config;

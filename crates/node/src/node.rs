@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, Shared, join_all};
+use futures_util::future::{BoxFuture, LocalBoxFuture, Shared, join_all};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_admin::prediction;
@@ -18,7 +18,7 @@ use zonemq_raft::{
 use zonemq_recording::Recorder;
 use zonemq_sqs::Defaults;
 use zonemq_wal::{Options, Wal};
-use zonemq_world::{Clock, Random, World};
+use zonemq_world::{AnyWorld, Clock, Random, World};
 
 use crate::access::authentication::Authenticator;
 use crate::access::policies::authorizer::Authorizer;
@@ -32,7 +32,6 @@ use crate::console::viewers::{ClusterViews, Detail};
 use crate::console::{self, aggregation, peer_queries};
 use crate::disk_space::coordination::exchange_reports;
 use crate::disk_space::monitor::DiskMonitor;
-use crate::encryption::cipher::Randomness;
 use crate::encryption::cluster_secrets;
 use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;
@@ -109,8 +108,16 @@ pub struct Node {
 
 impl Node {
     /// Opens the data folder and starts the node.
+    pub fn start(
+        world: AnyWorld,
+        config: NodeConfig,
+    ) -> LocalBoxFuture<'static, Result<Node, StartError>> {
+        // Boxed, because an `async fn` is compiled in the crate that awaits it, with all that it spawns.
+        Node::assemble(world, config).boxed_local()
+    }
+
     #[expect(clippy::too_many_lines, reason = "a flat list of the parts of a node")]
-    pub async fn start<W: World>(world: W, config: NodeConfig) -> Result<Node, StartError> {
+    async fn assemble(world: AnyWorld, config: NodeConfig) -> Result<Node, StartError> {
         if config.marks.contains(&FolderMark::Removed) {
             return Err(StartError::NoMember(FolderMark::Removed.file(&config.data)));
         }
@@ -164,7 +171,7 @@ impl Node {
         let disk_monitor = DiskMonitor::new(wal.stats());
         let (settled, bootstrap_barrier) = BootstrapBarrier::channel();
         let keyring = Arc::new(Keyring::new(&config.cluster_keys, cluster.clone()));
-        let random = Randomness::of(world.random());
+        let random = world.random().clone();
         let encryption = Encryption::new(&config, keyring.clone(), random);
         let service = Arc::new(LeaderService {
             group: cluster.clone(),
@@ -211,7 +218,8 @@ impl Node {
         ));
         background.spawn(exchange_reports(config.id, &cluster, &peers, &disk_monitor));
         let most = file_descriptors.peers;
-        let peer_server = PeerServer::start::<W>(peer_listener, &host, passed_on, inspect, most);
+        let peer_server =
+            PeerServer::start::<AnyWorld>(peer_listener, &host, passed_on, inspect, most);
 
         if let Some(faults) = &config.faults {
             faults.record_to(&recorder);
@@ -372,7 +380,7 @@ impl Node {
     }
 }
 
-async fn mark_removal<W: World>(world: W, data: PathBuf) {
+async fn mark_removal(world: AnyWorld, data: PathBuf) {
     if !is_injected(Bug::RemovalForgotten)
         && let Err(error) = FolderMark::Removed.set(world.disk(), &data).await
     {
@@ -381,11 +389,7 @@ async fn mark_removal<W: World>(world: W, data: PathBuf) {
 }
 
 /// Starts background tasks that watch the cluster.
-fn watch<W: World>(
-    state: &Arc<NodeState<W>>,
-    settled: watch::Sender<bool>,
-    background: &mut JoinSet<()>,
-) {
+fn watch(state: &Arc<NodeState>, settled: watch::Sender<bool>, background: &mut JoinSet<()>) {
     background.spawn(rules_upgrade(&state.config, settled).run(state.clone()));
     background.spawn(reconciler::run(state.clone()));
     background.spawn(address_reset::run(state.clone()));
@@ -414,8 +418,8 @@ fn log_options(config: &NodeConfig, file_descriptors: &FileDescriptors) -> Optio
 }
 
 /// Connects to the configured peers. Fails if another process runs as this node.
-async fn links<W: World>(
-    world: &W,
+async fn links(
+    world: &AnyWorld,
     config: &NodeConfig,
     recorder: &Recorder,
 ) -> Result<Peers, StartError> {

@@ -10,7 +10,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_raft::Group;
 use zonemq_recording::Recorder;
-use zonemq_world::World;
+use zonemq_world::{AnyWorld, World};
 
 use crate::access::authentication::Authenticator;
 use crate::access::request_time::Now;
@@ -33,8 +33,8 @@ use crate::sns_signatures::signer::Signer;
 
 /// Shared by all request handlers.
 #[derive(Debug)]
-pub(crate) struct NodeState<W: World> {
-    pub(crate) world: W,
+pub(crate) struct NodeState {
+    pub(crate) world: AnyWorld,
     pub(crate) config: NodeConfig,
     pub(crate) member_list: MemberList,
     pub(crate) defaults: zonemq_sqs::Defaults,
@@ -64,7 +64,7 @@ pub(crate) struct NodeState<W: World> {
     pub(crate) signer: Signer,
 }
 
-impl<W: World> NodeState<W> {
+impl NodeState {
     /// The group with the data of the cluster itself.
     pub(crate) fn cluster(&self) -> &Group {
         self.groups.cluster()

@@ -2,9 +2,10 @@
 //!
 //! All code below the `zonemq` binary uses these traits, and tokio's timers, for everything outside the process.
 //! [`real`] implements them for the real machine. The simulator has its own implementation, and so runs exactly the
-//! same node. [`faulty`] wraps another world to inject faults.
+//! same node. [`faulty`] wraps another world to inject faults, and [`AnyWorld`] hides which one it is.
 
 mod address;
+mod any;
 pub mod faulty;
 mod os_errors;
 mod ownership;
@@ -20,10 +21,13 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use address::{Address, Host, InvalidAddress};
+pub use any::{
+    AnyClock, AnyDisk, AnyFile, AnyListener, AnyNetwork, AnyRandom, AnyStream, AnyWorld, Stream,
+};
 pub use os_errors::is_lack_of_space;
 pub use ownership::give_to_folder_owner;
 
-/// The four parts together. A node is generic over this parameter.
+/// The four parts together.
 pub trait World: Clone + Send + Sync + 'static {
     /// The clocks.
     type Clock: Clock;
@@ -216,7 +220,7 @@ pub trait Network: Clone + Send + Sync + 'static {
 /// Accepts connections.
 pub trait Listener: Send + Sync + 'static {
     /// A connection.
-    type Stream;
+    type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;
 
     /// The local address.
     fn local_addr(&self) -> io::Result<SocketAddr>;

@@ -7,7 +7,6 @@ use axum::extract::FromRequest;
 use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use zonemq_world::World;
 
 use crate::node_state::NodeState;
 
@@ -17,12 +16,12 @@ const MAX_BODY_BYTES: usize = 32 << 10;
 /// request.
 pub(crate) struct OperatorRequest(pub(crate) Request<Bytes>);
 
-impl<W: World> FromRequest<Arc<NodeState<W>>> for OperatorRequest {
+impl FromRequest<Arc<NodeState>> for OperatorRequest {
     type Rejection = Response;
 
     async fn from_request(
         request: Request<Body>,
-        node: &Arc<NodeState<W>>,
+        node: &Arc<NodeState>,
     ) -> Result<OperatorRequest, Response> {
         let (head, body) = request.into_parts();
         let body = to_bytes(body, MAX_BODY_BYTES).await.map_err(|_| {

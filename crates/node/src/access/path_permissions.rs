@@ -9,7 +9,6 @@ use axum::http::{Request, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use zonemq_world::World;
 
 use super::local_request::{check_direct, check_local};
 use crate::admin::clock::ADVANCE;
@@ -107,8 +106,8 @@ pub(crate) const PATHS: [(&str, Access); 59] = [
 ];
 
 /// Passes a request on to its handler if the caller is allowed to use the path.
-pub(crate) async fn check<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(crate) async fn check(
+    State(node): State<Arc<NodeState>>,
     path: MatchedPath,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
     request: Request<Body>,
@@ -137,15 +136,12 @@ pub(crate) async fn check<W: World>(
 }
 
 /// Simulated clients run on no machine, and advance the clock.
-fn is_public<W: World>(node: &NodeState<W>, path: &str) -> bool {
+fn is_public(node: &NodeState, path: &str) -> bool {
     path == ADVANCE && node.config.clock_command == ClockCommand::FromAnywhere
 }
 
 /// Accepts a request with the operator's signature.
-async fn check_signed<W: World>(
-    node: &NodeState<W>,
-    request: Request<Body>,
-) -> Result<Request<Body>, String> {
+async fn check_signed(node: &NodeState, request: Request<Body>) -> Result<Request<Body>, String> {
     let (head, body) = request.into_parts();
     let head = Request::from_parts(head, Bytes::new());
     // Bodies of other callers are not read.
@@ -161,17 +157,14 @@ async fn check_signed<W: World>(
 }
 
 /// The same, with a refusal that says what to do.
-async fn require_signed<W: World>(
-    node: &NodeState<W>,
-    request: Request<Body>,
-) -> Result<Request<Body>, String> {
+async fn require_signed(node: &NodeState, request: Request<Body>) -> Result<Request<Body>, String> {
     let signed = check_signed(node, request).await;
     signed.map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"))
 }
 
 /// Accepts a request of the operator. If clients need not sign, a request from this machine counts as one.
-async fn check_operator_or_local<W: World>(
-    node: &NodeState<W>,
+async fn check_operator_or_local(
+    node: &NodeState,
     caller: SocketAddr,
     request: Request<Body>,
 ) -> Result<Request<Body>, String> {

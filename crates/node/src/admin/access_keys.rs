@@ -93,16 +93,16 @@ impl PolicyQuestion {
     }
 }
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route(KEYS, any(answer::<W>))
-        .route(POLICY, post(explain::<W>))
+        .route(KEYS, any(answer))
+        .route(POLICY, post(explain))
         .with_state(node.clone())
 }
 
 /// `POST /admin/policy`: whether a caller may perform an action on a queue, and which statement decides it.
-async fn explain<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn explain(
+    State(node): State<Arc<NodeState>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Response {
     let question: PolicyQuestion = match serde_json::from_slice(request.body()) {
@@ -146,8 +146,8 @@ pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> O
     })
 }
 
-async fn answer<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn answer(
+    State(node): State<Arc<NodeState>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Response {
     match *request.method() {
@@ -160,7 +160,7 @@ async fn answer<W: World>(
     }
 }
 
-fn list<W: World>(node: &NodeState<W>) -> Vec<KeyInfo> {
+fn list(node: &NodeState) -> Vec<KeyInfo> {
     node.cluster().read(|state| {
         let keys = state.access_keys().iter().map(|(id, key)| KeyInfo {
             id: id.to_owned(),
@@ -177,7 +177,7 @@ fn list<W: World>(node: &NodeState<W>) -> Vec<KeyInfo> {
     })
 }
 
-async fn change<W: World>(node: &NodeState<W>, body: &Bytes) -> Response {
+async fn change(node: &NodeState, body: &Bytes) -> Response {
     let change_request: KeyChange = match serde_json::from_slice(body) {
         Ok(change_request) => change_request,
         Err(error) => return error_response(StatusCode::BAD_REQUEST, &error.to_string()),
@@ -255,7 +255,7 @@ async fn change<W: World>(node: &NodeState<W>, body: &Bytes) -> Response {
 }
 
 /// Stores a change, and waits until the queue groups know it.
-async fn execute<W: World>(node: &NodeState<W>, command: AccessKeyCommand) -> Response {
+async fn execute(node: &NodeState, command: AccessKeyCommand) -> Response {
     let revokes = matches!(
         command,
         AccessKeyCommand::Delete { .. }
@@ -288,7 +288,7 @@ async fn execute<W: World>(node: &NodeState<W>, command: AccessKeyCommand) -> Re
 }
 
 /// Rejects an invalid policy.
-async fn check_policy<W: World>(node: &NodeState<W>, policy: &str) -> Result<(), Response> {
+async fn check_policy(node: &NodeState, policy: &str) -> Result<(), Response> {
     if policy.len() > MAX_POLICY_BYTES {
         let why = format!("the policy is longer than {MAX_POLICY_BYTES} bytes");
         return Err(error_response(StatusCode::BAD_REQUEST, &why));

@@ -78,8 +78,8 @@ impl Doubt {
 }
 
 /// `POST /admin/queues/{name}/return` with `{"messages": ["ID", …]}`.
-pub(crate) async fn return_messages<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(crate) async fn return_messages(
+    State(node): State<Arc<NodeState>>,
     Path(name): Path<String>,
     uri: Uri,
     Json(chosen): Json<Chosen>,
@@ -102,8 +102,8 @@ pub(crate) async fn return_messages<W: World>(
 }
 
 /// `POST /admin/queues/{name}/delete` with `{"messages": ["ID", …]}`.
-pub(crate) async fn delete_messages<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(crate) async fn delete_messages(
+    State(node): State<Arc<NodeState>>,
     Path(name): Path<String>,
     uri: Uri,
     Json(chosen): Json<Chosen>,
@@ -127,9 +127,9 @@ pub(crate) async fn delete_messages<W: World>(
 
 impl Chosen {
     /// Searches the available partitions of the queue. `verb` says what is to be done, for a refusal.
-    async fn find<W: World>(
+    async fn find(
         &self,
-        node: &NodeState<W>,
+        node: &NodeState,
         name: &str,
         uri: &Uri,
         verb: &str,
@@ -174,7 +174,7 @@ impl Chosen {
     }
 }
 
-fn rules<W: World>(node: &NodeState<W>) -> RulesVersion {
+fn rules(node: &NodeState) -> RulesVersion {
     node.cluster().read(|state| state.cluster().rules)
 }
 
@@ -185,7 +185,7 @@ fn needs_upgrade(instead: &str) -> Refusal {
     )
 }
 
-async fn execute<W: World>(node: &NodeState<W>, command: Command) -> Result<Outcome, Refusal> {
+async fn execute(node: &NodeState, command: Command) -> Result<Outcome, Refusal> {
     match node.router.execute(command, None).await {
         Ok(reply) => reply.map_err(|refusal| (StatusCode::CONFLICT, format!("{refusal}\n"))),
         Err(unavailable) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{unavailable}\n"))),
@@ -200,8 +200,8 @@ fn unexpected(outcome: &Outcome) -> Refusal {
 }
 
 /// The places of those messages that the queue holds.
-pub(crate) async fn keys_in<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn keys_in(
+    node: &NodeState,
     replica: Arc<LeaderService>,
     queue: QueueKey,
     ids: BTreeSet<MessageId>,

@@ -9,7 +9,6 @@ use axum::routing::{any, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use zonemq_queue::command::{Command, Outcome};
-use zonemq_world::World;
 
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
@@ -18,9 +17,9 @@ use crate::node_state::NodeState;
 pub(crate) const ADVANCE: &str = "/admin/clock/advance";
 
 /// The clock cannot be set back, and advancing it may expire all messages: only test nodes allow it.
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     let path = match node.config.clock_command {
-        ClockCommand::FromHere | ClockCommand::FromAnywhere => post(advance::<W>),
+        ClockCommand::FromHere | ClockCommand::FromAnywhere => post(advance),
         ClockCommand::Refused => any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF)),
     };
     Router::new().route(ADVANCE, path).with_state(node.clone())
@@ -34,8 +33,8 @@ struct Advance {
 }
 
 /// `POST` with `{"millis": 60000}`. Responds with `{"now_millis": ...}`.
-async fn advance<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn advance(
+    State(node): State<Arc<NodeState>>,
     Json(Advance { millis }): Json<Advance>,
 ) -> Response {
     let advanced = async {

@@ -9,7 +9,6 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use zonemq_admin::diagnosis::GroupState;
 use zonemq_raft::{CopyState, GroupStatus, Role};
-use zonemq_world::World;
 
 use crate::node_state::NodeState;
 use crate::placement::status as queue_groups;
@@ -26,7 +25,7 @@ pub(crate) async fn live() -> &'static str {
 
 /// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks, and groups that
 /// do not serve, are listed in both cases.
-pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+pub(crate) async fn health(State(node): State<Arc<NodeState>>) -> Response {
     let disk_monitor = &node.disk_monitor;
     let group = node.cluster().status();
     let has_leader = leader_problem(&group, disk_monitor.leader_hears_majority()).is_none();
@@ -62,12 +61,12 @@ pub(crate) async fn health<W: World>(State(node): State<Arc<NodeState<W>>>) -> R
 }
 
 /// Whether a router should pass requests to this node. Under load, a node is often catching up for a moment.
-pub(crate) fn can_serve<W: World>(node: &NodeState<W>, group: &GroupStatus) -> bool {
+pub(crate) fn can_serve(node: &NodeState, group: &GroupStatus) -> bool {
     problem(node, group).is_none_or(|reason| reason == CATCHING_UP)
 }
 
 /// Why this node is not healthy. `group` is the cluster's own.
-fn problem<W: World>(node: &NodeState<W>, group: &GroupStatus) -> Option<&'static str> {
+fn problem(node: &NodeState, group: &GroupStatus) -> Option<&'static str> {
     let leader_hears_majority = node.disk_monitor.leader_hears_majority();
     let routes = node.groups.queue_groups();
     // Other queue groups continue without the cluster's own group. A node that has just started may yet find its leader.

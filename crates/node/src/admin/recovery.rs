@@ -15,7 +15,6 @@ use zonemq_admin::diagnosis::{
     Continued, Diagnosis, RecoveryPlan, RecoveryRequest, diagnose, group_name, plan_recovery,
 };
 use zonemq_raft::RecoveryError;
-use zonemq_world::World;
 
 use crate::cluster_query::survey;
 use crate::membership::destroyed;
@@ -25,23 +24,23 @@ const RECOVER: &str = "/admin/recover";
 /// Tells programs that no data is lost: this node has all data (`complete`), or a leader sends it (`being-filled`).
 const NOTHING_LOST: &str = "zonemq-nothing-lost";
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route("/admin/diagnosis", get(diagnosis::<W>))
-        .route("/admin/recovery", post(recover_cluster::<W>))
-        .route(RECOVER, post(recover::<W>))
+        .route("/admin/diagnosis", get(diagnosis))
+        .route("/admin/recovery", post(recover_cluster))
+        .route(RECOVER, post(recover))
         .with_state(node.clone())
 }
 
 /// `GET /admin/diagnosis`, with the names of the queues that are unavailable.
-async fn diagnosis<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Diagnosis> {
+async fn diagnosis(State(node): State<Arc<NodeState>>) -> Json<Diagnosis> {
     Json(diagnose(&survey::ask_all(&node).await))
 }
 
 /// `POST /admin/recovery`: returns what is to be done, and on request does as much of it as is possible now. The caller
 /// repeats the request until all groups serve.
-async fn recover_cluster<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn recover_cluster(
+    State(node): State<Arc<NodeState>>,
     Json(request): Json<RecoveryRequest>,
 ) -> Response {
     let mut plan = match plan_recovery(&survey::ask_all(&node).await, &request) {
@@ -59,7 +58,7 @@ async fn recover_cluster<W: World>(
 }
 
 /// The cluster's own group comes first: only its leader knows all nodes, and so all replicas of the other groups.
-async fn execute<W: World>(node: &NodeState<W>, plan: &RecoveryPlan) -> Vec<String> {
+async fn execute(node: &NodeState, plan: &RecoveryPlan) -> Vec<String> {
     let has_leader = plan
         .diagnosis
         .groups
@@ -103,8 +102,8 @@ struct Recovery {
 }
 
 /// `POST /admin/recover` with `{"from": 1}`: this node, which lacks data, continues with the data of node 1.
-async fn recover<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn recover(
+    State(node): State<Arc<NodeState>>,
     Json(Recovery { from }): Json<Recovery>,
 ) -> Response {
     let mut results = vec![node.cluster().recover_from(from).await];

@@ -12,7 +12,6 @@ use axum::{Json, Router};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
-use zonemq_world::World;
 
 use crate::cluster_query::group_queries::{GroupQuery, Replicas};
 use crate::config::ClockCommand;
@@ -24,20 +23,16 @@ use crate::setup::{apply, readiness};
 pub(crate) const RESET: &str = "/admin/reset";
 
 /// Only test nodes allow it, as they allow to advance the clock.
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     let path = match node.config.clock_command {
-        ClockCommand::FromHere | ClockCommand::FromAnywhere => post(reset::<W>),
+        ClockCommand::FromHere | ClockCommand::FromAnywhere => post(reset),
         ClockCommand::Refused => any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF)),
     };
     Router::new().route(RESET, path).with_state(node.clone())
 }
 
 /// `POST`. Responds with the numbers of deleted queues and topics.
-async fn reset<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Response {
+async fn reset(State(node): State<Arc<NodeState>>, uri: Uri, headers: HeaderMap) -> Response {
     // Browsers add this header to requests of a page, and any page could send such a request.
     if headers.contains_key(ORIGIN) {
         let sentence = "only programs can delete all queues and topics, not web pages\n";
@@ -62,7 +57,7 @@ async fn reset<W: World>(
     }
 }
 
-async fn delete_all<W: World>(node: &NodeState<W>) -> Result<(usize, usize), String> {
+async fn delete_all(node: &NodeState) -> Result<(usize, usize), String> {
     let execute = async |command| {
         let reply = node.router.execute(command, None).await;
         reply
@@ -89,8 +84,8 @@ async fn delete_all<W: World>(node: &NodeState<W>) -> Result<(usize, usize), Str
 }
 
 /// The queues and topics of some groups, including all that were created before this call.
-pub(crate) async fn names_in<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn names_in(
+    node: &NodeState,
     replicas: Replicas,
 ) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
     let (mut queues, mut topics) = (Vec::new(), Vec::new());

@@ -8,7 +8,6 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use zonemq_admin::responses::{Status, StatusMember};
 use zonemq_raft::{CopyState, Role};
-use zonemq_world::World;
 
 use crate::access::operator_request::error_response;
 use crate::cluster_query::survey;
@@ -17,7 +16,7 @@ use crate::node_state::NodeState;
 use crate::placement::replica_status::{QueueNames, replicas, spread_queues};
 use crate::placement::status::{lacks_data, queue_groups};
 
-pub(crate) fn status_of<W: World>(node: &NodeState<W>) -> Status {
+pub(crate) fn status_of(node: &NodeState) -> Status {
     let config = &node.config;
     let group = node.cluster().status();
     let cluster = node.cluster().read(|state| state.cluster().clone());
@@ -97,7 +96,7 @@ pub(crate) fn status_of<W: World>(node: &NodeState<W>) -> Status {
 }
 
 /// The same with all that a [diagnosis](zonemq_admin::diagnosis) needs.
-pub(crate) fn status_with_replicas<W: World>(node: &NodeState<W>, names: QueueNames) -> Status {
+pub(crate) fn status_with_replicas(node: &NodeState, names: QueueNames) -> Status {
     Status {
         replicas: Some(replicas(node, names)),
         spread: spread_queues(node, names),
@@ -106,12 +105,12 @@ pub(crate) fn status_with_replicas<W: World>(node: &NodeState<W>, names: QueueNa
 }
 
 /// `GET /admin/status`
-pub(crate) async fn status<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Status> {
+pub(crate) async fn status(State(node): State<Arc<NodeState>>) -> Json<Status> {
     Json(status_with_replicas(&node, QueueNames::Hidden))
 }
 
 /// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
-pub(crate) async fn statuses<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+pub(crate) async fn statuses(State(node): State<Arc<NodeState>>) -> Response {
     let Ok(_turn) = node.surveys.try_acquire() else {
         return error_response(
             StatusCode::SERVICE_UNAVAILABLE,

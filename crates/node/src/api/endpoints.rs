@@ -18,7 +18,6 @@ use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use zonemq_keys::RouterKey;
-use zonemq_world::World;
 
 use super::handler;
 use crate::access::path_permissions;
@@ -48,14 +47,14 @@ const OWN_PREFIXES: [&str; 8] = [
 pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
 
 /// All endpoints of the API port.
-pub(crate) struct Endpoints<W: World> {
-    node: Arc<NodeState<W>>,
+pub(crate) struct Endpoints {
+    node: Arc<NodeState>,
     own: TowerToHyperService<Router>,
     router_keys: Vec<RouterKey>,
 }
 
-impl<W: World> Endpoints<W> {
-    pub(crate) fn new(node: Arc<NodeState<W>>, console: Router) -> Endpoints<W> {
+impl Endpoints {
+    pub(crate) fn new(node: Arc<NodeState>, console: Router) -> Endpoints {
         let own = TowerToHyperService::new(own_endpoints(&node, console));
         let router_keys = node.config.cluster_keys.iter().map(RouterKey::new);
         Endpoints {
@@ -133,20 +132,20 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
 }
 
 /// Each of these paths is also in the table of `path_permissions`.
-fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router {
+fn own_endpoints(node: &Arc<NodeState>, console: Router) -> Router {
     Router::new()
-        .route("/health", get(health::health::<W>))
+        .route("/health", get(health::health))
         .route("/health/live", get(health::live))
-        .route("/metrics", get(endpoint::metrics::<W>))
-        .route("/admin/status", get(status::status::<W>))
-        .route("/admin/statuses", get(status::statuses::<W>))
+        .route("/metrics", get(endpoint::metrics))
+        .route("/admin/status", get(status::status))
+        .route("/admin/statuses", get(status::statuses))
         .route(
             "/admin/queues/{name}/return",
-            post(chosen_messages::return_messages::<W>),
+            post(chosen_messages::return_messages),
         )
         .route(
             "/admin/queues/{name}/delete",
-            post(chosen_messages::delete_messages::<W>),
+            post(chosen_messages::delete_messages),
         )
         .with_state(node.clone())
         .merge(access_keys::routes(node))
@@ -166,8 +165,5 @@ fn own_endpoints<W: World>(node: &Arc<NodeState<W>>, console: Router) -> Router 
         .merge(fault_injection::endpoints::routes(
             node.config.faults.as_ref(),
         ))
-        .route_layer(from_fn_with_state(
-            node.clone(),
-            path_permissions::check::<W>,
-        ))
+        .route_layer(from_fn_with_state(node.clone(), path_permissions::check))
 }

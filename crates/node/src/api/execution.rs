@@ -10,7 +10,6 @@ use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::QueueNames;
-use zonemq_world::World;
 
 use super::arn_lookup;
 use super::service_call::{self, Call};
@@ -31,8 +30,8 @@ impl Missed {
 }
 
 /// Executes a call, and encodes its reply, unless its queue may be missing.
-pub(crate) async fn answer<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn answer(
+    node: &NodeState,
     caller: IpAddr,
     mut call: Call,
     by: Option<Box<Requester>>,

@@ -35,8 +35,8 @@ struct Decoded {
 }
 
 /// Handles a request to any path that is not the node's own.
-pub(crate) async fn handle<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn handle(
+    node: &NodeState,
     caller: IpAddr,
     request: Request<Incoming>,
 ) -> Response<Bytes> {
@@ -98,8 +98,8 @@ pub(crate) async fn handle<W: World>(
 
 /// Decodes a request and identifies its caller. The headers are dropped here: thousands of receivers may wait, and do
 /// not need them.
-async fn read<W: World>(
-    node: &NodeState<W>,
+async fn read(
+    node: &NodeState,
     caller: IpAddr,
     request: Request<Incoming>,
 ) -> Result<Decoded, Failure> {
@@ -122,8 +122,8 @@ async fn read<W: World>(
 }
 
 /// Reads the body into the request, unless its caller is rejected before.
-async fn identify<W: World>(
-    node: &NodeState<W>,
+async fn identify(
+    node: &NodeState,
     caller: IpAddr,
     request: &mut Request<Bytes>,
     body: Incoming,
@@ -159,11 +159,7 @@ async fn identify<W: World>(
 }
 
 /// Why requests of this kind are rejected, whoever makes them.
-fn rejection<W: World>(
-    node: &NodeState<W>,
-    caller: IpAddr,
-    request: &Request<Bytes>,
-) -> Option<String> {
+fn rejection(node: &NodeState, caller: IpAddr, request: &Request<Bytes>) -> Option<String> {
     let error = node.origin_check.check(request.uri(), request.headers());
     let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
     let why = error.map_err(|error| error.to_string());
@@ -172,8 +168,8 @@ fn rejection<W: World>(
 }
 
 /// Executes a request once the queues of the node's file exist.
-async fn answer<W: World>(
-    node: &NodeState<W>,
+async fn answer(
+    node: &NodeState,
     caller: IpAddr,
     Decoded { call, by, kept }: Decoded,
     request_id: &str,

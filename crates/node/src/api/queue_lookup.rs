@@ -20,7 +20,6 @@ use zonemq_queue::command::{Command, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_sqs::Identity;
-use zonemq_world::World;
 
 use super::arn_lookup;
 use super::execution::{self, Missed};
@@ -42,11 +41,7 @@ pub(super) struct KeptRequest {
 }
 
 impl KeptRequest {
-    fn decode_for<W: World>(
-        &self,
-        node: &NodeState<W>,
-        queue: &QueueKey,
-    ) -> Result<Call, zonemq_sqs::Failure> {
+    fn decode_for(&self, node: &NodeState, queue: &QueueKey) -> Result<Call, zonemq_sqs::Failure> {
         let call =
             zonemq_sqs::decode_for(&self.request, &node.defaults, &self.identity, Some(queue));
         call.map(|call| Call::Queues(Box::new(call)))
@@ -54,7 +49,7 @@ impl KeptRequest {
 }
 
 /// Whether a call may mean another queue than the one that it names.
-pub(super) fn may_be_needed<W: World>(node: &NodeState<W>, call: &Call) -> bool {
+pub(super) fn may_be_needed(node: &NodeState, call: &Call) -> bool {
     let Call::Queues(call) = call else {
         return false;
     };
@@ -72,8 +67,8 @@ pub(super) fn may_be_needed<W: World>(node: &NodeState<W>, call: &Call) -> bool 
 }
 
 /// Executes a call for the queue that it means.
-pub(super) async fn answer<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn answer(
+    node: &NodeState,
     caller: IpAddr,
     mut call: Call,
     by: Option<Box<Requester>>,
@@ -133,8 +128,8 @@ pub(super) async fn answer<W: World>(
 }
 
 /// The queue to try instead of one that was not found. The error says why that cannot be known at the moment.
-pub(crate) async fn meant<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn meant(
+    node: &NodeState,
     named: &QueueKey,
     is_region_open: bool,
 ) -> Result<Option<QueueKey>, String> {
@@ -155,11 +150,7 @@ pub(crate) async fn meant<W: World>(
 }
 
 /// The error for a missing queue. It says where a queue of that name exists, unless callers must prove who they are.
-pub(super) async fn explain<W: World>(
-    node: &NodeState<W>,
-    missed: Missed,
-    request_id: &str,
-) -> Response<Bytes> {
+pub(super) async fn explain(node: &NodeState, missed: Missed, request_id: &str) -> Response<Bytes> {
     if node.authenticator.requires_signatures(node.cluster()) {
         return missed.into_response(request_id);
     }
@@ -174,26 +165,20 @@ pub(super) async fn explain<W: World>(
 }
 
 /// The node's file, if it is one of ElasticMQ. Where callers must sign, names are as strict as in AWS.
-fn elasticmq_file<W: World>(node: &NodeState<W>) -> Option<&Definitions> {
+fn elasticmq_file(node: &NodeState) -> Option<&Definitions> {
     let file = node.config.setup.file.as_ref()?;
     (file.is_of_elasticmq && !node.authenticator.requires_signatures(node.cluster()))
         .then_some(file)
 }
 
-async fn queues_named<W: World>(
-    node: &NodeState<W>,
-    name: &str,
-) -> Vec<Result<Vec<QueueKey>, Unanswered>> {
+async fn queues_named(node: &NodeState, name: &str) -> Vec<Result<Vec<QueueKey>, Unanswered>> {
     let query = GroupQuery::QueuesNamed(name.to_owned());
     let asked = query.ask_all(node, |replicas| ready(named_in(&replicas, name)));
     asked.await
 }
 
 /// A page of the caller's own queues and those of the file, which are in another region.
-async fn list_with_file<W: World>(
-    node: &NodeState<W>,
-    list: &Command,
-) -> Result<Reply, Unavailable> {
+async fn list_with_file(node: &NodeState, list: &Command) -> Result<Reply, Unavailable> {
     let (mut of_file, mut page_size) = (list.clone(), 0);
     if let Command::ListQueues { region, limit, .. } = &mut of_file {
         region.clone_from(&node.defaults.region);

@@ -13,7 +13,6 @@ use zonemq_admin::diagnosis::group_name;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::state::State;
 use zonemq_raft::backup::{BackupSource, Captured};
-use zonemq_world::World;
 
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
@@ -32,7 +31,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub(super) type Cut = Vec<(BackupSource, Captured)>;
 
 /// Returns why not, if a group does not serve for some time.
-pub(super) async fn take<W: World>(node: &NodeState<W>) -> Result<Cut, String> {
+pub(super) async fn take(node: &NodeState) -> Result<Cut, String> {
     let until = Instant::now() + TIMEOUT;
     loop {
         match attempt(node).await {
@@ -43,7 +42,7 @@ pub(super) async fn take<W: World>(node: &NodeState<W>) -> Result<Cut, String> {
     }
 }
 
-async fn attempt<W: World>(node: &NodeState<W>) -> Result<Cut, String> {
+async fn attempt(node: &NodeState) -> Result<Cut, String> {
     let routes = node
         .groups
         .directory()
@@ -75,7 +74,7 @@ async fn attempt<W: World>(node: &NodeState<W>) -> Result<Cut, String> {
     Err("messages keep moving between the groups".to_owned())
 }
 
-fn source_of<W: World>(node: &NodeState<W>, route: &Route) -> Result<BackupSource, String> {
+fn source_of(node: &NodeState, route: &Route) -> Result<BackupSource, String> {
     let leader = route.leader().filter(|_| node.groups.serves(route));
     let leader =
         leader.ok_or("it has no leader with a majority: `zonemq status` shows what to do")?;

@@ -33,15 +33,15 @@ pub(crate) const MAX_AT_ONCE: usize = 2;
 /// No space is freed during a backup, so it ends if a leader or the caller makes no progress for this long.
 const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route(BACKUP_PATH, post(backup::<W>))
-        .route(RESUME_WEBHOOKS_PATH, post(resume_webhooks::<W>))
+        .route(BACKUP_PATH, post(backup))
+        .route(RESUME_WEBHOOKS_PATH, post(resume_webhooks))
         .with_state(node.clone())
 }
 
 /// A failure after the beginning of the response is the last record of the file.
-async fn backup<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+async fn backup(State(node): State<Arc<NodeState>>) -> Response {
     let Ok(turn) = node.backups.clone().try_acquire_owned() else {
         let why =
             format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
@@ -86,7 +86,7 @@ async fn backup<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
         .into_response()
 }
 
-fn header_of<W: World>(node: &NodeState<W>, cut: &Cut) -> BackupHeader {
+fn header_of(node: &NodeState, cut: &Cut) -> BackupHeader {
     let (config, captured) = (&node.config, || cut.iter().map(|(_, it)| it));
     let missing = node.keyring.missing_key(config.last_key.as_ref());
     let mut key_fingerprints = node.keyring.fingerprints();
@@ -135,7 +135,7 @@ async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Resul
     Ok(())
 }
 
-async fn resume_webhooks<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+async fn resume_webhooks(State(node): State<Arc<NodeState>>) -> Response {
     let command = Command::AccessKey(Box::new(AccessKeyCommand::resume_webhooks()));
     match node.router.execute(command, None).await {
         Ok(Ok(_)) => StatusCode::NO_CONTENT.into_response(),

@@ -12,7 +12,6 @@ use serde_json::Value;
 use tokio::time::timeout;
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_raft::GroupId;
-use zonemq_world::World;
 
 use super::queue_query::{PeekQuery, PreviewQuery, QueueQuery};
 use crate::http::url_query::text_in;
@@ -96,9 +95,9 @@ impl GroupQuery {
     }
 
     /// The answer for one group. `here` gives it if this node is the one to ask.
-    pub(crate) async fn ask<W: World, T: DeserializeOwned, F: Future<Output = T>>(
+    pub(crate) async fn ask<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
-        node: &NodeState<W>,
+        node: &NodeState,
         route: &Route,
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Result<T, Unanswered> {
@@ -112,13 +111,9 @@ impl GroupQuery {
     }
 
     /// The answer of a queue group that stands in for these homes: it has a partition of all their spread queues.
-    pub(crate) async fn ask_stand_in<
-        W: World,
-        T: DeserializeOwned,
-        F: Future<Output = Option<T>>,
-    >(
+    pub(crate) async fn ask_stand_in<T: DeserializeOwned, F: Future<Output = Option<T>>>(
         &self,
-        node: &NodeState<W>,
+        node: &NodeState,
         homes: &[u32],
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Option<T> {
@@ -134,9 +129,9 @@ impl GroupQuery {
     }
 
     /// The answers that together cover all groups with queues, one of each node that was asked.
-    pub(crate) async fn ask_all<W: World, T: DeserializeOwned, F: Future<Output = T>>(
+    pub(crate) async fn ask_all<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
-        node: &NodeState<W>,
+        node: &NodeState,
         here: impl Fn(Replicas) -> F,
     ) -> Vec<Result<T, Unanswered>> {
         let mut by_holder: BTreeMap<Option<u64>, Vec<&Route>> = BTreeMap::new();
@@ -163,7 +158,7 @@ impl GroupQuery {
     }
 
     /// The node to ask about a group.
-    fn holder<W: World>(&self, node: &NodeState<W>, route: &Route) -> Option<u64> {
+    fn holder(&self, node: &NodeState, route: &Route) -> Option<u64> {
         let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
         let leader = route.leader().filter(|_| has_leader);
         let here = route.replica().map(|_| node.config.id);
@@ -184,9 +179,9 @@ impl GroupQuery {
         .or_else(any_voter)
     }
 
-    async fn ask_node<W: World, T: DeserializeOwned>(
+    async fn ask_node<T: DeserializeOwned>(
         &self,
-        node: &NodeState<W>,
+        node: &NodeState,
         holder: Option<u64>,
         routes: &[&Route],
     ) -> Result<T, Unanswered> {

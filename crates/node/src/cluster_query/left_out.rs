@@ -5,7 +5,6 @@ use std::fmt;
 
 use zonemq_admin::diagnosis::partitions_unavailable;
 use zonemq_queue::ids::QueueKey;
-use zonemq_world::World;
 
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
@@ -37,17 +36,13 @@ impl fmt::Display for LeftOut {
 }
 
 /// Whether any replica on this node knows that the queue is spread.
-pub(crate) fn is_spread<W: World>(node: &NodeState<W>, queue: &QueueKey) -> bool {
+pub(crate) fn is_spread(node: &NodeState, queue: &QueueKey) -> bool {
     node.groups
         .replicas()
         .any(|it| it.spread_of(queue).is_some())
 }
 
 /// Whether a replica cannot speak for its partition of a spread queue, because it may know only a part of it.
-pub(crate) fn lacks_partition<W: World>(
-    node: &NodeState<W>,
-    replica: &LeaderService,
-    queue: &QueueKey,
-) -> bool {
+pub(crate) fn lacks_partition(node: &NodeState, replica: &LeaderService, queue: &QueueKey) -> bool {
     !replica.has_applied_its_log() && is_spread(node, queue)
 }

@@ -11,7 +11,7 @@ use http_body_util::Full;
 use serde::de::IgnoredAny;
 use tokio::time::{sleep, timeout};
 use zonemq_raft::GroupId;
-use zonemq_world::{Address, World};
+use zonemq_world::Address;
 
 use super::inspection::Inspection;
 use crate::config::Member;
@@ -26,17 +26,13 @@ const RECORDING_TIMEOUT: Duration = Duration::from_secs(10);
 const HEDGE_DELAY: Duration = Duration::from_millis(30);
 
 /// Whether a member, which may be this node, answers a query.
-pub(crate) async fn responds<W: World>(
-    node: &NodeState<W>,
-    member: &Member,
-    query: &Inspection,
-) -> bool {
+pub(crate) async fn responds(node: &NodeState, member: &Member, query: &Inspection) -> bool {
     member.id == node.config.id || query_peer(node, member, query).await.is_ok()
 }
 
 /// The response of another node as one line of JSON, or the reason why there is none.
-pub(crate) async fn query_peer<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn query_peer(
+    node: &NodeState,
     member: &Member,
     query: &Inspection,
 ) -> Result<String, String> {
@@ -54,8 +50,8 @@ pub(crate) async fn query_peer<W: World>(
         .ok_or_else(|| "its response is invalid".to_owned())
 }
 
-async fn query_remote<W: World>(
-    node: &NodeState<W>,
+async fn query_remote(
+    node: &NodeState,
     member: &Member,
     query: &Inspection,
 ) -> Result<Bytes, String> {
@@ -84,8 +80,8 @@ async fn query_remote<W: World>(
 }
 
 /// Sends a request to one of a node's own paths, signed as the operator.
-pub(crate) async fn send_as_operator<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn send_as_operator(
+    node: &NodeState,
     api: &Address,
     method: Method,
     path: &str,

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use zonemq_queue::command::Notified;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::inspect::MessageState;
-use zonemq_world::World;
 
 use super::group_queries::GroupQuery;
 use super::queue_query::PreviewQuery;
@@ -20,8 +19,8 @@ const MAX_BYTES: usize = 5 << 20;
 pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
 
 /// The oldest messages, including all that were sent before this call. `None` if the queue does not exist.
-pub(crate) async fn preview<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn preview(
+    node: &NodeState,
     queue: &QueueKey,
     query: PreviewQuery,
 ) -> Result<Option<Preview>, String> {
@@ -47,8 +46,8 @@ pub(crate) async fn preview<W: World>(
 }
 
 /// The same from a replica on this node.
-pub(crate) async fn preview_in<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn preview_in(
+    node: &NodeState,
     replica: Arc<LeaderService>,
     queue: &QueueKey,
     query: PreviewQuery,

@@ -9,7 +9,6 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
-use zonemq_world::World;
 
 use super::group_queries::{GroupQuery, complete};
 use super::left_out::{is_spread, lacks_partition};
@@ -22,8 +21,8 @@ pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The queue with this name. If there are several, it is the one of the default account and region, or the one that the
 /// request names.
-pub(crate) async fn queue_named<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn queue_named(
+    node: &NodeState,
     name: &str,
     uri: &Uri,
 ) -> Result<QueueKey, (StatusCode, String)> {

@@ -9,7 +9,6 @@ use tokio::time::{sleep, timeout};
 use zonemq_admin::diagnosis::diagnose;
 use zonemq_admin::responses::Status;
 use zonemq_raft::GroupId;
-use zonemq_world::World;
 
 use super::inspection::Inspection;
 use crate::admin::status::status_with_replicas;
@@ -24,7 +23,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The statuses of this node and of all that respond. It uses the links between nodes only: a node that is cut off
 /// cannot take part in anything, even if its API can be reached.
-pub(crate) async fn ask_all<W: World>(node: &NodeState<W>) -> Vec<Status> {
+pub(crate) async fn ask_all(node: &NodeState) -> Vec<Status> {
     let peers = &node.router.peers;
     let question = Bytes::from(serde_json::json!(Inspection::Status).to_string());
     let asked = peers.nodes().into_iter().map(|id| {
@@ -40,7 +39,7 @@ pub(crate) async fn ask_all<W: World>(node: &NodeState<W>) -> Vec<Status> {
 }
 
 /// Keeps the latest diagnosis current, until the node stops.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn run(node: Arc<NodeState>) {
     loop {
         node.diagnosis.until_wanted().await;
         node.diagnosis.set(diagnose(&ask_all(&node).await));

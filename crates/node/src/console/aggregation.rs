@@ -10,7 +10,6 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_admin::diagnosis::diagnose;
-use zonemq_world::World;
 
 use super::node_queries;
 use super::viewers::Detail;
@@ -94,7 +93,7 @@ pub(super) fn nodes_json<'a>(
 }
 
 /// Aggregates a view while it has viewers. Runs until it is dropped.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, detail: Detail) {
+pub(crate) async fn run(node: Arc<NodeState>, detail: Detail) {
     let view = node.cluster_views.of(detail);
     let mut viewers = view.viewers.subscribe();
     // The sender lives in the node.
@@ -117,8 +116,8 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, detail: Detail) {
 }
 
 /// Queries one node in each round. A slow node skips rounds without delaying the others.
-async fn query_each_round<W: World>(
-    node: Arc<NodeState<W>>,
+async fn query_each_round(
+    node: Arc<NodeState>,
     member: Member,
     detail: Detail,
     responses: Arc<Responses>,
@@ -135,8 +134,8 @@ async fn query_each_round<W: World>(
     }
 }
 
-async fn publish<W: World>(
-    node: &NodeState<W>,
+async fn publish(
+    node: &NodeState,
     detail: Detail,
     members: &[Member],
     responses: &Responses,

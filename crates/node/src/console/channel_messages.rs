@@ -29,8 +29,8 @@ pub(super) struct ChannelMessage {
 }
 
 /// Those that have waited longest, in all groups that answer.
-pub(super) async fn of_queue<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn of_queue(
+    node: &NodeState,
     queue: &QueueKey,
     limit: usize,
 ) -> Vec<ChannelMessage> {
@@ -46,8 +46,8 @@ pub(super) async fn of_queue<W: World>(
 }
 
 /// Up to `limit` of each of these groups.
-pub(super) async fn waiting_in<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn waiting_in(
+    node: &NodeState,
     replicas: Replicas,
     queue: &QueueKey,
     limit: usize,

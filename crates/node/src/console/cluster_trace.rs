@@ -8,7 +8,6 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use serde_json::Value;
 use zonemq_queue::ids::MessageId;
-use zonemq_world::World;
 
 use super::message_timeline::TimelineEvent;
 use super::message_trace::message_in;
@@ -40,8 +39,8 @@ struct NodeTrace {
 }
 
 /// `GET /console/messages/{id}`
-pub(super) async fn everywhere<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn everywhere(
+    State(node): State<Arc<NodeState>>,
     Path(id): Path<String>,
 ) -> Result<Json<Traces>, (StatusCode, String)> {
     let id = message_id(&id)?;
@@ -109,7 +108,7 @@ fn merged_timeline(nodes: &[NodeTrace]) -> (Vec<TimelineEvent>, Option<u64>) {
     (life, since.max())
 }
 
-async fn with_content<W: World>(node: &NodeState<W>, id: MessageId) -> Option<Value> {
+async fn with_content(node: &NodeState, id: MessageId) -> Option<Value> {
     let question = GroupQuery::Message(id);
     let parts = question
         .ask_all(node, |replicas| message_in(node, replicas, id))

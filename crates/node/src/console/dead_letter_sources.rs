@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
-use zonemq_world::World;
 
 use super::queue_ranking::SourcesByQueue;
 use crate::cluster_query::group_queries::GroupQuery;
@@ -26,7 +25,7 @@ pub(super) type Links = Vec<(QueueKey, Vec<QueueKey>)>;
 
 /// The sources that are in another group than their dead-letter queue. Those of a group that does not answer are left
 /// out.
-pub(super) async fn in_other_groups<W: World>(node: &NodeState<W>) -> Arc<SourcesByQueue> {
+pub(super) async fn in_other_groups(node: &NodeState) -> Arc<SourcesByQueue> {
     if !node.groups.is_sharded() {
         return Arc::default();
     }

@@ -14,7 +14,6 @@ use bytes::Bytes;
 use hyper::body::Frame;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
-use zonemq_world::World;
 
 use super::viewers::{Detail, MAX_VIEWERS, Viewer};
 use crate::http::url_query::text_in;
@@ -24,7 +23,7 @@ use crate::node_state::NodeState;
 const SEND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `GET /console/events?detail=nodes`, `stage`, `log` or `queues`, which is the default.
-pub(super) async fn events<W: World>(State(node): State<Arc<NodeState<W>>>, uri: Uri) -> Response {
+pub(super) async fn events(State(node): State<Arc<NodeState>>, uri: Uri) -> Response {
     let detail = text_in(&uri, "detail");
     let detail = detail.map_or(Some(Detail::Queues), |name| Detail::named(&name));
     let Some(detail) = detail else {

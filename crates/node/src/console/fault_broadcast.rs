@@ -13,7 +13,6 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_faults::Fault;
-use zonemq_world::World;
 
 use crate::cluster_query::peer::send_as_operator;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
@@ -52,7 +51,7 @@ struct Numbered {
 pub(super) type Rejection = (StatusCode, &'static str);
 
 /// Whether pages may change anything here.
-pub(super) fn check_enabled<W: World>(node: &NodeState<W>) -> Result<(), Rejection> {
+pub(super) fn check_enabled(node: &NodeState) -> Result<(), Rejection> {
     if node.config.faults.is_some() {
         Ok(())
     } else {
@@ -61,8 +60,8 @@ pub(super) fn check_enabled<W: World>(node: &NodeState<W>) -> Result<(), Rejecti
 }
 
 /// `POST /console/faults` with a fault. Its number is assigned here.
-pub(super) async fn post<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn post(
+    State(node): State<Arc<NodeState>>,
     Json(mut fault): Json<Fault>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
@@ -81,8 +80,8 @@ pub(super) async fn post<W: World>(
 }
 
 /// `POST /console/faults/{number}`: extends a fault for this long from now.
-pub(super) async fn renew<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn renew(
+    State(node): State<Arc<NodeState>>,
     Path(number): Path<u64>,
     renewal: Bytes,
 ) -> Result<Json<BroadcastResult>, Rejection> {
@@ -93,8 +92,8 @@ pub(super) async fn renew<W: World>(
 }
 
 /// `DELETE /console/faults/{number}`
-pub(super) async fn undo<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn undo(
+    State(node): State<Arc<NodeState>>,
     Path(number): Path<u64>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
@@ -104,8 +103,8 @@ pub(super) async fn undo<W: World>(
 }
 
 /// `DELETE /console/faults`: removes all faults.
-pub(super) async fn heal<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn heal(
+    State(node): State<Arc<NodeState>>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
     let responses = broadcast(&node, &Method::DELETE, ALL, &Bytes::new()).await;
@@ -114,8 +113,8 @@ pub(super) async fn heal<W: World>(
 
 type Answer = Result<(StatusCode, Bytes), String>;
 
-async fn broadcast<W: World>(
-    node: &Arc<NodeState<W>>,
+async fn broadcast(
+    node: &Arc<NodeState>,
     method: &Method,
     path: &str,
     body: &Bytes,

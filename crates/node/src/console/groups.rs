@@ -10,7 +10,6 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
 use zonemq_admin::responses::Contents;
-use zonemq_world::World;
 
 use super::aggregation::nodes_json;
 use super::node_queries::query_node;
@@ -24,9 +23,7 @@ use crate::placement::replica_status::{QueueNames, contents};
 use crate::placement::status::members_of;
 
 /// `GET /console/groups`: the contents by the number of the group. A group that does not answer is missing.
-pub(super) async fn all<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
-) -> Json<BTreeMap<u32, Contents>> {
+pub(super) async fn all(State(node): State<Arc<NodeState>>) -> Json<BTreeMap<u32, Contents>> {
     let parts = GroupQuery::Contents
         .ask_all(&node, |replicas| ready(contents_in(&replicas)))
         .await;
@@ -49,8 +46,8 @@ pub(super) fn contents_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, Contents
 }
 
 /// `GET /console/groups/{group}?log=N`: the nodes of a group, each with the end of its log.
-pub(super) async fn one<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn one(
+    State(node): State<Arc<NodeState>>,
     Path(group): Path<u32>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {

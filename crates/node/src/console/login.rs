@@ -8,14 +8,13 @@ use axum::http::header::SET_COOKIE;
 use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_world::World;
 
 use crate::access::local_request::is_this_machine;
 use crate::node_state::NodeState;
 
 /// `GET /console/enter?pass=…`
-pub(super) async fn log_in<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn log_in(
+    State(node): State<Arc<NodeState>>,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
     uri: Uri,
     headers: HeaderMap,

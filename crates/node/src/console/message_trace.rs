@@ -63,16 +63,16 @@ struct EntryPosition {
 }
 
 /// `GET /admin/messages/{id}`
-pub(super) async fn here<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn here(
+    State(node): State<Arc<NodeState>>,
     Path(id): Path<String>,
 ) -> Result<Json<Trace>, (StatusCode, String)> {
     Ok(Json(trace_of(&node, message_id(&id)?).await))
 }
 
 /// The queue that holds a message, with its group.
-async fn find<W: World>(
-    node: &NodeState<W>,
+async fn find(
+    node: &NodeState,
     replicas: Replicas,
     id: MessageId,
 ) -> Option<(Arc<LeaderService>, QueueKey, InspectedMessage)> {
@@ -87,8 +87,8 @@ async fn find<W: World>(
 }
 
 /// The message with its content as JSON, if a queue of these groups holds it.
-pub(super) async fn message_in<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn message_in(
+    node: &NodeState,
     replicas: Replicas,
     id: MessageId,
 ) -> Option<Value> {
@@ -101,8 +101,8 @@ pub(super) async fn message_in<W: World>(
 }
 
 /// Its whole body, or why that cannot be read.
-pub(super) async fn body_in<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn body_in(
+    node: &NodeState,
     replicas: Replicas,
     id: MessageId,
 ) -> Option<Result<String, String>> {
@@ -120,7 +120,7 @@ struct Elsewhere {
     on_its_way_to: Vec<String>,
 }
 
-async fn elsewhere<W: World>(node: &NodeState<W>, id: MessageId) -> Elsewhere {
+async fn elsewhere(node: &NodeState, id: MessageId) -> Elsewhere {
     let mut found = Elsewhere::default();
     for service in node.groups.with_queues() {
         let group = &service.group;
@@ -168,7 +168,7 @@ async fn elsewhere<W: World>(node: &NodeState<W>, id: MessageId) -> Elsewhere {
 }
 
 /// The state of the message on this node. Indexes are those of its group.
-pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Trace {
+pub(super) async fn trace_of(node: &NodeState, id: MessageId) -> Trace {
     let found = find(node, node.groups.with_queues(), id).await;
     let Elsewhere {
         entry,
@@ -214,10 +214,7 @@ pub(super) async fn trace_of<W: World>(node: &NodeState<W>, id: MessageId) -> Tr
 }
 
 /// What happened to a message while this node led its groups, and since when that is known.
-fn timeline_in_all_groups<W: World>(
-    node: &NodeState<W>,
-    id: MessageId,
-) -> (Vec<TimelineEvent>, Option<Millis>) {
+fn timeline_in_all_groups(node: &NodeState, id: MessageId) -> (Vec<TimelineEvent>, Option<Millis>) {
     let (mut life, mut since) = (Vec::new(), None);
     for replica in node.groups.with_queues() {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
@@ -231,8 +228,8 @@ fn timeline_in_all_groups<W: World>(
 }
 
 /// `GET /admin/messages/{id}/body`: the whole body, as a file.
-pub(super) async fn body<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn body(
+    State(node): State<Arc<NodeState>>,
     Path(id): Path<String>,
 ) -> Result<Response, (StatusCode, String)> {
     let id = message_id(&id)?;

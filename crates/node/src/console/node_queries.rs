@@ -3,7 +3,6 @@
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use zonemq_raft::MAX_RECENT_ENTRIES;
-use zonemq_world::World;
 
 use super::message_trace::trace_of;
 use super::overview::overview_of;
@@ -21,14 +20,11 @@ use crate::node_state::NodeState;
 use crate::placement::replica_status::QueueNames;
 
 /// The answer to a query that has come over the link.
-pub(super) async fn answer_to_peer<W: World>(
-    node: &NodeState<W>,
-    request: &[u8],
-) -> Option<String> {
+pub(super) async fn answer_to_peer(node: &NodeState, request: &[u8]) -> Option<String> {
     answer(node, &serde_json::from_slice(request).ok()?).await
 }
 
-async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<String> {
+async fn answer(node: &NodeState, query: &Inspection) -> Option<String> {
     match query {
         Inspection::Overview {
             entries,
@@ -71,8 +67,8 @@ async fn answer<W: World>(node: &NodeState<W>, query: &Inspection) -> Option<Str
 }
 
 /// The response of the leader, or of this node if there is none or if the request asks for it.
-pub(super) async fn answer_of_leader<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn answer_of_leader(
+    node: &NodeState,
     leader: Option<u64>,
     uri: &Uri,
     query: &Inspection,
@@ -96,8 +92,8 @@ pub(super) async fn answer_of_leader<W: World>(
 }
 
 /// The response of a node as one line of JSON, or the reason why there is none.
-pub(super) async fn query_node<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn query_node(
+    node: &NodeState,
     member: &Member,
     query: &Inspection,
 ) -> Result<String, String> {

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use zonemq_admin::responses::Status;
 use zonemq_faults::Fault;
 use zonemq_queue::ids::QueueKey;
-use zonemq_world::World;
 
 use super::raft_log::{Log, log_of};
 use crate::admin::status::status_with_replicas;
@@ -76,8 +75,8 @@ struct QueueOverview {
 }
 
 /// `GET /admin/overview`, with the last entries of the log for `?log=N`, and without queues for `?queues=none`.
-pub(super) async fn overview<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn overview(
+    State(node): State<Arc<NodeState>>,
     uri: Uri,
 ) -> Result<Json<Overview>, (StatusCode, String)> {
     let entries = number_in(&uri, "log", 0)?;
@@ -86,11 +85,7 @@ pub(super) async fn overview<W: World>(
 }
 
 /// The state of this node, with this many log entries. Without its queues, the size does not depend on their number.
-pub(super) async fn overview_of<W: World>(
-    node: &NodeState<W>,
-    entries: u64,
-    has_queues: bool,
-) -> Overview {
+pub(super) async fn overview_of(node: &NodeState, entries: u64, has_queues: bool) -> Overview {
     let log = match entries {
         0 => None,
         entries if has_queues => Some(log_of(node, node.cluster(), entries).await),
@@ -121,7 +116,7 @@ pub(super) async fn overview_of<W: World>(
 }
 
 /// The first queues of all groups, and whether there are more. Those of a group that does not answer are left out.
-async fn queues<W: World>(node: &NodeState<W>) -> (Vec<QueueOverview>, bool) {
+async fn queues(node: &NodeState) -> (Vec<QueueOverview>, bool) {
     let parts = GroupQuery::Overview
         .ask_all(node, |replicas| ready(queues_in(&replicas)))
         .await;

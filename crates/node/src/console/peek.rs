@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{AttributeContent, Content};
 use zonemq_queue::state::inspect::InspectedMessage;
-use zonemq_world::World;
 
 use super::channel_messages;
 use super::shown_message::PeekedMessage;
@@ -72,8 +71,8 @@ impl Search {
 /// `GET /admin/queues/{name}/messages?limit=N`, with `&region=REGION&account=ACCOUNT` if there are several queues of this
 /// name, `&search=TEXT` for those that contain a text, and `&after=N` to continue. Without these two, the response
 /// also has the messages `in_channels`.
-pub(super) async fn peek<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn peek(
+    State(node): State<Arc<NodeState>>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Json<Value>, (StatusCode, String)> {
@@ -102,8 +101,8 @@ pub(super) async fn peek<W: World>(
 
 /// Peeks at one partition after the other: their keys rise in that order. Those that cannot be read are skipped, and named
 /// in the response. `None` if the queue does not exist.
-async fn peek_all<W: World>(
-    node: &NodeState<W>,
+async fn peek_all(
+    node: &NodeState,
     queue: &QueueKey,
     query: &PeekQuery,
 ) -> Result<Option<Value>, Unanswered> {
@@ -159,8 +158,8 @@ async fn peek_all<W: World>(
 }
 
 /// The response as JSON; `None` if the queue does not exist, or this replica does not know its partition yet.
-pub(super) async fn peek_in<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn peek_in(
+    node: &NodeState,
     replica: Arc<LeaderService>,
     queue: &QueueKey,
     query: &PeekQuery,

@@ -6,7 +6,6 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use zonemq_raft::{ForwardedRequest, GroupId};
-use zonemq_world::World;
 
 use super::queue_report::QueueReport;
 use super::{
@@ -24,10 +23,7 @@ use crate::spread::{readings, repair};
 const MAX_GROUP_QUERIES: usize = 32;
 
 /// Serves queries until `queries` closes. Those about this node are answered one after the other.
-pub(crate) async fn serve<W: World>(
-    node: Arc<NodeState<W>>,
-    mut queries: mpsc::Receiver<ForwardedRequest>,
-) {
+pub(crate) async fn serve(node: Arc<NodeState>, mut queries: mpsc::Receiver<ForwardedRequest>) {
     let mut running = JoinSet::new();
     while let Some(ForwardedRequest {
         group,
@@ -55,7 +51,7 @@ pub(crate) async fn serve<W: World>(
     }
 }
 
-async fn of_groups<W: World>(node: &NodeState<W>, request: &[u8]) -> Option<String> {
+async fn of_groups(node: &NodeState, request: &[u8]) -> Option<String> {
     let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
     let replica = |group| node.groups.get(GroupId(group))?.replica();
     let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;

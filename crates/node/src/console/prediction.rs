@@ -9,7 +9,6 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use zonemq_admin::prediction::{ClusterView, Prediction, describe_groups, predict};
 use zonemq_admin::responses::QueueGroupStatus;
-use zonemq_world::World;
 
 use crate::node_state::NodeState;
 use crate::placement::status::queue_groups;
@@ -29,8 +28,8 @@ pub(super) struct Outlook {
 }
 
 /// Returns the prediction for the cluster in the request.
-pub(super) async fn outlook<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn outlook(
+    State(node): State<Arc<NodeState>>,
     Json(view): Json<ClusterView>,
 ) -> Result<Json<Outlook>, (StatusCode, String)> {
     if view.nodes.len() > MAX_NODES || view.effects.len() > MAX_EFFECTS {

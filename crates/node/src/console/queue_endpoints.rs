@@ -7,7 +7,6 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use zonemq_world::World;
 
 use super::node_queries::{answer_of_leader, query_node};
 use super::queue_list::{curves_here, page_of, part_for_homes, part_in};
@@ -37,8 +36,8 @@ struct QueueCurves {
 }
 
 /// `GET /admin/queues?show=attention&search=TEXT&offset=0&limit=50`
-pub(super) async fn list<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn list(
+    State(node): State<Arc<NodeState>>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
     let query = QueueQuery::of(&uri)?;
@@ -80,8 +79,8 @@ pub(super) async fn list<W: World>(
 }
 
 /// `GET /admin/queues/{name}`, with `&region=REGION&account=ACCOUNT` if there are several queues of this name.
-pub(super) async fn one<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn one(
+    State(node): State<Arc<NodeState>>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
@@ -120,8 +119,8 @@ pub(super) async fn one<W: World>(
 }
 
 /// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes.
-pub(super) async fn history<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn history(
+    State(node): State<Arc<NodeState>>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
-use zonemq_world::World;
 
 use super::backlog::Condition;
 use super::dead_letter_sources;
@@ -94,7 +93,7 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQ
 }
 
 /// All queues of clients on this node, in the order in which they are listed.
-fn all_queues<W: World>(node: &NodeState<W>, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
+fn all_queues(node: &NodeState, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
     let latest = node.queue_readings.ranked.lock();
     let mut latest = latest.unwrap_or_else(PoisonError::into_inner);
     if let Some((at, all)) = &*latest
@@ -118,11 +117,7 @@ fn all_queues<W: World>(node: &NodeState<W>, elsewhere: &SourcesByQueue) -> Arc<
 }
 
 /// The queues of some groups that a query asks for, as this node sees them.
-pub(super) async fn part_in<W: World>(
-    node: &NodeState<W>,
-    replicas: Replicas,
-    query: &QueueQuery,
-) -> PagePart {
+pub(super) async fn part_in(node: &NodeState, replicas: Replicas, query: &QueueQuery) -> PagePart {
     let elsewhere = dead_letter_sources::in_other_groups(node).await;
     let (here, directory) = (all_queues(node, &elsewhere), node.groups.directory());
     let all = here.iter().filter_map(|queue| {
@@ -142,8 +137,8 @@ pub(super) async fn part_in<W: World>(
 }
 
 /// The spread queues of homes that cannot list them, according to their partitions in this replica.
-pub(super) async fn part_for_homes<W: World>(
-    node: &NodeState<W>,
+pub(super) async fn part_for_homes(
+    node: &NodeState,
     replica: Arc<LeaderService>,
     homes: &[u32],
     query: &QueueQuery,
@@ -164,8 +159,8 @@ pub(super) async fn part_for_homes<W: World>(
 }
 
 /// Those of these queues that a query asks for, each read from its replica.
-fn part_of<W: World>(
-    node: &NodeState<W>,
+fn part_of(
+    node: &NodeState,
     all: &[(&Ranked, &Arc<LeaderService>)],
     query: &QueueQuery,
     elsewhere: &SourcesByQueue,
@@ -204,11 +199,7 @@ fn part_of<W: World>(
 }
 
 /// What the replicas on this node have recorded of a queue. `None` if none of them holds a partition of it.
-pub(super) fn curves_here<W: World>(
-    node: &NodeState<W>,
-    queue: &QueueKey,
-    window: Window,
-) -> Option<Curves> {
+pub(super) fn curves_here(node: &NodeState, queue: &QueueKey, window: Window) -> Option<Curves> {
     let routes = node.groups.routes_to_partitions(queue).into_iter();
     let each =
         routes.filter_map(|route| Some(route.replica()?.queue_history.curves(queue, window)));

@@ -5,7 +5,6 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::state::inspect::{DeadLetterLinks, MessageState};
 use zonemq_raft::Group;
-use zonemq_world::World;
 
 use super::backlog::{Backlog, Condition, Reason, duration};
 use super::dead_letter_sources::{self, MAX_SOURCES};
@@ -172,17 +171,14 @@ impl QueueReport {
     }
 
     /// The current state of one queue, with the names of locked message groups.
-    pub(super) async fn detailed<W: World>(
-        node: &NodeState<W>,
-        queue: &QueueKey,
-    ) -> Option<QueueReport> {
+    pub(super) async fn detailed(node: &NodeState, queue: &QueueKey) -> Option<QueueReport> {
         let replica = node.groups.route_to_queue(queue).replica()?;
         QueueReport::detailed_in(node, &replica, queue).await
     }
 
     /// The same according to this partition.
-    pub(super) async fn detailed_in<W: World>(
-        node: &NodeState<W>,
+    pub(super) async fn detailed_in(
+        node: &NodeState,
         replica: &LeaderService,
         queue: &QueueKey,
     ) -> Option<QueueReport> {

@@ -36,11 +36,7 @@ fn kept_millis() -> u64 {
 }
 
 /// What this node has recorded during the last time.
-pub(super) async fn recorded_here<W: World>(
-    node: &NodeState<W>,
-    group: u32,
-    millis: u64,
-) -> OwnRecording {
+pub(super) async fn recorded_here(node: &NodeState, group: u32, millis: u64) -> OwnRecording {
     let entries = match node.groups.get(GroupId(group)).and_then(Route::replica) {
         Some(replica) => replica
             .group
@@ -61,8 +57,8 @@ pub(super) async fn recorded_here<W: World>(
 }
 
 /// `GET /admin/recording?millis=N`, with `&group=N` for a queue group.
-pub(super) async fn here<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn here(
+    State(node): State<Arc<NodeState>>,
     uri: Uri,
 ) -> Result<Json<OwnRecording>, (StatusCode, String)> {
     let millis = number_in(&uri, "millis", kept_millis())?;
@@ -72,8 +68,8 @@ pub(super) async fn here<W: World>(
 }
 
 /// `GET /console/recording?millis=N`, with `&group=N` for a queue group.
-pub(super) async fn everywhere<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn everywhere(
+    State(node): State<Arc<NodeState>>,
     uri: Uri,
 ) -> Result<Json<Recording>, (StatusCode, String)> {
     let millis = number_in(&uri, "millis", kept_millis())?.min(kept_millis());
@@ -102,16 +98,11 @@ pub(super) async fn everywhere<W: World>(
     }))
 }
 
-fn now<W: World>(node: &NodeState<W>) -> u64 {
+fn now(node: &NodeState) -> u64 {
     micros(node.world.clock().elapsed())
 }
 
-async fn buffer_of<W: World>(
-    node: &NodeState<W>,
-    member: Member,
-    group: u32,
-    millis: u64,
-) -> NodeBuffer {
+async fn buffer_of(node: &NodeState, member: Member, group: u32, millis: u64) -> NodeBuffer {
     let asked = now(node);
     let own = if member.id == node.config.id {
         Some(recorded_here(node, group, millis).await)

@@ -18,7 +18,6 @@ use http_body_util::Full;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
-use zonemq_world::World;
 
 use super::fault_broadcast::check_enabled;
 use crate::config::Member;
@@ -66,8 +65,8 @@ impl IntoResponse for ProxyError {
 }
 
 /// `POST /console/nodes/{id}`: returns the response of that node.
-pub(super) async fn forward<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn forward(
+    State(node): State<Arc<NodeState>>,
     Path(id): Path<u64>,
     Json(call): Json<Call>,
 ) -> Response {
@@ -86,8 +85,8 @@ pub(super) async fn forward<W: World>(
     }
 }
 
-async fn forward_call<W: World>(
-    node: &NodeState<W>,
+async fn forward_call(
+    node: &NodeState,
     id: u64,
     call: Call,
 ) -> Result<(StatusCode, Bytes), ProxyError> {

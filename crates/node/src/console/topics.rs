@@ -7,7 +7,6 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
-use zonemq_world::World;
 
 use super::node_queries::answer_of_leader;
 use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
@@ -16,8 +15,8 @@ use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::node_state::NodeState;
 
 /// `GET /admin/topics`
-pub(super) async fn topics<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn topics(
+    State(node): State<Arc<NodeState>>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
     if node.groups.is_sharded() {

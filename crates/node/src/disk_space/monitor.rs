@@ -12,7 +12,7 @@ use zonemq_admin::responses::DiskSpace;
 use zonemq_queue::state::State;
 use zonemq_raft::Group;
 use zonemq_wal::{Stats, Wal};
-use zonemq_world::{Disk, Urgency, World};
+use zonemq_world::{AnyWorld, Disk, Urgency, World};
 
 /// The longest and the shortest pause between checks of free space.
 pub(super) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_millis(100)];
@@ -155,9 +155,9 @@ impl DiskMonitor {
     }
 
     /// Monitors the disk of a folder and the existence of the log, as long as `replicas` returns those of the node.
-    pub(crate) fn watch<W: World>(
+    pub(crate) fn watch(
         &self,
-        world: &W,
+        world: &AnyWorld,
         wal: Wal,
         folder: PathBuf,
         segment_bytes: u64,

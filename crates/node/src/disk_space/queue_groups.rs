@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use tokio::time::{Instant, sleep};
-use zonemq_world::World;
 
 use super::coordination::HAND_OVER_PAUSE;
 use super::decision::{Decision, FreeSpace, decide, pausable_followers};
@@ -15,7 +14,7 @@ use crate::node_state::NodeState;
 
 /// Runs until it is dropped, and sleeps while no disk is full. Followers decide as well, since a new leader sends
 /// entries as soon as it is elected.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderService>) {
+pub(crate) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
     let (me, group) = (node.config.id, &service.group);
     let mut is_any_full = node.disk_monitor.is_any_full.subscribe();
     let mut handed_over: Option<Instant> = None;

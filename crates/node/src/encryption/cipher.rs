@@ -1,7 +1,6 @@
 //! Encrypts and decrypts message bodies with data keys that are replaced after a short time.
 
 use std::collections::HashMap;
-use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use zonemq_keys::{DataKey, KmsKey, KmsKeys, MasterKey, master_key_name};
 use zonemq_queue::command::MasterKeyError;
 use zonemq_queue::message::Content;
 use zonemq_queue::messages::encrypted_body::{BodyDigests, BodyHeader, EncryptedBody, sha256};
-use zonemq_world::Random;
+use zonemq_world::{AnyRandom, Random};
 
 /// The shortest KmsDataKeyReusePeriodSeconds: a new data key costs nothing here.
 const DATA_KEY_LIFETIME: Duration = Duration::from_mins(1);
@@ -24,28 +23,12 @@ const AWS_MANAGED: [&str; 3] = ["", "alias/aws/sqs", "alias/aws/sns"];
 /// Cached keys for decryption. Deriving one again costs a few hashes.
 const MAX_CACHED: usize = 4_096;
 
-/// Source of random numbers.
-pub(crate) struct Randomness(Box<dyn Fn() -> u128 + Send + Sync>);
-
-impl Randomness {
-    pub(crate) fn of(random: &impl Random) -> Randomness {
-        let random = random.clone();
-        Randomness(Box::new(move || random.next_u128()))
-    }
-}
-
-impl fmt::Debug for Randomness {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Randomness")
-    }
-}
-
 /// Master keys by name, and the data keys derived from them.
 #[derive(Debug)]
 pub(super) struct Cipher {
     /// If absent, a master key of every name is derived from the cluster's.
     given: Option<KmsKeys>,
-    random: Randomness,
+    random: AnyRandom,
     data_keys: Mutex<DataKeys>,
 }
 
@@ -107,7 +90,7 @@ pub(super) enum Comparable {
 }
 
 impl Cipher {
-    pub(super) fn new(given: Option<KmsKeys>, random: Randomness) -> Cipher {
+    pub(super) fn new(given: Option<KmsKeys>, random: AnyRandom) -> Cipher {
         Cipher {
             given,
             random,
@@ -132,7 +115,7 @@ impl Cipher {
             let is_compared = comparable == Comparable::Yes && content.deduplication_id.is_none();
             let compared = is_compared.then_some(&*content.body);
             let digests = by.digests(of_cluster, compared);
-            let header = BodyHeader::new(name, data_key, (self.random.0)(), digests);
+            let header = BodyHeader::new(name, data_key, self.random.next_u128(), digests);
             let mut body = header.write(content.body.len());
             let header_bytes = body.len();
             body.extend_from_slice(&content.body);
@@ -175,7 +158,7 @@ impl Cipher {
         }
         // Also removes expired keys of idle queues.
         data_keys.encrypting.retain(|_, it| it.until > now);
-        let number = (self.random.0)();
+        let number = self.random.next_u128();
         let key = Arc::new(master.data_key(number));
         let encrypting = EncryptionKey {
             number,
@@ -244,7 +227,7 @@ mod tests {
 
     fn cipher(given: Option<&str>) -> Cipher {
         let given = given.map(|text| KmsKeys::parse(text).expect("keys"));
-        Cipher::new(given, Randomness::of(&OsRandom))
+        Cipher::new(given, AnyRandom::new(OsRandom))
     }
 
     fn encrypted(cipher: &Cipher, named: &str) -> Result<Content, MasterKeyError> {

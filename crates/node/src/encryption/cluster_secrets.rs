@@ -18,8 +18,8 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)
 
 /// The cluster's secret of this name. If there is none, `make` creates it, and the first one in the log is used by
 /// all nodes. `None` if the cluster has no key or no majority, or runs nodes of a release without shared secrets.
-pub(crate) async fn secret<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn secret(
+    node: &NodeState,
     name: &str,
     make: impl FnOnce() -> Vec<u8>,
 ) -> Option<Secret<Vec<u8>>> {
@@ -44,7 +44,7 @@ pub(crate) async fn secret<W: World>(
 }
 
 /// Creates the key that encrypts secrets, if there is none.
-pub(crate) async fn ensure_key<W: World>(node: &NodeState<W>) {
+pub(crate) async fn ensure_key(node: &NodeState) {
     if node.keyring.is_unlocked() {
         return;
     }
@@ -58,7 +58,7 @@ pub(crate) async fn ensure_key<W: World>(node: &NodeState<W>) {
 }
 
 /// Wraps the key that encrypts secrets for each cluster key of this node, and reports if none of them fits.
-pub(crate) async fn wrap_for_all_keys<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn wrap_for_all_keys(node: Arc<NodeState>) {
     let [mut pause, longest] = PAUSES;
     let mut reported = None;
     loop {

@@ -11,8 +11,9 @@ use zonemq_queue::messages::encrypted_body::EncryptedBody;
 use zonemq_queue::state::State;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_raft::Group;
+use zonemq_world::AnyRandom;
 
-use super::cipher::{Cipher, Comparable, ComparedBy, Randomness};
+use super::cipher::{Cipher, Comparable, ComparedBy};
 use super::keyring::Keyring;
 use crate::config::{BodyEncryption, NodeConfig};
 
@@ -31,11 +32,7 @@ pub(crate) struct Encryption {
 }
 
 impl Encryption {
-    pub(crate) fn new(
-        config: &NodeConfig,
-        keyring: Arc<Keyring>,
-        random: Randomness,
-    ) -> Encryption {
+    pub(crate) fn new(config: &NodeConfig, keyring: Arc<Keyring>, random: AnyRandom) -> Encryption {
         Encryption {
             mode: config.body_encryption,
             keyring,

@@ -72,8 +72,8 @@ fn belongs_to(correlation_id: &str, content: &Content) -> bool {
         })
 }
 
-pub(super) async fn trace<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn trace(
+    State(node): State<Arc<NodeState>>,
     Path(correlation_id): Path<String>,
 ) -> Result<Json<CorrelationTrace>, (StatusCode, String)> {
     let question = GroupQuery::Correlation(correlation_id.clone());
@@ -124,8 +124,8 @@ impl CorrelationTrace {
 }
 
 /// The events in the logs of some groups.
-pub(crate) async fn trace_in<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn trace_in(
+    node: &NodeState,
     replicas: Replicas,
     correlation_id: String,
 ) -> Result<CorrelationTrace, String> {
@@ -137,8 +137,8 @@ pub(crate) async fn trace_in<W: World>(
 }
 
 /// Adds the events in the log of one group.
-async fn add_events<W: World>(
-    node: &NodeState<W>,
+async fn add_events(
+    node: &NodeState,
     group: &Group,
     trace: &mut CorrelationTrace,
 ) -> Result<(), String> {

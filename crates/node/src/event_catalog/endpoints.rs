@@ -11,7 +11,6 @@ use serde_json::Value;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::topics::command::TopicDetails;
-use zonemq_world::World;
 
 use super::asyncapi::{System, document};
 use super::{correlation, topics};
@@ -23,18 +22,16 @@ const EVENTS: &str = "/admin/events";
 const RECIPIENTS: &str = "/admin/topics/recipients";
 const CORRELATION: &str = "/admin/correlations/{id}";
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route(EVENTS, get(events::<W>))
-        .route(RECIPIENTS, post(topics::recipients::<W>))
-        .route(CORRELATION, get(correlation::trace::<W>))
+        .route(EVENTS, get(events))
+        .route(RECIPIENTS, post(topics::recipients))
+        .route(CORRELATION, get(correlation::trace))
         .with_state(node.clone())
 }
 
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
-async fn events<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
-) -> Result<Json<Value>, (StatusCode, String)> {
+async fn events(State(node): State<Arc<NodeState>>) -> Result<Json<Value>, (StatusCode, String)> {
     let parts = GroupQuery::Catalog.ask_all(&node, |replicas| ready(catalog_in(&replicas)));
     let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
     let (mut topics, mut queues) = (topics.concat(), queues.concat());

@@ -18,7 +18,6 @@ use zonemq_queue::topics::contract::Contract;
 use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope};
 use zonemq_sns::without_password;
 use zonemq_sqs::shared::arn_of_topic;
-use zonemq_world::World;
 
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
@@ -219,8 +218,8 @@ pub(super) struct Recipients {
 }
 
 /// `POST /admin/topics/recipients`: which subscriptions would receive a message. Nothing is published.
-pub(super) async fn recipients<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(super) async fn recipients(
+    State(node): State<Arc<NodeState>>,
     Json(event): Json<TestMessage>,
 ) -> Result<Json<Recipients>, (StatusCode, String)> {
     let route = node.groups.route_to_topic(&event.topic.key());

@@ -7,15 +7,14 @@ use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest, handshake};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
-use zonemq_world::{Address, Network, World};
+use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
 
 /// Far more than any response.
 const MAX_ANSWER_BYTES: usize = 8 << 20;
 
 /// Sends a request on a new connection, and reads the response. Redirects are not followed.
-pub(crate) async fn send_request<W: World>(
-    world: &W,
+pub(crate) async fn send_request(
+    world: &AnyWorld,
     server: &Address,
     request: Request<Full<Bytes>>,
 ) -> Result<(StatusCode, Bytes), String> {
@@ -29,16 +28,16 @@ pub(crate) async fn send_request<W: World>(
 }
 
 /// An HTTP connection to a server.
-pub(crate) struct Connection<S: AsyncRead + AsyncWrite + Unpin> {
+pub(crate) struct Connection {
     sender: SendRequest<Full<Bytes>>,
     /// Does the I/O while it is polled, which is during a request. `None` once the connection is closed.
-    driver: Option<Driver<S>>,
+    driver: Option<Driver>,
 }
 
-type Driver<S> = http1::Connection<TokioIo<S>, Full<Bytes>>;
+type Driver = http1::Connection<TokioIo<AnyStream>, Full<Bytes>>;
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
-    pub(crate) async fn open(stream: S) -> Result<Connection<S>, String> {
+impl Connection {
+    pub(crate) async fn open(stream: AnyStream) -> Result<Connection, String> {
         let opened = handshake(TokioIo::new(stream)).await;
         let (sender, driver) = opened.map_err(|error| error.to_string())?;
         let driver = Some(driver);
@@ -47,7 +46,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Whether the connection can be reused, as far as this side knows.
     pub(crate) fn is_open(&mut self) -> bool {
-        let is_closed = |driver: &mut Driver<S>| driver.now_or_never().is_some();
+        let is_closed = |driver: &mut Driver| driver.now_or_never().is_some();
         if self.driver.as_mut().is_some_and(is_closed) {
             self.driver = None;
         }
@@ -85,10 +84,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 }
 
 /// Waits for a future that needs the connection's I/O.
-async fn driven<S: AsyncRead + AsyncWrite + Unpin, T>(
-    driver: &mut Option<Driver<S>>,
-    wanted: impl Future<Output = T>,
-) -> T {
+async fn driven<T>(driver: &mut Option<Driver>, wanted: impl Future<Output = T>) -> T {
     tokio::pin!(wanted);
     if let Some(running) = driver.as_mut() {
         tokio::select! {

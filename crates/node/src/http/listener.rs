@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use zonemq_world::{Listener, Network, World};
+use zonemq_world::{AnyListener, AnyNetwork, AnyStream, AnyWorld, Listener, Network, World};
 
 use crate::errors::StartError;
 
@@ -16,10 +16,10 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// Binds an address, and waits for a short time while it is in use.
-pub(crate) async fn listen<W: World>(
-    world: &W,
+pub(crate) async fn listen(
+    world: &AnyWorld,
     address: SocketAddr,
-) -> Result<<W::Network as Network>::Listener, StartError> {
+) -> Result<AnyListener, StartError> {
     let deadline = Instant::now() + MAX_WAIT;
     loop {
         match world.network().bind(address).await {
@@ -32,17 +32,14 @@ pub(crate) async fn listen<W: World>(
 }
 
 /// Listens on an address, and on its IPv6 counterpart for `localhost`.
-pub(crate) struct LocalhostListener<L> {
-    listener: L,
-    ipv6: Option<L>,
+pub(crate) struct LocalhostListener {
+    listener: AnyListener,
+    ipv6: Option<AnyListener>,
 }
 
-impl<L: Listener> LocalhostListener<L> {
+impl LocalhostListener {
     /// A node on 127.0.0.1 also listens on `::1`, if possible, since some clients try no other address.
-    pub(crate) async fn of<N: Network<Listener = L>>(
-        listener: L,
-        network: &N,
-    ) -> LocalhostListener<L> {
+    pub(crate) async fn of(listener: AnyListener, network: &AnyNetwork) -> LocalhostListener {
         let address = listener.local_addr();
         let ipv6 = match address {
             Ok(address) if address.ip() == Ipv4Addr::LOCALHOST => {
@@ -55,14 +52,14 @@ impl<L: Listener> LocalhostListener<L> {
     }
 }
 
-impl<L: Listener> Listener for LocalhostListener<L> {
-    type Stream = L::Stream;
+impl Listener for LocalhostListener {
+    type Stream = AnyStream;
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }
 
-    async fn accept(&self) -> io::Result<(L::Stream, SocketAddr)> {
+    async fn accept(&self) -> io::Result<(AnyStream, SocketAddr)> {
         match &self.ipv6 {
             Some(ipv6) => tokio::select! {
                 accepted = self.listener.accept() => accepted,
@@ -90,7 +87,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn binding_waits_for_a_port_of_a_terminating_process() {
         let (holder, address) = taken().await;
-        let world = RealWorld::new();
+        let world = AnyWorld::new(RealWorld::new());
         let (listener, ()) = tokio::join!(listen(&world, address), async {
             sleep(MAX_WAIT / 2).await;
             drop(holder);
@@ -102,7 +99,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_port_in_use_is_reported_with_its_address() {
         let (_holder, address) = taken().await;
-        let refused = listen(&RealWorld::new(), address).await.err();
+        let refused = listen(&AnyWorld::new(RealWorld::new()), address)
+            .await
+            .err();
         let why = refused.expect("it is taken").to_string();
         assert!(
             why.starts_with(&format!("cannot listen on {address}")),

@@ -15,7 +15,6 @@ use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::graceful::GracefulShutdown;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use zonemq_queue::cluster::requester::Transport;
@@ -41,7 +40,6 @@ pub(crate) async fn serve<L, A, F, B>(
     mut stopping: watch::Receiver<bool>,
 ) where
     L: Listener,
-    L::Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     A: Fn(SocketAddr, Request<Incoming>) -> F + Clone + Send + 'static,
     F: Future<Output = Response<B>> + Send + 'static,
     B: Body + Send + 'static,

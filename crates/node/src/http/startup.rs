@@ -9,26 +9,25 @@ use axum::response::IntoResponse;
 use futures_util::future::Either;
 use hyper::body::Incoming;
 use tokio::sync::watch;
-use zonemq_world::World;
 
 use crate::admin::health;
 use crate::api::endpoints::{ApiResponse, Endpoints};
 
 /// The endpoints of a node that may not have started yet.
-pub(crate) struct StartupGate<W: World> {
-    endpoints: OnceLock<Arc<Endpoints<W>>>,
+pub(crate) struct StartupGate {
+    endpoints: OnceLock<Arc<Endpoints>>,
     /// Closed when the start has succeeded or failed.
     starting: watch::Receiver<()>,
 }
 
 /// A start in progress. If it is dropped, the start has failed, and waiting requests are rejected.
-pub(crate) struct Startup<W: World> {
-    gate: Arc<StartupGate<W>>,
+pub(crate) struct Startup {
+    gate: Arc<StartupGate>,
     _starting: watch::Sender<()>,
 }
 
-impl<W: World> Startup<W> {
-    pub(crate) fn begin() -> (Startup<W>, Arc<StartupGate<W>>) {
+impl Startup {
+    pub(crate) fn begin() -> (Startup, Arc<StartupGate>) {
         let (sender, starting) = watch::channel(());
         let gate = Arc::new(StartupGate {
             endpoints: OnceLock::new(),
@@ -42,18 +41,18 @@ impl<W: World> Startup<W> {
     }
 
     /// Passes the waiting requests and all later ones to these endpoints.
-    pub(crate) fn finish(self, endpoints: Endpoints<W>) {
+    pub(crate) fn finish(self, endpoints: Endpoints) {
         self.gate.endpoints.get_or_init(|| Arc::new(endpoints));
     }
 }
 
-impl<W: World> StartupGate<W> {
+impl StartupGate {
     /// Responds to a request.
     pub(crate) fn answer(
         self: &Arc<Self>,
         caller: SocketAddr,
         request: Request<Incoming>,
-    ) -> impl Future<Output = ApiResponse> + use<W> {
+    ) -> impl Future<Output = ApiResponse> + use<> {
         match self.endpoints.get() {
             Some(endpoints) => Either::Left(endpoints.clone().answer(caller, request)),
             // Boxed, so that it does not enlarge the future of every later request.

@@ -16,7 +16,6 @@ use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_raft::ProposeError;
-use zonemq_world::World;
 
 use super::arrivals::LONGEST_WAIT;
 use super::service::LeaderService;
@@ -46,7 +45,7 @@ enum Stalled {
 }
 
 /// Serves the channels from one group once the cluster has queue groups, until the group ends.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, from: Arc<LeaderService>) {
+pub(crate) async fn run(node: Arc<NodeState>, from: Arc<LeaderService>) {
     let (router, from) = (&node.router, &*from);
     let directory = node.groups.until_directory().await;
     // Also to itself, for what a home passes on to the partition here.

@@ -31,7 +31,7 @@ pub(crate) struct RulesUpgrade {
 
 impl RulesUpgrade {
     /// Runs until the node stops.
-    pub(crate) async fn run<W: World>(self, node: Arc<NodeState<W>>) {
+    pub(crate) async fn run(self, node: Arc<NodeState>) {
         let [shortest, longest] = PAUSES;
         let mut pause = shortest;
         let mut last = None;
@@ -52,7 +52,7 @@ impl RulesUpgrade {
     }
 
     /// The next command, if any.
-    fn next<W: World>(&self, node: &NodeState<W>) -> Option<Command> {
+    fn next(&self, node: &NodeState) -> Option<Command> {
         let group = node.cluster();
         let now = group.time().now();
         let (cluster, is_new, are_known, cluster_id) = group.read(|state| {

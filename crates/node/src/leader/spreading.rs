@@ -7,13 +7,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 use zonemq_queue::channels::GroupCommand;
-
 use zonemq_queue::ids::{QueueId, QueueKey};
 use zonemq_queue::spread::Spreading;
 use zonemq_queue::state::State;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_raft::ProposeError;
-use zonemq_world::World;
 
 use super::send_load::{PERIOD, Streaks};
 use super::service::LeaderService;
@@ -101,7 +99,7 @@ fn is_spreadable(state: &State, queue: &QueueKey) -> bool {
 }
 
 /// Runs once the cluster has queue groups, until the group ends.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderService>) {
+pub(crate) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
     let (groups, load) = (&node.groups, &service.send_load);
     groups.until_directory().await;
     let watch = || async {

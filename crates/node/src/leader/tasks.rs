@@ -5,7 +5,6 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use zonemq_queue::command::Event;
-use zonemq_world::World;
 
 use super::service::LeaderService;
 use super::{channels, expirations, message_moves, queue_readings, spreading};
@@ -15,8 +14,8 @@ use crate::node_state::NodeState;
 pub(crate) const WAITING_EVENTS: usize = 1024;
 
 /// `events` are those of the entries that the replica applies.
-pub(crate) fn start<W: World>(
-    node: &Arc<NodeState<W>>,
+pub(crate) fn start(
+    node: &Arc<NodeState>,
     service: &Arc<LeaderService>,
     events: mpsc::Receiver<Vec<Event>>,
     tasks: &mut JoinSet<()>,

@@ -1,17 +1,15 @@
 //! Validates messages against the contracts of their topics, and records violations.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use futures_util::future::BoxFuture;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::topics::command::Publication;
 use zonemq_queue::topics::contract::Mode;
 use zonemq_sns::{ContractViolation, Contracts};
-use zonemq_world::World;
+use zonemq_world::{AnyWorld, World};
 
 /// Leaves processors to other requests while large messages are checked.
 const MAX_CONCURRENT: usize = 4;
@@ -26,29 +24,7 @@ pub(crate) struct ContractChecker {
     contracts: Arc<Contracts>,
     checking: Arc<Semaphore>,
     by_topic: Arc<Mutex<BTreeMap<TopicKey, TopicViolations>>>,
-    threads: Threads,
-}
-
-type Validation = Box<dyn FnOnce() -> Vec<ContractViolation> + Send>;
-
-/// Threads of the world for validation.
-#[derive(Clone)]
-struct Threads(Arc<dyn Fn(Validation) -> BoxFuture<'static, Vec<ContractViolation>> + Send + Sync>);
-
-impl Threads {
-    fn of(world: &impl World) -> Threads {
-        let world = world.clone();
-        Threads(Arc::new(move |validation| {
-            let world = world.clone();
-            Box::pin(async move { world.compute(validation).await.unwrap_or_default() })
-        }))
-    }
-}
-
-impl fmt::Debug for Threads {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Threads")
-    }
+    world: AnyWorld,
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -68,12 +44,12 @@ struct Violation {
 }
 
 impl ContractChecker {
-    pub(crate) fn new(world: &impl World) -> ContractChecker {
+    pub(crate) fn new(world: &AnyWorld) -> ContractChecker {
         ContractChecker {
             contracts: Arc::default(),
             checking: Arc::new(Semaphore::new(MAX_CONCURRENT)),
             by_topic: Arc::default(),
-            threads: Threads::of(world),
+            world: world.clone(),
         }
     }
 
@@ -89,7 +65,7 @@ impl ContractChecker {
         let (contracts, messages) = (self.contracts.clone(), messages.to_vec());
         // On another thread, since a large message and a long schema take a while.
         let check = move || contracts.breaches(&contract, &messages);
-        let breaches = (self.threads.0)(Box::new(check)).await;
+        let breaches = self.world.compute(check).await.unwrap_or_default();
         let first = breaches.first()?.clone();
         let mut by_topic = self.by_topic.lock().unwrap_or_else(PoisonError::into_inner);
         if by_topic.len() < MAX_TOPICS || by_topic.contains_key(topic) {

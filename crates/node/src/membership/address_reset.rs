@@ -17,7 +17,7 @@ use crate::node_state::NodeState;
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Ends the distrust, if there is any.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn run(node: Arc<NodeState>) {
     node.member_list.until_distrusted().await;
     tracing::info!(
         "the data may be a copy: only the nodes in --member are called, until it has a leader"
@@ -42,7 +42,7 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
 }
 
 /// Replaces the addresses of the original. Returns `None` if the cluster does not serve.
-async fn reset<W: World>(node: &NodeState<W>) -> Option<()> {
+async fn reset(node: &NodeState) -> Option<()> {
     let (me, configured) = (node.config.own()?, &node.config.members);
     node.router
         .until_current(node.groups.of_cluster())

@@ -6,16 +6,12 @@ use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::cluster::facts::SAFE_COPIES;
 use zonemq_queue::cluster::members::{MemberCommand, NodeRole};
 use zonemq_queue::command::Command;
-use zonemq_world::World;
 
 use super::plan::{MemberStatus, without_destroyed};
 use crate::node_state::NodeState;
 
 /// Records the members without these nodes, or returns why that is not possible yet.
-pub(crate) async fn remove<W: World>(
-    node: &NodeState<W>,
-    destroyed: &BTreeSet<u64>,
-) -> Result<(), String> {
+pub(crate) async fn remove(node: &NodeState, destroyed: &BTreeSet<u64>) -> Result<(), String> {
     let current = node.router.until_current(node.groups.of_cluster()).await;
     current.map_err(|error| error.to_string())?;
     let members = node.cluster().read(|state| state.members().clone());
@@ -45,7 +41,7 @@ pub(crate) async fn remove<W: World>(
     execute(node, Command::Member(Box::new(change))).await
 }
 
-async fn execute<W: World>(node: &NodeState<W>, command: Command) -> Result<(), String> {
+async fn execute(node: &NodeState, command: Command) -> Result<(), String> {
     let reply = node.router.execute(command, None).await;
     reply
         .map_err(|error| error.to_string())?

@@ -15,7 +15,7 @@ use zonemq_admin::responses::{AcceptedChange, Joined, PeerInfo, Status};
 use zonemq_queue::cluster::members::{MemberCommand, NodeAddresses, NodeRole};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_raft::CopyState;
-use zonemq_world::{Address, World};
+use zonemq_world::Address;
 
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::{OperatorRequest, error_response};
@@ -80,14 +80,14 @@ struct MemberInfo {
     is_needed_by_queue_groups: bool,
 }
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route(MEMBERS, get(list::<W>).post(change::<W>))
+        .route(MEMBERS, get(list).post(change))
         .with_state(node.clone())
 }
 
-async fn list<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn list(
+    State(node): State<Arc<NodeState>>,
     OperatorRequest(_): OperatorRequest,
 ) -> Json<Vec<MemberInfo>> {
     let seen = query_members(&node).await;
@@ -150,9 +150,7 @@ async fn list<W: World>(
 }
 
 /// Queries the progress of all members at once.
-async fn query_members<W: World>(
-    node: &Arc<NodeState<W>>,
-) -> Vec<(Member, NodeRole, Option<Status>)> {
+async fn query_members(node: &Arc<NodeState>) -> Vec<(Member, NodeRole, Option<Status>)> {
     let known = node.cluster().read(|state| state.members().clone());
     // Includes nodes that have just joined.
     node.update_members(&known);
@@ -181,8 +179,8 @@ async fn query_members<W: World>(
     seen
 }
 
-async fn change<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn change(
+    State(node): State<Arc<NodeState>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Response {
     let change_request: ChangeRequest = match serde_json::from_slice(request.body()) {
@@ -251,7 +249,7 @@ async fn change<W: World>(
 }
 
 /// Returns the other members to a member that has lost its disk.
-async fn rejoin<W: World>(node: &Arc<NodeState<W>>, id: u64, zone: &str) -> Response {
+async fn rejoin(node: &Arc<NodeState>, id: u64, zone: &str) -> Response {
     let seen = query_members(node).await;
     let Some((known, _, status)) = seen.iter().find(|(member, ..)| member.id == id) else {
         let why = format!("n{id} is no node of this cluster: without --id, this one gets a new id");
@@ -268,7 +266,7 @@ async fn rejoin<W: World>(node: &Arc<NodeState<W>>, id: u64, zone: &str) -> Resp
     join_response(node, id)
 }
 
-async fn join<W: World>(node: &Arc<NodeState<W>>, new_node: NewNode) -> Response {
+async fn join(node: &Arc<NodeState>, new_node: NewNode) -> Response {
     let NewNode {
         disk,
         zone,
@@ -323,8 +321,8 @@ async fn join<W: World>(node: &Arc<NodeState<W>>, new_node: NewNode) -> Response
 }
 
 /// A running member with an address of the new node. A member that is down may have moved.
-async fn address_conflict<W: World>(
-    node: &NodeState<W>,
+async fn address_conflict(
+    node: &NodeState,
     disk: u128,
     addresses: &NodeAddresses,
 ) -> Option<(u64, Address)> {
@@ -347,7 +345,7 @@ async fn address_conflict<W: World>(
     None
 }
 
-fn join_response<W: World>(node: &NodeState<W>, id: u64) -> Response {
+fn join_response(node: &NodeState, id: u64) -> Response {
     let known = node.member_list.including_leaving();
     let others = known.iter().filter(|member| member.id != id);
     let joined = Joined {
@@ -366,10 +364,7 @@ fn join_response<W: World>(node: &NodeState<W>, id: u64) -> Response {
 }
 
 /// Plans a change, and records the desired members.
-async fn apply_change<W: World>(
-    node: &Arc<NodeState<W>>,
-    change: Change,
-) -> Result<AcceptedChange, Response> {
+async fn apply_change(node: &Arc<NodeState>, change: Change) -> Result<AcceptedChange, Response> {
     let revision = node.cluster().read(|state| state.members().revision());
     let seen = query_members(node).await.into_iter();
     let seen: Vec<MemberStatus> = seen
@@ -402,10 +397,7 @@ async fn apply_change<W: World>(
     })
 }
 
-async fn execute<W: World>(
-    node: &NodeState<W>,
-    command: MemberCommand,
-) -> Result<Outcome, Response> {
+async fn execute(node: &NodeState, command: MemberCommand) -> Result<Outcome, Response> {
     let command = Command::Member(Box::new(command));
     match node.router.execute(command, None).await {
         Ok(Ok(outcome)) => Ok(outcome),

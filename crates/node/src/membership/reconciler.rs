@@ -10,7 +10,6 @@ use zonemq_admin::prediction::names;
 use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole};
 use zonemq_queue::command::Command;
 use zonemq_raft::{GroupMembers, Role, Step, WantedMembers};
-use zonemq_world::World;
 
 use super::catch_up::CatchUp;
 use super::member_list::addresses_of;
@@ -32,7 +31,7 @@ enum Round {
 }
 
 /// Runs until the node stops.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn run(node: Arc<NodeState>) {
     let [shortest, longest] = PAUSES;
     let mut pause = shortest;
     let mut reconciler = Reconciler::default();
@@ -58,7 +57,7 @@ struct Reconciler {
 }
 
 impl Reconciler {
-    async fn run_round<W: World>(&mut self, node: &NodeState<W>) -> Round {
+    async fn run_round(&mut self, node: &NodeState) -> Round {
         let status = node.cluster().status();
         if status.role == Role::Learner && status.hears_leader != Some(true) {
             // A learner does not campaign. It may have moved, or been removed.
@@ -111,7 +110,7 @@ impl Reconciler {
     }
 
     /// Gives votes to new nodes if this makes the cluster safer.
-    async fn grow<W: World>(&self, node: &NodeState<W>, members: &Members) -> Round {
+    async fn grow(&self, node: &NodeState, members: &Members) -> Round {
         if self.logged_step != Some(Step::Settled) {
             return Round::Idle;
         }
@@ -139,7 +138,7 @@ impl Reconciler {
         Round::Changed
     }
 
-    async fn take_next_step<W: World>(&mut self, node: &NodeState<W>, desired: &Members) -> Round {
+    async fn take_next_step(&mut self, node: &NodeState, desired: &Members) -> Round {
         let (group, wanted) = (node.cluster(), &desired_members(desired));
         let now = Instant::now();
         let length = group.status().last_log_index;
@@ -179,7 +178,7 @@ impl Reconciler {
 }
 
 /// Records the current address of this node, if it has changed.
-fn changed_address<W: World>(node: &NodeState<W>, members: &Members) -> Option<MemberCommand> {
+fn changed_address(node: &NodeState, members: &Members) -> Option<MemberCommand> {
     let addresses = addresses_of(node.config.own()?);
     let known = members.nodes().get(&node.config.id)?;
     // In copied data, the addresses of the other nodes must be erased first.

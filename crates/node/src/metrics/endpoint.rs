@@ -37,8 +37,8 @@ fn check_caller(
 }
 
 /// `GET /metrics`, in Prometheus' text format. `?queue=NAME` requests the series of a queue.
-pub(crate) async fn metrics<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+pub(crate) async fn metrics(
+    State(node): State<Arc<NodeState>>,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
 ) -> Response {
@@ -59,7 +59,7 @@ pub(crate) async fn metrics<W: World>(
 }
 
 /// All metrics in Prometheus' text format.
-async fn text<W: World>(node: Arc<NodeState<W>>, named: NamedQueues) -> Result<Bytes, ScrapeError> {
+async fn text(node: Arc<NodeState>, named: NamedQueues) -> Result<Bytes, ScrapeError> {
     let diagnosis = node.diagnosis.get(2 * survey::RESPONSE_TIMEOUT).await;
     let its = node.clone();
     let make = move |named: &NamedQueues| {

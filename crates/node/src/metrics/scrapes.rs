@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, sleep_until};
-use zonemq_world::World;
+use zonemq_world::{AnyWorld, World};
 
 use super::named_queues::NamedQueues;
 
@@ -74,9 +74,9 @@ impl Default for ScrapeLimiter {
 
 impl ScrapeLimiter {
     /// A text with the series of these queues, whose rendering began after this call.
-    pub(super) async fn render<W: World>(
+    pub(super) async fn render(
         &self,
-        world: &W,
+        world: &AnyWorld,
         named: NamedQueues,
         make: impl FnOnce(&NamedQueues) -> String + Send + 'static,
     ) -> Result<Bytes, ScrapeError> {
@@ -138,7 +138,9 @@ mod tests {
             let count = self.0.clone();
             let number = move |_: &NamedQueues| count.fetch_add(1, Ordering::Relaxed).to_string();
             let named = NamedQueues::in_query(query).expect("valid");
-            limiter.render(&RealWorld::default(), named, number).await
+            limiter
+                .render(&AnyWorld::new(RealWorld::default()), named, number)
+                .await
         }
     }
 

@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::sleep;
-use zonemq_world::World;
 
 use super::reports::REPORTS;
 use crate::disk_space::monitor::check_pause;
@@ -16,7 +15,7 @@ use crate::node_state::NodeState;
 const SHORTEST_PAUSE: Duration = Duration::from_millis(5);
 
 /// Runs until the node stops.
-pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(super) async fn run(node: Arc<NodeState>) {
     let (mut news, mut placed) = (node.groups.news.subscribe(), node.groups.placed.subscribe());
     loop {
         news.mark_unchanged();
@@ -46,7 +45,7 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>) {
     }
 }
 
-async fn send_report<W: World>(node: &NodeState<W>, other: u64, report: Bytes) {
+async fn send_report(node: &NodeState, other: u64, report: Bytes) {
     if let Ok(answer) = node.router.peers.forward(other, REPORTS, report).await {
         node.reports.hear(&answer, true);
     }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 use zonemq_queue::channels::GroupCommand;
-use zonemq_world::World;
 
 use crate::cluster_query::survey;
 use crate::leader::service::LeaderService;
@@ -16,7 +15,7 @@ use crate::node_state::NodeState;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Runs until the group ends.
-pub(super) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderService>) {
+pub(super) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
     let lead = || async {
         loop {
             sleep(PAUSE).await;
@@ -27,7 +26,7 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderSe
 }
 
 /// What fails here is tried again by the next check.
-async fn check<W: World>(node: &NodeState<W>, service: &LeaderService) {
+async fn check(node: &NodeState, service: &LeaderService) {
     if !service.waits_for_cluster() {
         return;
     }
@@ -50,7 +49,7 @@ async fn check<W: World>(node: &NodeState<W>, service: &LeaderService) {
 }
 
 /// Lets a node lead that knows more.
-async fn hand_over<W: World>(node: &NodeState<W>, service: &LeaderService) {
+async fn hand_over(node: &NodeState, service: &LeaderService) {
     let (statuses, group) = (survey::ask_all(node).await, &service.group);
     let can_serve = |id| {
         let status = statuses.iter().filter(|status| status.id == id);

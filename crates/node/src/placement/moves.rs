@@ -9,7 +9,6 @@ use tokio::time::{Instant, sleep};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::members::Members;
 use zonemq_raft::{Group, Step, WantedMembers};
-use zonemq_world::World;
 
 use super::plan::next_voters;
 use super::reports::wanted_voters;
@@ -23,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(30);
 
 /// Runs until the group ends.
-pub(super) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderService>) {
+pub(super) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
     let mover = Mover {
         node: &node,
         group: &service.group,
@@ -32,13 +31,13 @@ pub(super) async fn run<W: World>(node: Arc<NodeState<W>>, service: Arc<LeaderSe
     service.while_leading(node.config.id, || mover.lead()).await;
 }
 
-struct Mover<'m, W: World> {
-    node: &'m NodeState<W>,
+struct Mover<'m> {
+    node: &'m NodeState,
     group: &'m Group,
     handed_over: Mutex<Option<Instant>>,
 }
 
-impl<W: World> Mover<'_, W> {
+impl Mover<'_> {
     async fn lead(&self) {
         let (node, group) = (self.node, self.group);
         let mut placed = node.groups.placed.subscribe();

@@ -11,7 +11,6 @@ use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole, Placement};
 use zonemq_queue::command::Command;
 use zonemq_raft::LogThrottle;
-use zonemq_world::World;
 
 use super::plan::{Candidate, plan};
 use crate::cluster_query::inspection::Inspection;
@@ -25,7 +24,7 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)
 const BOOTSTRAP_PAUSE: Duration = Duration::from_millis(50);
 
 /// Runs until the node stops.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn run(node: Arc<NodeState>) {
     let [shortest, longest] = PAUSES;
     let (mut pause, warnings) = (shortest, LogThrottle::default());
     loop {
@@ -48,7 +47,7 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
 }
 
 /// Passes a new placement on to the other parts. Returns whether there is one.
-fn publish<W: World>(node: &NodeState<W>, members: &Members) -> bool {
+fn publish(node: &NodeState, members: &Members) -> bool {
     let (groups, wanted) = (members.placement().len(), node.config.queue_groups as usize);
     let before = node.groups.placed.borrow().revision();
     // A recovery can bring back a revision.
@@ -68,11 +67,7 @@ fn publish<W: World>(node: &NodeState<W>, members: &Members) -> bool {
 }
 
 /// The next command for the cluster's own group, if any.
-async fn next<W: World>(
-    node: &NodeState<W>,
-    members: &Members,
-    warnings: &LogThrottle,
-) -> Option<Command> {
+async fn next(node: &NodeState, members: &Members, warnings: &LogThrottle) -> Option<Command> {
     let (rules, spreading) = node
         .cluster()
         .read(|state| (state.cluster().rules, state.spreading()));
@@ -125,8 +120,8 @@ fn place(members: &Members, placement: Placement) -> Command {
 }
 
 /// The command with which so many queue groups are bootstrapped, or why not all nodes can take part.
-pub(crate) async fn founding<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn founding(
+    node: &NodeState,
     members: &Members,
     groups: u32,
 ) -> Result<Command, String> {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use zonemq_raft::{Group, RecoveryError};
-use zonemq_world::World;
 
 use crate::node_state::NodeState;
 
@@ -15,7 +14,7 @@ const DECISION_TTL: Duration = Duration::from_mins(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Recovers a replica once for each decision. Runs until it is dropped.
-pub(super) async fn follow_decisions<W: World>(node: Arc<NodeState<W>>, group: Arc<Group>) {
+pub(super) async fn follow_decisions(node: Arc<NodeState>, group: Arc<Group>) {
     let mut decisions = node.recovery.subscribe();
     loop {
         let decision = *decisions.borrow_and_update();

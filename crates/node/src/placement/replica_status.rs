@@ -7,7 +7,6 @@ use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{CopyState, GroupMembers};
-use zonemq_world::World;
 
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
@@ -37,7 +36,7 @@ impl QueueNames {
 }
 
 /// The replicas that run, and those that are being opened or were given up.
-pub(crate) fn replicas<W: World>(node: &NodeState<W>, names: QueueNames) -> Vec<Replica> {
+pub(crate) fn replicas(node: &NodeState, names: QueueNames) -> Vec<Replica> {
     let describe = |route: &Route| {
         if let Some(service) = route.replica() {
             return Some(running(node.config.id, &service, names));
@@ -83,10 +82,7 @@ pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
 }
 
 /// The spread queues of the cluster. `None` if it has no queue groups.
-pub(crate) fn spread_queues<W: World>(
-    node: &NodeState<W>,
-    names: QueueNames,
-) -> Option<SpreadQueues> {
+pub(crate) fn spread_queues(node: &NodeState, names: QueueNames) -> Option<SpreadQueues> {
     let is_large = node.groups.is_sharded().then(|| node.groups.is_large())?;
     Some(node.cluster().read(|state| SpreadQueues {
         spread_queues: state.spreading().unwrap_or_default(),

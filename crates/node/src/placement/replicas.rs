@@ -13,7 +13,6 @@ use zonemq_queue::command::Event;
 use zonemq_queue::ids;
 use zonemq_raft::{Group, GroupError, GroupId, Host, Leadership, StopReason, is_replica};
 use zonemq_wal::RecoveredGroup;
-use zonemq_world::World;
 
 use super::reports::wanted_voters;
 use super::{exchange, key_revision, moves, recovery};
@@ -38,7 +37,7 @@ pub(crate) struct Replicas {
 
 impl Replicas {
     /// Runs until the node stops. Stored replicas start at once, even if the cluster's own group has no leader.
-    pub(crate) async fn run<W: World>(mut self, node: Arc<NodeState<W>>) {
+    pub(crate) async fn run(mut self, node: Arc<NodeState>) {
         let mut placed = node.groups.placed.subscribe();
         let mut leaders = (1..).map(GroupId).zip(self.leaders).peekable();
         let is_stored = |(id, _): &(GroupId, _)| self.stored.contains_key(id);
@@ -73,14 +72,14 @@ impl Replicas {
 }
 
 /// Looks after one queue group on this node.
-struct ReplicaSupervisor<W: World> {
-    node: Arc<NodeState<W>>,
+struct ReplicaSupervisor {
+    node: Arc<NodeState>,
     host: Arc<Host>,
     id: GroupId,
     leader: watch::Sender<Leadership>,
 }
 
-impl<W: World> ReplicaSupervisor<W> {
+impl ReplicaSupervisor {
     fn route(&self) -> &Route {
         self.node.groups.route(ids::GroupId(self.id.0))
     }

@@ -3,7 +3,6 @@
 use axum::http::StatusCode;
 use zonemq_admin::responses::{QueueGroup, QueueGroupStatus};
 use zonemq_raft::CopyState;
-use zonemq_world::World;
 
 use super::reports::wanted_voters;
 use crate::config::Member;
@@ -11,7 +10,7 @@ use crate::node_state::NodeState;
 use crate::routing::route::Route;
 
 /// Empty in a cluster without queue groups.
-pub(crate) fn queue_groups<W: World>(node: &NodeState<W>) -> Vec<QueueGroupStatus> {
+pub(crate) fn queue_groups(node: &NodeState) -> Vec<QueueGroupStatus> {
     let members = node.groups.placed.borrow().clone();
     let status = |route: &Route| {
         let report = route.last_report();
@@ -39,8 +38,8 @@ pub(crate) fn queue_groups<W: World>(node: &NodeState<W>) -> Vec<QueueGroupStatu
 }
 
 /// The nodes that have a replica of a group, or should have one.
-pub(crate) fn members_of<W: World>(
-    node: &NodeState<W>,
+pub(crate) fn members_of(
+    node: &NodeState,
     group: u32,
 ) -> Result<Vec<Member>, (StatusCode, String)> {
     let mut members = node.member_list.current().to_vec();
@@ -69,7 +68,7 @@ pub(crate) fn members_of<W: World>(
 
 /// Why this node is not ready, as far as queue groups are concerned. A group without a leader is no reason: a load
 /// balancer would then drop all nodes, although they serve the other groups.
-pub(crate) fn health_problem<W: World>(node: &NodeState<W>) -> Option<&'static str> {
+pub(crate) fn health_problem(node: &NodeState) -> Option<&'static str> {
     let me = node.config.id;
     let is_behind = |route: &Route| {
         let report = route.current_report().filter(|it| it.members.is_voter(me));
@@ -96,7 +95,7 @@ pub(crate) fn health_problem<W: World>(node: &NodeState<W>) -> Option<&'static s
 }
 
 /// Whether this node should vote in a queue group of which it has not all data.
-pub(crate) fn lacks_data<W: World>(node: &NodeState<W>) -> bool {
+pub(crate) fn lacks_data(node: &NodeState) -> bool {
     let members = node.groups.placed.borrow().clone();
     let mut groups = node.groups.queue_groups().iter();
     groups.any(|route| {

@@ -15,7 +15,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_world::{Address, Network};
+use zonemq_world::{Address, AnyNetwork, Network};
 
 use super::caller::Caller;
 use super::probe::{CERTIFICATE_PATH, REPORT_PATH, SealedCertificate};
@@ -35,28 +35,28 @@ const MAX_RESPONSE_BYTES: usize = 1 << 20;
 const MAX_MEMBERS: usize = 256;
 
 /// Where requests go.
-pub(super) struct Choice<N: Network> {
+pub(super) struct Choice {
     /// The best node first.
-    pub(super) nodes: Vec<Arc<Upstream<N>>>,
+    pub(super) nodes: Vec<Arc<Upstream>>,
     /// What is wrong with the nodes that do not report.
     pub(super) problems: String,
 }
 
 /// The task that keeps a [`Choice`] up to date.
-pub(super) struct Monitor<N: Network> {
-    pub(super) network: N,
+pub(super) struct Monitor {
+    pub(super) network: AnyNetwork,
     /// Probed for ever, since all members that the router has learned of may go away.
     pub(super) first_nodes: Vec<Address>,
     pub(super) key: Option<RouterKey>,
-    pub(super) choice: watch::Sender<Choice<N>>,
+    pub(super) choice: watch::Sender<Choice>,
 }
 
-impl<N: Network> Monitor<N> {
+impl Monitor {
     /// Runs until it is dropped.
     pub(super) async fn run(self) {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
         let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
-        let mut nodes: BTreeMap<Address, (Arc<Upstream<N>>, AbortHandle)> = BTreeMap::new();
+        let mut nodes: BTreeMap<Address, (Arc<Upstream>, AbortHandle)> = BTreeMap::new();
         let mut members = Vec::new();
         loop {
             let wanted: BTreeSet<&Address> = (self.first_nodes.iter())
@@ -85,11 +85,7 @@ impl<N: Network> Monitor<N> {
         }
     }
 
-    fn publish(
-        &self,
-        ranking: &Ranking,
-        nodes: &BTreeMap<Address, (Arc<Upstream<N>>, AbortHandle)>,
-    ) {
+    fn publish(&self, ranking: &Ranking, nodes: &BTreeMap<Address, (Arc<Upstream>, AbortHandle)>) {
         let (order, now) = (ranking.order(), Instant::now());
         let first = order.first().copied();
         let choice = Choice {
@@ -121,8 +117,8 @@ impl<N: Network> Monitor<N> {
     }
 }
 
-async fn keep_probing<N: Network>(
-    node: Arc<Upstream<N>>,
+async fn keep_probing(
+    node: Arc<Upstream>,
     key: Option<RouterKey>,
     observe: mpsc::Sender<(Address, Observation)>,
 ) {
@@ -145,9 +141,9 @@ async fn keep_probing<N: Network>(
 }
 
 /// Reads one of the paths for routers. Afterwards, `kept` has the connection if it can be used again.
-async fn get<N: Network, T: DeserializeOwned>(
-    node: &Upstream<N>,
-    kept: &mut Option<Connection<N::Stream>>,
+async fn get<T: DeserializeOwned>(
+    node: &Upstream,
+    kept: &mut Option<Connection>,
     key: Option<&RouterKey>,
     path: &'static str,
 ) -> Result<T, Observation> {
@@ -183,8 +179,8 @@ async fn get<N: Network, T: DeserializeOwned>(
 }
 
 /// Asks the best node for a certificate until there is one, and serves it.
-pub(super) async fn fetch_certificate<N: Network>(
-    choice: watch::Receiver<Choice<N>>,
+pub(super) async fn fetch_certificate(
+    choice: watch::Receiver<Choice>,
     key: ClusterKey,
     shown: ShownCertificate,
 ) {

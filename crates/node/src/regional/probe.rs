@@ -53,15 +53,15 @@ impl SealedCertificate {
     }
 }
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route(REPORT_PATH, get(report::<W>))
-        .route(CERTIFICATE_PATH, get(certificate::<W>))
+        .route(REPORT_PATH, get(report))
+        .route(CERTIFICATE_PATH, get(certificate))
         .with_state(node.clone())
 }
 
 /// A router is a client, so faults between the node and its clients apply.
-async fn report<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Report> {
+async fn report(State(node): State<Arc<NodeState>>) -> Json<Report> {
     let faults = node.config.faults.as_ref();
     apply_request_faults(faults).await;
     let (status, members) = (node.cluster().status(), node.cluster().members());
@@ -81,7 +81,7 @@ async fn report<W: World>(State(node): State<Arc<NodeState<W>>>) -> Json<Report>
     Json(report)
 }
 
-async fn certificate<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+async fn certificate(State(node): State<Arc<NodeState>>) -> Response {
     let pem = match issue_for_router(&node).await {
         Ok(pem) => pem,
         Err(refusal) => return refusal.into_response(),

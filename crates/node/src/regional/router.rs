@@ -10,6 +10,7 @@ use axum::http::header::EXPECT;
 use axum::http::{Request, Response, StatusCode, Version};
 use axum::response::IntoResponse;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::stream;
 use http_body_util::Full;
 use hyper::body::{Body as _, Incoming};
@@ -17,7 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_sqs::{Denial, transport};
-use zonemq_world::{Address, Listener, Network, World};
+use zonemq_world::{Address, AnyWorld, Listener, Network, World};
 
 use super::caller::Caller;
 use super::monitor::{Choice, Monitor, fetch_certificate};
@@ -66,10 +67,15 @@ pub struct RegionalRouter {
 
 impl RegionalRouter {
     /// Starts to listen. Requests get 503 until a node has answered.
-    pub async fn start<W: World>(
-        world: W,
+    pub fn start(
+        world: AnyWorld,
         config: RouterConfig,
-    ) -> Result<RegionalRouter, StartError> {
+    ) -> BoxFuture<'static, Result<RegionalRouter, StartError>> {
+        // Boxed, so that it is compiled in this crate.
+        Box::pin(RegionalRouter::assemble(world, config))
+    }
+
+    async fn assemble(world: AnyWorld, config: RouterConfig) -> Result<RegionalRouter, StartError> {
         let listener = listen(&world, config.address).await?;
         let address = listener.local_addr().unwrap_or(config.address);
         let listener = LocalhostListener::of(listener, world.network()).await;
@@ -125,11 +131,11 @@ impl RegionalRouter {
     }
 }
 
-struct Forwarder<W: World> {
-    world: W,
+struct Forwarder {
+    world: AnyWorld,
     port: u16,
     key: Option<RouterKey>,
-    choice: watch::Receiver<Choice<W::Network>>,
+    choice: watch::Receiver<Choice>,
     request_bodies: RequestBodies,
     traffic: Option<mpsc::Sender<Traffic>>,
 }
@@ -142,7 +148,7 @@ enum Content {
     Stream(Body),
 }
 
-impl<W: World> Forwarder<W> {
+impl Forwarder {
     async fn answer(
         self: Arc<Self>,
         caller: SocketAddr,
@@ -220,7 +226,7 @@ impl<W: World> Forwarder<W> {
         })
     }
 
-    async fn connect(&self, needed: Reach) -> Result<Connected<W::Network>, String> {
+    async fn connect(&self, needed: Reach) -> Result<Connected, String> {
         let nodes = self.choice.borrow().nodes.clone();
         for node in nodes {
             let connection = tokio::select! {
@@ -239,12 +245,12 @@ impl<W: World> Forwarder<W> {
     }
 }
 
-type Connected<N> = (Arc<Upstream<N>>, Connection<<N as Network>::Stream>);
+type Connected = (Arc<Upstream>, Connection);
 
 /// If this or a streamed response is dropped, the connection is closed, and the node sees that its client has hung up.
-async fn exchange<N: Network>(
-    node: &Arc<Upstream<N>>,
-    mut connection: Connection<N::Stream>,
+async fn exchange(
+    node: &Arc<Upstream>,
+    mut connection: Connection,
     request: Request<Full<Bytes>>,
     needed: Reach,
 ) -> Result<Response<Content>, String> {

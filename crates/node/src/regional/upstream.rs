@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
-use zonemq_world::{Address, Network};
+use zonemq_world::{Address, AnyNetwork, Network};
 
 use super::ranking::Reach;
 use crate::http::client::Connection;
@@ -15,18 +15,18 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_IDLE: Duration = Duration::from_secs(5);
 
 /// The most recently used one is last. There are at most as many as clients have had requests open at once.
-type Idle<N> = Vec<(Instant, Connection<<N as Network>::Stream>)>;
+type Idle = Vec<(Instant, Connection)>;
 
-pub(super) struct Upstream<N: Network> {
+pub(super) struct Upstream {
     pub(super) address: Address,
-    network: N,
-    idle: Mutex<Idle<N>>,
+    network: AnyNetwork,
+    idle: Mutex<Idle>,
     /// Its reach, while the router has left it.
     left: watch::Sender<Option<Reach>>,
 }
 
-impl<N: Network> Upstream<N> {
-    pub(super) fn new(network: N, address: Address) -> Upstream<N> {
+impl Upstream {
+    pub(super) fn new(network: AnyNetwork, address: Address) -> Upstream {
         Upstream {
             address,
             network,
@@ -35,12 +35,12 @@ impl<N: Network> Upstream<N> {
         }
     }
 
-    fn idle(&self) -> MutexGuard<'_, Idle<N>> {
+    fn idle(&self) -> MutexGuard<'_, Idle> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// An idle connection, or a new one.
-    pub(super) async fn connection(&self) -> Result<Connection<N::Stream>, String> {
+    pub(super) async fn connection(&self) -> Result<Connection, String> {
         let next_idle = || self.idle().pop();
         while let Some((_, mut connection)) = next_idle() {
             if connection.is_open() {
@@ -50,14 +50,14 @@ impl<N: Network> Upstream<N> {
         Box::pin(self.connect()).await
     }
 
-    pub(super) async fn connect(&self) -> Result<Connection<N::Stream>, String> {
+    pub(super) async fn connect(&self) -> Result<Connection, String> {
         let connecting = timeout(CONNECT_TIMEOUT, self.network.connect(&self.address));
         let stream = connecting.await.map_err(|_| "no connection in time")?;
         Connection::open(stream.map_err(|error| error.to_string())?).await
     }
 
     /// Keeps a connection whose response has ended.
-    pub(super) fn keep(&self, connection: Connection<N::Stream>) {
+    pub(super) fn keep(&self, connection: Connection) {
         self.idle().push((Instant::now(), connection));
     }
 

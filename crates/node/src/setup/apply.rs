@@ -13,7 +13,6 @@ use zonemq_queue::command::Cooldown;
 use zonemq_queue::ids::TopicKey;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 use zonemq_sqs::{Defaults, Identity, OutcomeCode};
-use zonemq_world::World;
 
 use super::definitions::{Attributes, QueueDefinition, TopicDefinition, is_fifo};
 use crate::access::authentication::verified_caller;
@@ -58,7 +57,7 @@ impl Refusal {
 }
 
 /// Applies the node's file, if it has one. If that could delete messages, nothing changes.
-pub(crate) async fn file<W: World>(node: &NodeState<W>) -> Result<(), ApplyError> {
+pub(crate) async fn file(node: &NodeState) -> Result<(), ApplyError> {
     let Some(file) = &node.config.setup.file else {
         return Ok(());
     };
@@ -92,8 +91,8 @@ pub(crate) async fn file<W: World>(node: &NodeState<W>) -> Result<(), ApplyError
 }
 
 /// Creates a queue that a request has named, with the dead-letter queue of the template if it can have that one.
-pub(crate) async fn create_on_demand<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn create_on_demand(
+    node: &NodeState,
     name: &str,
     template: &QueueDefinition,
 ) -> Result<(), ApplyError> {
@@ -126,10 +125,7 @@ fn check_retention(name: &str, stored: &Value, wanted: &Attributes) -> Result<()
 }
 
 /// `None` if the queue does not exist.
-async fn attributes_of<W: World>(
-    node: &NodeState<W>,
-    name: &str,
-) -> Result<Option<Value>, Refusal> {
+async fn attributes_of(node: &NodeState, name: &str) -> Result<Option<Value>, Refusal> {
     let input = json!({ "QueueUrl": name, "AttributeNames": ["All"] });
     match sqs(node, "GetQueueAttributes", &input).await {
         Ok(mut output) => Ok(Some(output["Attributes"].take())),
@@ -138,8 +134,8 @@ async fn attributes_of<W: World>(
     }
 }
 
-async fn create_queue<W: World>(
-    node: &NodeState<W>,
+async fn create_queue(
+    node: &NodeState,
     name: &str,
     queue: &QueueDefinition,
 ) -> Result<(), Refusal> {
@@ -147,8 +143,8 @@ async fn create_queue<W: World>(
     sqs(node, "CreateQueue", &input).await.map(drop)
 }
 
-async fn update_queue<W: World>(
-    node: &NodeState<W>,
+async fn update_queue(
+    node: &NodeState,
     name: &str,
     queue: &QueueDefinition,
     stored: &Value,
@@ -170,8 +166,8 @@ async fn update_queue<W: World>(
     Ok(())
 }
 
-async fn set_dead_letters<W: World>(
-    node: &NodeState<W>,
+async fn set_dead_letters(
+    node: &NodeState,
     name: &str,
     queue: &QueueDefinition,
 ) -> Result<(), Refusal> {
@@ -184,8 +180,8 @@ async fn set_dead_letters<W: World>(
     sqs(node, "SetQueueAttributes", &input).await.map(drop)
 }
 
-async fn apply_topic<W: World>(
-    node: &NodeState<W>,
+async fn apply_topic(
+    node: &NodeState,
     name: &str,
     topic: &TopicDefinition,
 ) -> Result<(), ApplyError> {
@@ -210,8 +206,8 @@ async fn apply_topic<W: World>(
     Ok(())
 }
 
-async fn subscribe<W: World>(
-    node: &NodeState<W>,
+async fn subscribe(
+    node: &NodeState,
     topic: &str,
     queue: &str,
     attributes: &Attributes,
@@ -235,8 +231,8 @@ async fn subscribe<W: World>(
 
 /// SNS sets one attribute at a time. A filter policy and its scope must fit each other after each step, so an attribute
 /// that is refused is tried again after the others.
-async fn set_each<W: World>(
-    node: &NodeState<W>,
+async fn set_each(
+    node: &NodeState,
     action: &str,
     resource: (&str, &str),
     attributes: &Attributes,
@@ -254,11 +250,7 @@ async fn set_each<W: World>(
     Ok(())
 }
 
-async fn sqs<W: World>(
-    node: &NodeState<W>,
-    operation: &str,
-    input: &Value,
-) -> Result<Value, Refusal> {
+async fn sqs(node: &NodeState, operation: &str, input: &Value) -> Result<Value, Refusal> {
     let request = Request::post("/")
         .header(CONTENT_TYPE, "application/x-amz-json-1.0")
         .header("x-amz-target", format!("AmazonSQS.{operation}"));
@@ -266,8 +258,8 @@ async fn sqs<W: World>(
     Ok(serde_json::from_str(&output).unwrap_or_default())
 }
 
-async fn sns<W: World>(
-    node: &NodeState<W>,
+async fn sns(
+    node: &NodeState,
     action: &str,
     parameters: &[(&str, &str)],
     attributes: &Attributes,
@@ -289,8 +281,8 @@ async fn sns<W: World>(
 }
 
 /// Executes a request as the operator, and returns the body of the response.
-async fn call<W: World>(
-    node: &NodeState<W>,
+async fn call(
+    node: &NodeState,
     request: request::Builder,
     body: String,
 ) -> Result<String, Refusal> {

@@ -6,7 +6,6 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::post;
 use axum::{Json, Router};
-use zonemq_world::World;
 
 use super::definitions::{SetupProgress, SetupStage};
 use super::{apply, leftovers, readiness};
@@ -17,15 +16,15 @@ pub const SETUP_PATH: &str = "/admin/setup";
 
 type Refusal = (StatusCode, String);
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
-    let path = post(apply_file::<W>).put(report::<W>);
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+    let path = post(apply_file).put(report);
     Router::new()
         .route(SETUP_PATH, path)
         .with_state(node.clone())
 }
 
 /// `POST`. The response has a line for each thing that is stored, but not in the file. A refusal is one sentence.
-async fn apply_file<W: World>(State(node): State<Arc<NodeState<W>>>) -> Result<String, Refusal> {
+async fn apply_file(State(node): State<Arc<NodeState>>) -> Result<String, Refusal> {
     let file = node.config.setup.file.as_ref();
     let Some(file) = file.filter(|_| readiness::is_file_pending(&node)) else {
         return Err(nothing_pending());
@@ -38,8 +37,8 @@ async fn apply_file<W: World>(State(node): State<Arc<NodeState<W>>>) -> Result<S
 }
 
 /// `PUT`.
-async fn report<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn report(
+    State(node): State<Arc<NodeState>>,
     Json(progress): Json<SetupProgress>,
 ) -> Result<(), Refusal> {
     if node.setup_progress.borrow().stage == SetupStage::Done {

@@ -6,7 +6,6 @@ use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::queues::attributes::QueueAttributes;
 use zonemq_queue::topics::command::{Subscriber, SubscriptionsOf, TopicCommand, TopicOutcome};
 use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
-use zonemq_world::World;
 
 use super::definitions::{Attributes, Definitions, QueueDefinition, TopicDefinition};
 use crate::node_state::NodeState;
@@ -16,10 +15,7 @@ use crate::routing::router::Unavailable;
 const NAMES_SHOWN: usize = 20;
 
 /// One line for each queue, topic and subscription with such settings, and for the queues and topics themselves.
-pub(super) async fn of<W: World>(
-    node: &NodeState<W>,
-    file: &Definitions,
-) -> Result<Vec<String>, Unavailable> {
+pub(super) async fn of(node: &NodeState, file: &Definitions) -> Result<Vec<String>, Unavailable> {
     let mut lines = Vec::new();
     for (name, queue) in &file.queues {
         let left = of_queue(node, node.default_queue(name), queue).await?;
@@ -66,8 +62,8 @@ fn line(owner: &str, names: &[String]) -> Option<String> {
     }
 }
 
-async fn of_queue<W: World>(
-    node: &NodeState<W>,
+async fn of_queue(
+    node: &NodeState,
     queue: QueueKey,
     wanted: &QueueDefinition,
 ) -> Result<Vec<String>, Unavailable> {
@@ -94,8 +90,8 @@ async fn of_queue<W: World>(
     Ok(left)
 }
 
-async fn of_topic<W: World>(
-    node: &NodeState<W>,
+async fn of_topic(
+    node: &NodeState,
     name: &str,
     wanted: &TopicDefinition,
 ) -> Result<Vec<String>, Unavailable> {
@@ -149,8 +145,8 @@ fn of_subscription(stored: &Subscriber, wanted: &Attributes) -> Vec<String> {
         .collect()
 }
 
-async fn ask_topics<W: World>(
-    node: &NodeState<W>,
+async fn ask_topics(
+    node: &NodeState,
     command: TopicCommand,
 ) -> Result<Option<TopicOutcome>, Unavailable> {
     let command = Command::Topic(Box::new(command));

@@ -27,10 +27,10 @@ use crate::node_state::NodeState;
 /// Far more than the parameters of a receive need.
 const MAX_BODY_BYTES: usize = 64 << 10;
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
-    let by_url = async |State(node), request| messages::<W>(node, None, request).await;
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+    let by_url = async |State(node), request| messages(node, None, request).await;
     let by_path = async |State(node), Path((region, account, name)), request| {
-        messages::<W>(
+        messages(
             node,
             Some(QueueKey {
                 account,
@@ -42,9 +42,9 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
         .await
     };
     Router::new()
-        .route("/_localstack/health", get(services::<W>))
-        .route("/_localstack/init", get(all_stages::<W>))
-        .route("/_localstack/init/ready", get(ready_stage::<W>))
+        .route("/_localstack/health", get(services))
+        .route("/_localstack/init", get(all_stages))
+        .route("/_localstack/init/ready", get(ready_stage))
         .route("/_aws/sqs/messages", get(by_url).post(by_url))
         // Some SDKs add a slash to their endpoint.
         .route("/_aws/sqs/messages/", get(by_url).post(by_url))
@@ -57,7 +57,7 @@ pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
 
 /// `GET /_localstack/health`. LocalStack calls a service available before its first request and running afterwards, and
 /// loops wait for either word.
-async fn services<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
+async fn services(node: State<Arc<NodeState>>) -> Response {
     let is_healthy = health(node).await.status().is_success();
     let spaced = |it| format!(r#"{{"sns": "{it}", "sqs": "{it}", "sts": "{it}"}}"#);
     let (state, spellings) = if is_healthy {
@@ -76,7 +76,7 @@ async fn services<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
 }
 
 /// `GET /_localstack/init`.
-async fn all_stages<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
+async fn all_stages(node: State<Arc<NodeState>>) -> Response {
     init(node, |ready| {
         format!(r#"{{"BOOT": true, "START": true, "READY": {ready}, "SHUTDOWN": false}}"#)
     })
@@ -84,11 +84,11 @@ async fn all_stages<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
 }
 
 /// `GET /_localstack/init/ready`.
-async fn ready_stage<W: World>(node: State<Arc<NodeState<W>>>) -> Response {
+async fn ready_stage(node: State<Arc<NodeState>>) -> Response {
     init(node, |ready| ready.to_string()).await
 }
 
-async fn init<W: World>(node: State<Arc<NodeState<W>>>, completed: fn(bool) -> String) -> Response {
+async fn init(node: State<Arc<NodeState>>, completed: fn(bool) -> String) -> Response {
     let SetupProgress { stage, scripts } = node.setup_progress.borrow().clone();
     let is_ready = stage == SetupStage::Done && health(node).await.status().is_success();
     let scripts = scripts.iter().map(|(name, state)| {
@@ -113,8 +113,8 @@ fn document(is_ready: bool, json: String) -> Response {
 }
 
 /// `/_aws/sqs/messages`.
-async fn messages<W: World>(
-    node: Arc<NodeState<W>>,
+async fn messages(
+    node: Arc<NodeState>,
     in_path: Option<QueueKey>,
     request: Request<Body>,
 ) -> Response {
@@ -143,7 +143,7 @@ async fn messages<W: World>(
 }
 
 /// The messages of the queue that a receive would mean.
-async fn find<W: World>(node: &NodeState<W>, peek: &Peek) -> Result<Option<Preview>, String> {
+async fn find(node: &NodeState, peek: &Peek) -> Result<Option<Preview>, String> {
     let query = PreviewQuery {
         in_flight: peek.shows_in_flight,
         delayed: peek.shows_delayed,

@@ -2,7 +2,6 @@
 //! or for any answer, then find all its queues as well.
 
 use tokio::time::timeout;
-use zonemq_world::World;
 
 use super::definitions::SetupStage;
 use crate::node_state::NodeState;
@@ -10,12 +9,12 @@ use crate::node_state::NodeState;
 /// What `/health` says if nothing else keeps the node from serving requests.
 pub const FILE_IS_PENDING: &str = "the queues and topics of the file are being created";
 
-pub(crate) fn is_file_pending<W: World>(node: &NodeState<W>) -> bool {
+pub(crate) fn is_file_pending(node: &NodeState) -> bool {
     node.config.setup.file.is_some() && node.setup_progress.borrow().stage == SetupStage::File
 }
 
 /// Waits for the file, at most as long as a request may take.
-pub(crate) async fn until_file_applied<W: World>(node: &NodeState<W>) -> Result<(), &'static str> {
+pub(crate) async fn until_file_applied(node: &NodeState) -> Result<(), &'static str> {
     let mut progress = node.setup_progress.subscribe();
     let applied = progress.wait_for(|progress| progress.stage != SetupStage::File);
     let applied = timeout(node.config.request_timeout, applied).await;

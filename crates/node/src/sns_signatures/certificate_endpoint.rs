@@ -9,21 +9,17 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use zonemq_sqs::shared::CERTIFICATE;
-use zonemq_world::World;
 
 use super::key::{PATH_PREFIX, path_of};
 use crate::node_state::NodeState;
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route("/{certificate}", get(certificate::<W>))
+        .route("/{certificate}", get(certificate))
         .with_state(node.clone())
 }
 
-async fn certificate<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
-    Path(name): Path<String>,
-) -> Response {
+async fn certificate(State(node): State<Arc<NodeState>>, Path(name): Path<String>) -> Response {
     let path = format!("/{name}");
     if !path.starts_with(PATH_PREFIX) {
         return StatusCode::NOT_FOUND.into_response();

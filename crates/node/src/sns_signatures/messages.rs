@@ -23,7 +23,7 @@ const KEY_NAME: &str = "the key that signs messages of topics";
 /// How long a node caches the signature version that a leader reported.
 const VERSION_TTL: Duration = Duration::from_secs(1);
 
-impl<W: World> NodeState<W> {
+impl NodeState {
     pub(crate) async fn sign_received(&self, messages: &[Notified]) -> Signatures {
         let each = messages.iter().map(async |received| {
             let signature = self.sign_notification(received).await?;

@@ -16,7 +16,6 @@ use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 use zonemq_queue::spread::Spreading;
-use zonemq_world::World;
 
 use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::queue_key::queue_named;
@@ -36,10 +35,10 @@ struct ScaleRequest {
     spread_queues: Option<Spreading>,
 }
 
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route("/admin/scale", post(scale::<W>))
-        .route("/admin/queues/{name}/spread", post(spread::<W>))
+        .route("/admin/scale", post(scale))
+        .route("/admin/queues/{name}/spread", post(spread))
         .with_state(node.clone())
 }
 
@@ -59,7 +58,7 @@ fn accepted(result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
 }
 
 /// Brings this node up to date, and checks that all nodes know spread queues.
-async fn prepare<W: World>(node: &NodeState<W>) -> Result<(), Refusal> {
+async fn prepare(node: &NodeState) -> Result<(), Refusal> {
     // In a new cluster, this waits until the rules are settled.
     node.router
         .rules_support(RulesVersion::supports_spread_queues)
@@ -77,8 +76,8 @@ async fn prepare<W: World>(node: &NodeState<W>) -> Result<(), Refusal> {
 }
 
 /// `POST /admin/scale`. It can be repeated.
-async fn scale<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn scale(
+    State(node): State<Arc<NodeState>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<Scale>, Refusal> {
     let asked: ScaleRequest = serde_json::from_slice(request.body())
@@ -129,8 +128,8 @@ async fn scale<W: World>(
 }
 
 /// `POST /admin/queues/{name}/spread`, with `?region=REGION&account=ACCOUNT` if there are several queues of this name.
-async fn spread<W: World>(
-    State(node): State<Arc<NodeState<W>>>,
+async fn spread(
+    State(node): State<Arc<NodeState>>,
     Path(name): Path<String>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<SpreadQueue>, Refusal> {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
-use zonemq_world::World;
 
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::partition_readings::GroupReadings;
@@ -18,7 +17,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 const QUEUES_PER_PAUSE: usize = 100;
 
 /// Runs until the node stops.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn run(node: Arc<NodeState>) {
     let groups = &node.groups;
     groups.until_directory().await;
     loop {

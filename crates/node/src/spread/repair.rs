@@ -12,7 +12,6 @@ use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::spread::{Settings, Spread};
-use zonemq_world::World;
 
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
@@ -26,7 +25,7 @@ const QUEUES_PER_PAUSE: usize = 500;
 type Views = BTreeMap<GroupId, Option<Spread>>;
 
 /// Runs until the node stops.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn run(node: Arc<NodeState>) {
     node.groups.until_directory().await;
     let lead = || async {
         // A new leader compares once even if its node knows no spread queue: it may be the one that has forgotten.
@@ -63,7 +62,7 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
 }
 
 /// Also returns whether all groups have answered.
-async fn ask_groups<W: World>(node: &NodeState<W>) -> (BTreeMap<QueueKey, Views>, bool) {
+async fn ask_groups(node: &NodeState) -> (BTreeMap<QueueKey, Views>, bool) {
     let groups = node.groups.directory().all_groups();
     let asked = groups.map(|group| async move {
         let route = Some(node.groups.route(group)).filter(|it| node.groups.reaches(it))?;
@@ -85,8 +84,8 @@ async fn ask_groups<W: World>(node: &NodeState<W>) -> (BTreeMap<QueueKey, Views>
 }
 
 /// The spread queues that a group knows now. An old state could bring a deleted queue back.
-pub(crate) async fn known_in<W: World>(
-    node: &NodeState<W>,
+pub(crate) async fn known_in(
+    node: &NodeState,
     replica: Arc<LeaderService>,
 ) -> Option<Vec<(QueueKey, Spread)>> {
     node.router.until_current(&replica).await.ok()?;
@@ -100,12 +99,7 @@ pub(crate) async fn known_in<W: World>(
 }
 
 /// If this fails, the next comparison finds the same difference.
-async fn restore<W: World>(
-    node: &NodeState<W>,
-    queue: &QueueKey,
-    views: &Views,
-    have_all_answered: bool,
-) {
+async fn restore(node: &NodeState, queue: &QueueKey, views: &Views, have_all_answered: bool) {
     let of_partitions = views
         .iter()
         .map(|(group, view)| (*group, view))

@@ -19,7 +19,7 @@ use rcgen::{
 };
 use tokio::time::sleep;
 use zonemq_keys::Secret;
-use zonemq_world::{Host, World};
+use zonemq_world::Host;
 
 use super::certificate::{Certificate, CertificateError, ShownCertificate};
 use crate::config::{ClientTls, NodeConfig};
@@ -156,9 +156,7 @@ pub(super) fn subject_alt_name(name: &str) -> Option<SanType> {
 }
 
 /// The cluster's authority, which is created if there is none; `None` if that is not possible now.
-async fn cluster_authority<W: World>(
-    node: &NodeState<W>,
-) -> Result<Option<Authority>, AuthorityError> {
+async fn cluster_authority(node: &NodeState) -> Result<Option<Authority>, AuthorityError> {
     let cluster = &node.config.cluster;
     let new = Authority::make(cluster)?;
     let secret = cluster_secrets::secret(node, SECRET, || new).await;
@@ -168,10 +166,7 @@ async fn cluster_authority<W: World>(
 }
 
 /// Issues a certificate for this node, and serves it.
-pub(crate) async fn issue_own_certificate<W: World>(
-    node: Arc<NodeState<W>>,
-    served: ShownCertificate,
-) {
+pub(crate) async fn issue_own_certificate(node: Arc<NodeState>, served: ShownCertificate) {
     let [mut pause, longest] = PAUSES;
     let mut is_logged = false;
     loop {
@@ -200,22 +195,20 @@ pub(crate) async fn issue_own_certificate<W: World>(
 }
 
 /// `GET /admin/ca`: the root certificate.
-pub(crate) fn routes<W: World>(node: &Arc<NodeState<W>>) -> Router {
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     Router::new()
-        .route(PATH, get(root_certificate::<W>))
+        .route(PATH, get(root_certificate))
         .with_state(node.clone())
 }
 
-async fn root_certificate<W: World>(State(node): State<Arc<NodeState<W>>>) -> Response {
+async fn root_certificate(State(node): State<Arc<NodeState>>) -> Response {
     let kind = [(header::CONTENT_TYPE, "application/x-pem-file")];
     let authority = served_authority(&node).await;
     authority.map(|it| (kind, it.certificate)).into_response()
 }
 
 /// A certificate with the names of this node, and its private key, in PEM form.
-pub(crate) async fn issue_for_router<W: World>(
-    node: &NodeState<W>,
-) -> Result<Secret<String>, Refusal> {
+pub(crate) async fn issue_for_router(node: &NodeState) -> Result<Secret<String>, Refusal> {
     let authority = served_authority(node).await?;
     let issued = authority.issue_pem("router", names(&node.config));
     issued.map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")))
@@ -224,7 +217,7 @@ pub(crate) async fn issue_for_router<W: World>(
 /// The status and the text of a response.
 type Refusal = (StatusCode, String);
 
-async fn served_authority<W: World>(node: &NodeState<W>) -> Result<Authority, Refusal> {
+async fn served_authority(node: &NodeState) -> Result<Authority, Refusal> {
     if !matches!(node.config.tls, ClientTls::Auto) {
         let why = "this node has no certificate of the cluster's own authority: start it with --tls auto\n";
         return Err((StatusCode::NOT_FOUND, why.to_owned()));

@@ -11,10 +11,10 @@ use http_body_util::Full;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_sns::EndpointUrl;
-use zonemq_world::World;
+use zonemq_world::AnyWorld;
 
 use super::concurrency_limit::{ConcurrencyLimit, Load, Round};
-use super::server_address::{Server, Stream};
+use super::server_address::Server;
 use super::tls::{Authorities, Tls};
 use crate::http::client::Connection;
 
@@ -107,7 +107,7 @@ pub(super) struct Host {
 }
 
 struct IdleConnection {
-    connection: Connection<Box<dyn Stream>>,
+    connection: Connection,
     server: Server,
     since: Instant,
 }
@@ -164,9 +164,9 @@ impl Host {
     }
 
     /// Sends a request, on an idle connection if there is one.
-    pub(super) async fn post<W: World>(
+    pub(super) async fn post(
         &self,
-        world: &W,
+        world: &AnyWorld,
         authorities: &Authorities,
         server: Server,
         request: Request<Bytes>,
@@ -188,7 +188,7 @@ impl Host {
 
     async fn post_on(
         &self,
-        mut connection: Connection<Box<dyn Stream>>,
+        mut connection: Connection,
         server: Server,
         request: Request<Full<Bytes>>,
     ) -> Result<StatusCode, String> {
@@ -207,7 +207,7 @@ impl Host {
     }
 
     /// The most recently used idle connection to this server, if it is still open.
-    fn idle_connection(&self, server: &Server) -> Option<Connection<Box<dyn Stream>>> {
+    fn idle_connection(&self, server: &Server) -> Option<Connection> {
         let mut idle = locked(&self.idle);
         idle.retain(|it| it.since.elapsed() < IDLE_TIMEOUT);
         loop {
@@ -291,7 +291,7 @@ mod tests {
     }
 
     async fn post(host: &Host, address: SocketAddr) -> Result<StatusCode, String> {
-        let (world, authorities) = (RealWorld::new(), Authorities::default());
+        let (world, authorities) = (AnyWorld::new(RealWorld::new()), Authorities::default());
         let request = Request::new(Bytes::new());
         host.post(&world, &authorities, Server::at(address), request)
             .await

@@ -1,18 +1,16 @@
 //! Resolves the URL of an HTTP endpoint, and checks whether this node may connect to it. Subscribers choose the URL, and
 //! could otherwise make the node send requests to any address that it reaches.
 
-use axum::http::Uri;
 use axum::http::header::{AUTHORIZATION, HOST, HeaderValue};
-use axum::http::{HeaderMap, Request};
+use axum::http::{HeaderMap, Request, Uri};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use http_body_util::Full;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
 use zonemq_queue::topics::endpoint::Scheme;
 use zonemq_sns::{EndpointUrl, without_password};
-use zonemq_world::{Address, Network, World};
+use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
 
 use super::tls::{Authorities, Tls};
 use crate::node_state::NodeState;
@@ -32,11 +30,6 @@ pub(super) enum AddressError {
     OwnNode { host: String },
 }
 
-/// A connection with or without TLS.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
-
 /// A server to which this node may connect.
 #[derive(Clone, Debug)]
 pub(super) struct Server {
@@ -48,10 +41,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    pub(super) async fn find<W: World>(
-        node: &NodeState<W>,
-        url: &str,
-    ) -> Result<Server, AddressError> {
+    pub(super) async fn find(node: &NodeState, url: &str) -> Result<Server, AddressError> {
         let (world, config) = (&node.world, &node.config);
         let no_url = || AddressError::NoUrl(without_password(url));
         let uri: Uri = url.parse().map_err(|_| no_url())?;
@@ -108,16 +98,16 @@ impl Server {
     }
 
     /// Connects, and verifies the server's certificate if it uses TLS.
-    pub(super) async fn connect<W: World>(
+    pub(super) async fn connect(
         &self,
-        world: &W,
+        world: &AnyWorld,
         tls: &Tls,
         authorities: &Authorities,
-    ) -> Result<Box<dyn Stream>, String> {
+    ) -> Result<AnyStream, String> {
         let stream = world.network().connect(&self.address).await;
         let stream = stream.map_err(|error| error.to_string())?;
         let Some(name) = &self.tls_name else {
-            return Ok(Box::new(stream));
+            return Ok(stream);
         };
         let connector = tls.connector(world, authorities).await?;
         let stream = connector.connect(name.clone(), stream).await;

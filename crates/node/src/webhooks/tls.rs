@@ -1,6 +1,5 @@
 //! TLS for connections to HTTP endpoints.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
-use zonemq_world::{Clock, World};
+use zonemq_world::{AnyClock, AnyWorld, Clock, World};
 
 /// Additional certificate authorities for HTTP endpoints, besides those that the machine trusts.
 #[derive(Clone, Debug)]
@@ -50,9 +49,9 @@ impl Authorities {
 pub(super) struct Tls(OnceCell<TlsConnector>);
 
 impl Tls {
-    pub(super) async fn connector<W: World>(
+    pub(super) async fn connector(
         &self,
-        world: &W,
+        world: &AnyWorld,
         more: &Authorities,
     ) -> Result<&TlsConnector, String> {
         let find = async || {
@@ -66,7 +65,7 @@ impl Tls {
     }
 }
 
-fn trusted<W: World>(world: &W, more: Authorities) -> RootCertStore {
+fn trusted(world: &AnyWorld, more: Authorities) -> RootCertStore {
     let mut store = more.0;
     let certificates = world.trusted_certificates().into_iter();
     // Some of the machine's certificates are too old to be parsed.
@@ -82,8 +81,8 @@ fn cryptography() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn builder<W: World>(
-    world: &W,
+fn builder(
+    world: &AnyWorld,
     trusted: RootCertStore,
 ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, rustls::Error> {
     let time = Arc::new(TimeOf(world.clock().clone()));
@@ -93,15 +92,10 @@ fn builder<W: World>(
 }
 
 /// The node's clock, for checking the validity of certificates.
-struct TimeOf<C>(C);
+#[derive(Debug)]
+struct TimeOf(AnyClock);
 
-impl<C> fmt::Debug for TimeOf<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TimeOf")
-    }
-}
-
-impl<C: Clock> TimeProvider for TimeOf<C> {
+impl TimeProvider for TimeOf {
     fn current_time(&self) -> Option<UnixTime> {
         let now = Duration::from_millis(self.0.now_millis());
         Some(UnixTime::since_unix_epoch(now))
@@ -144,7 +138,9 @@ mod tests {
         ] {
             let authorities = Authorities::parse(authority.cert.pem().as_bytes()).unwrap();
             let tls = Tls::default();
-            let connector = tls.connector(&RealWorld::new(), &authorities).await;
+            let connector = tls
+                .connector(&AnyWorld::new(RealWorld::new()), &authorities)
+                .await;
             let (here, there) = duplex(1 << 16);
             let name = ServerName::try_from(name).unwrap();
             let (connected, _) = tokio::join!(

@@ -41,8 +41,8 @@ const MAX_MESSAGES: usize = 10;
 /// After the cluster was unavailable.
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct Worker<W: World> {
-    node: Arc<NodeState<W>>,
+pub(super) struct Worker {
+    node: Arc<NodeState>,
     /// The group of the topic, which also holds the queue of this subscription.
     service: Arc<LeaderService>,
     topic: TopicKey,
@@ -88,13 +88,13 @@ impl RefusalKind {
     }
 }
 
-impl<W: World> Worker<W> {
+impl Worker {
     pub(super) fn new(
-        node: Arc<NodeState<W>>,
+        node: Arc<NodeState>,
         service: Arc<LeaderService>,
         host: Arc<Host>,
         subscriber: &Subscriber,
-    ) -> Worker<W> {
+    ) -> Worker {
         let config = &node.config;
         let scheme = match config.plain_http {
             PlainHttp::Taken => "http",

@@ -12,7 +12,6 @@ use zonemq_queue::state::State;
 use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::endpoint::Confirmation;
 use zonemq_raft::Leadership;
-use zonemq_world::World;
 
 use super::hosts::Hosts;
 use super::tls::Tls;
@@ -27,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>;
 
 /// Runs until the cluster's own group ends.
-pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
+pub(crate) async fn run(node: Arc<NodeState>) {
     let (mut leadership, mut news) = (node.cluster().leadership(), node.groups.news.subscribe());
     let tls = Arc::new(Tls::default());
     loop {
@@ -52,7 +51,7 @@ pub(crate) async fn run<W: World>(node: Arc<NodeState<W>>) {
 }
 
 /// The groups that this node leads.
-fn led<W: World>(node: &NodeState<W>) -> impl Iterator<Item = Arc<LeaderService>> {
+fn led(node: &NodeState) -> impl Iterator<Item = Arc<LeaderService>> {
     let replicas = node.groups.replicas();
     replicas.filter(|it| it.group.leadership().borrow().leader == Some(node.config.id))
 }
@@ -70,14 +69,14 @@ async fn any_change(
 }
 
 /// Whether a URL belongs to the original of this cluster. A node without the cluster's own data cannot tell yet.
-fn is_paused<W: World>(node: &NodeState<W>, url: &str) -> bool {
+fn is_paused(node: &NodeState, url: &str) -> bool {
     let cluster = node.cluster();
     cluster.applied_index() == 0 || cluster.read(|state| state.access_keys().is_webhook_paused(url))
 }
 
 /// Starts workers for new subscriptions, and stops those of deleted ones.
-fn update_workers<W: World>(
-    node: &Arc<NodeState<W>>,
+fn update_workers(
+    node: &Arc<NodeState>,
     hosts: &Hosts,
     workers: &mut Workers,
     tasks: &mut JoinSet<()>,

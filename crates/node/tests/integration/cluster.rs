@@ -17,7 +17,7 @@ use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::QueueKey;
 use zonemq_signature::{Signature, UnixSeconds};
 use zonemq_world::real::RealWorld;
-use zonemq_world::{Clock, World};
+use zonemq_world::{AnyWorld, Clock, World};
 
 const QUEUE_GROUPS: u32 = 12;
 const ACCOUNT: &str = "000000000000";
@@ -52,7 +52,7 @@ impl Cluster {
         let mut nodes = Vec::new();
         for id in 1..=3 {
             let config = config(id, addresses.as_chunks().0, folder.path());
-            nodes.push(Node::start(RealWorld::new(), config).await?);
+            nodes.push(Node::start(AnyWorld::new(RealWorld::new()), config).await?);
         }
         Ok(Cluster {
             nodes,

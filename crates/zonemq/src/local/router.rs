@@ -8,6 +8,7 @@ use anyhow::{Context, anyhow};
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 use zonemq_node::{RegionalRouter, RouterConfig, Traffic};
+use zonemq_world::AnyWorld;
 use zonemq_world::real::RealWorld;
 
 use crate::failure::Failure;
@@ -137,7 +138,7 @@ pub(crate) async fn start_here(
         open_files: open_files::raise_limit()?,
         traffic,
     };
-    let router = RegionalRouter::start(RealWorld::new(), config).await;
+    let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
     let router = router.context("the router cannot be started")?;
     until_it_serves(router.address()).await?;
     Ok(router)

@@ -21,6 +21,7 @@ use zonemq_node::{
     Cooldown, Fault, KmsKeys, LinkKey, Member, Node, NodeConfig, NodeFailure, PlainHttp, Progress,
     Recorder, RulesVersion, StartError, TopicSignatures, ZoneRisk, zone_risk,
 };
+use zonemq_world::AnyWorld;
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
 use zonemq_world::{Clock, World};
@@ -98,7 +99,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         webhooks_ca: args.service.topics.authorities()?,
         ..config(&args, &me, keys, open_files, progress.clone())
     };
-    let node = Node::start(world, config);
+    let node = Node::start(AnyWorld::new(world), config);
     let node = tokio::select! {
         node = read_progress::shown(&progress, node) => node.map_err(failed_start)?,
         // No request has been accepted yet.

@@ -10,8 +10,8 @@ use anyhow::Context;
 use clap::Args;
 use tracing::info;
 use zonemq_node::{RegionalRouter, RouterConfig};
-use zonemq_world::Address;
 use zonemq_world::real::RealWorld;
+use zonemq_world::{Address, AnyWorld};
 
 use super::args::{LogFormat, threads};
 use super::log;
@@ -87,7 +87,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
         open_files: open_files::raise_limit()?,
         traffic: None,
     };
-    let router = RegionalRouter::start(RealWorld::new(), config).await;
+    let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
     let router = router.map_err(|error| Failure::Usage(error.to_string()))?;
     info!(address = %router.address(), "started");
     let reason = tokio::select! {
