@@ -1,5 +1,7 @@
 //! Configuration of a node.
 
+pub(crate) mod setup;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,12 +16,12 @@ use zonemq_recording::Recorder;
 use zonemq_wal::Progress;
 use zonemq_world::Address;
 
+use crate::config::setup::Setup;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::chaos::Chaos;
 use crate::folder_marks::FolderMark;
-use crate::setup::definitions::Setup;
+use crate::tls::authorities::Authorities;
 use crate::tls::certificate::ShownCertificate;
-use crate::webhooks::tls::Authorities;
 
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,54 +5,46 @@
 // The future of a request nests all layers down to openraft.
 #![recursion_limit = "256"]
 
-mod node;
-
-mod config;
-mod errors;
-mod node_state;
-
-mod http;
-
-mod tls;
-
-mod api;
-
 mod access;
-
-mod routing;
-
-mod leader;
-
-mod encryption;
-
-// Besides requests: the cluster and its disks.
-mod cluster_query;
-mod membership;
-mod placement;
-mod spread;
-
+mod admin;
+mod admission;
+mod api;
 mod backup;
+mod cluster_query;
+mod config;
+mod console;
 mod data_folder;
 mod disk_space;
+mod encryption;
+mod endpoints;
+mod errors;
+mod event_catalog;
+mod fault_injection;
 mod file_descriptors;
 mod folder_marks;
-
-// In front of the nodes.
-mod regional;
-
-// Topics.
-mod event_catalog;
-mod sns_signatures;
-mod webhooks;
-
-// For tests of applications.
-mod setup;
-
-// For operators.
-mod admin;
-mod console;
-mod fault_injection;
+mod full_disks;
+mod http;
+mod inspection;
+mod leader;
+mod member_list;
+mod membership;
 mod metrics;
+mod node;
+mod node_state;
+mod peer_queries;
+mod placement;
+mod policies;
+mod readiness;
+mod regional;
+mod routing;
+mod secrets;
+mod setup;
+mod sns_signatures;
+mod spread;
+mod startup;
+mod status;
+mod tls;
+mod webhooks;
 
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
@@ -71,18 +63,23 @@ pub use zonemq_faults::Fault;
 pub use zonemq_faults::FaultError;
 pub use zonemq_faults::chaos;
 
+pub use config::setup::Attributes;
+pub use config::setup::Definitions;
+pub use config::setup::QueueDefinition;
+pub use config::setup::ScriptState;
+pub use config::setup::Setup;
+pub use config::setup::SetupProgress;
+pub use config::setup::SetupStage;
+pub use config::setup::TopicDefinition;
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::Node;
+pub use readiness::FILE_IS_PENDING;
 pub use regional::router::{RegionalRouter, RouterConfig};
 pub use regional::traffic::{Exchange, Traffic};
-pub use setup::definitions::{
-    Attributes, Definitions, QueueDefinition, ScriptState, Setup, SetupProgress, SetupStage,
-    TopicDefinition,
-};
 pub use setup::endpoints::SETUP_PATH;
-pub use setup::readiness::FILE_IS_PENDING;
+pub use tls::authorities::Authorities;
+pub use tls::authorities::InvalidAuthorities;
 pub use tls::certificate::{Certificate, CertificateError, ShownCertificate, Validity};
-pub use webhooks::tls::{Authorities, InvalidAuthorities};
 pub use zonemq_admin::{diagnosis, prediction};
 pub use zonemq_keys::KmsKeys;
 pub use zonemq_policy::{InvalidSubnet, Subnet};

@@ -14,22 +14,22 @@ use zonemq_world::{AnyWorld, World};
 
 use crate::access::authentication::Authenticator;
 use crate::access::request_time::Now;
-use crate::cluster_query::latest_diagnosis::LatestDiagnosis;
 use crate::config::NodeConfig;
-use crate::console::queue_ranking::QueueReadings;
+use crate::config::setup::SetupProgress;
 use crate::console::viewers::ClusterViews;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;
 use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
-use crate::membership::member_list::MemberList;
+use crate::inspection::queue_ranking::QueueReadings;
+use crate::member_list::MemberList;
 use crate::metrics::registry::Metrics;
-use crate::placement::reports::Reports;
 use crate::routing::groups::Groups;
+use crate::routing::reports::Reports;
 use crate::routing::router::Router;
-use crate::setup::definitions::SetupProgress;
 use crate::sns_signatures::signer::Signer;
+use crate::status::latest_diagnosis::LatestDiagnosis;
 
 /// Shared by all request handlers.
 #[derive(Debug)]

@@ -1,9 +1,9 @@
 //! Authentication and authorization: who makes a request, and what the caller may do.
 
 pub(crate) mod authentication;
+pub(crate) mod console_login;
 mod console_session;
 pub(crate) mod local_request;
 pub(crate) mod operator_request;
 pub(crate) mod path_permissions;
-pub(crate) mod policies;
 pub(crate) mod request_time;

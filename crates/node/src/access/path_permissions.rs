@@ -11,17 +11,33 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use super::local_request::{check_direct, check_local};
-use crate::admin::clock::ADVANCE;
-use crate::admin::reset::RESET;
-use crate::backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 use crate::config::ClockCommand;
 use crate::node_state::NodeState;
+use crate::sns_signatures::key::PATH_PREFIX;
 
 /// Far more than any of these paths needs.
 const MAX_BODY_BYTES: usize = 2 << 20;
+pub(crate) const ADVANCE: &str = "/admin/clock/advance";
 const HOW_TO_SIGN: &str = "The `zonemq` commands sign their requests if they find the cluster key: set \
                            ZONEMQ_CLUSTER_KEY to the path of its file. For a browser, `zonemq console` prints a login \
                            link.";
+
+/// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.
+const OWN_PREFIXES: [&str; 8] = [
+    "/health",
+    "/metrics",
+    "/admin/",
+    "/console",
+    "/_localstack/health",
+    "/_localstack/init",
+    "/_aws/sqs/messages",
+    PATH_PREFIX,
+];
+
+/// Whether a path is the node's own, and not one of SQS and SNS.
+pub(crate) fn is_own_path(path: &str) -> bool {
+    OWN_PREFIXES.iter().any(|own| path.starts_with(own))
+}
 
 /// Access level of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,8 +75,8 @@ pub(crate) const PATHS: [(&str, Access); 59] = [
     ("/admin/members", Access::Operator),
     ("/admin/scale", Access::Operator),
     ("/admin/queues/{name}/spread", Access::Operator),
-    (BACKUP_PATH, Access::OperatorIfClientsSign),
-    (RESUME_WEBHOOKS_PATH, Access::OperatorIfClientsSign),
+    ("/admin/backup", Access::OperatorIfClientsSign),
+    ("/admin/webhooks/resume", Access::OperatorIfClientsSign),
     ("/admin/overview", Access::OperatorOrLocal),
     ("/admin/log", Access::OperatorOrLocal),
     ("/admin/queues", Access::OperatorOrLocal),
@@ -83,7 +99,7 @@ pub(crate) const PATHS: [(&str, Access); 59] = [
     ("/admin/faults", Access::OperatorOrLocal),
     ("/admin/faults/{number}", Access::OperatorOrLocal),
     (ADVANCE, Access::OperatorOrLocal),
-    (RESET, Access::OperatorOrLocal),
+    ("/admin/reset", Access::OperatorOrLocal),
     ("/admin/setup", Access::OperatorOrLocal),
     ("/_aws/sqs/messages", Access::OperatorOrLocal),
     ("/_aws/sqs/messages/", Access::OperatorOrLocal),

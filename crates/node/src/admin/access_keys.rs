@@ -26,11 +26,11 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use crate::access::operator_request::{OperatorRequest, error_response};
-use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::cluster_query::group_queries::GroupQuery;
-use crate::encryption::cluster_secrets::ensure_key;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
+use crate::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
+use crate::secrets::cluster_secrets::ensure_key;
 
 const KEYS: &str = "/admin/keys";
 const POLICY: &str = "/admin/policy";

@@ -10,11 +10,10 @@ use axum::{Json, Router};
 use serde::Deserialize;
 use zonemq_queue::command::{Command, Outcome};
 
+use crate::access::path_permissions::ADVANCE;
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::node_state::NodeState;
-
-pub(crate) const ADVANCE: &str = "/admin/clock/advance";
 
 /// The clock cannot be set back, and advancing it may expire all messages: only test nodes allow it.
 pub(crate) fn routes(node: &Arc<NodeState>) -> Router {

@@ -3,7 +3,6 @@
 pub(crate) mod access_keys;
 pub(crate) mod chosen_messages;
 pub(crate) mod clock;
-pub(crate) mod health;
 pub(crate) mod recovery;
 pub(crate) mod reset;
-pub(crate) mod status;
+pub(crate) mod scale;

@@ -16,9 +16,9 @@ use zonemq_admin::diagnosis::{
 };
 use zonemq_raft::RecoveryError;
 
-use crate::cluster_query::survey;
 use crate::membership::destroyed;
 use crate::node_state::NodeState;
+use crate::status::survey;
 
 const RECOVER: &str = "/admin/recover";
 /// Tells programs that no data is lost: this node has all data (`complete`), or a leader sends it (`being-filled`).

@@ -13,14 +13,15 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
 
+use crate::api::queue_file;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas};
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::http::url_query::text_in;
 use crate::node_state::NodeState;
-use crate::setup::{apply, readiness};
+use crate::readiness;
 
-pub(crate) const RESET: &str = "/admin/reset";
+const RESET: &str = "/admin/reset";
 
 /// Only test nodes allow it, as they allow to advance the clock.
 pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
@@ -45,7 +46,9 @@ async fn reset(State(node): State<Arc<NodeState>>, uri: Uri, headers: HeaderMap)
             chaos.reset();
         }
         if text_in(&uri, "recreate").is_some_and(|value| value != "false") {
-            apply::file(&node).await.map_err(|why| why.to_string())?;
+            queue_file::file(&node)
+                .await
+                .map_err(|why| why.to_string())?;
         }
         Ok::<_, String>(deleted)
     };

@@ -17,11 +17,11 @@ use super::execution;
 use super::queue_lookup::{self, KeptRequest};
 use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
-use crate::access::policies::condition_keys::with_headers;
 use crate::http::cors::{allow_origin, preflight};
 use crate::http::request_body::discard;
 use crate::node_state::NodeState;
-use crate::setup::readiness;
+use crate::policies::condition_keys::with_headers;
+use crate::readiness;
 
 /// Operation label of requests that name no known operation.
 const UNKNOWN: &str = "unknown";

@@ -1,8 +1,9 @@
 //! Endpoints of the API port, and the handler of SQS and SNS requests.
 
 mod arn_lookup;
-pub(crate) mod endpoints;
+pub(crate) mod chaos;
 pub(crate) mod execution;
 pub(crate) mod handler;
+pub(crate) mod queue_file;
 pub(crate) mod queue_lookup;
 pub(crate) mod service_call;

@@ -21,15 +21,14 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_sqs::Identity;
 
-use super::arn_lookup;
 use super::execution::{self, Missed};
 use super::service_call::Call;
+use super::{arn_lookup, queue_file};
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete};
 use crate::cluster_query::queue_key::named_in;
+use crate::config::setup::Definitions;
 use crate::node_state::NodeState;
 use crate::routing::router::Unavailable;
-use crate::setup::apply;
-use crate::setup::definitions::Definitions;
 
 /// An error does not wait longer for the advice in it.
 const ADVICE_TIMEOUT: Duration = Duration::from_millis(100);
@@ -118,7 +117,7 @@ pub(super) async fn answer(
     if let Err(missed) = &answered
         && let Some(template) = elasticmq_file(node).and_then(|it| it.template(&missed.queue.name))
     {
-        if let Err(why) = apply::create_on_demand(node, &missed.queue.name, template).await {
+        if let Err(why) = queue_file::create_on_demand(node, &missed.queue.name, template).await {
             tracing::warn!(queue = missed.queue.name, %why, "a queue cannot be created on demand");
         } else if let Ok(call) = kept.decode_for(node, &missed.queue) {
             answered = execution::answer(node, caller, call, by, request_id).await;

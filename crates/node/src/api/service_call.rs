@@ -12,7 +12,7 @@ use zonemq_sqs::shared::Signatures;
 use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 
 use crate::access::authentication::Denied;
-use crate::access::policies::new_policy::{NEEDS_NEXT_RULES, NewPolicy};
+use crate::policies::new_policy::{NEEDS_NEXT_RULES, NewPolicy};
 use crate::routing::router::Router;
 
 /// A valid call to one of the services. Boxed, since it passes through several futures.

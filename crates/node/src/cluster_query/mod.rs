@@ -2,10 +2,8 @@
 
 pub(crate) mod group_queries;
 pub(crate) mod inspection;
-pub(crate) mod latest_diagnosis;
 pub(crate) mod left_out;
 pub(crate) mod peer;
 pub(crate) mod preview;
 pub(crate) mod queue_key;
 pub(crate) mod queue_query;
-pub(crate) mod survey;

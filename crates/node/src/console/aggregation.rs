@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_admin::diagnosis::diagnose;
 
-use super::node_queries;
 use super::viewers::Detail;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
+use crate::inspection::node_queries;
 use crate::node_state::NodeState;
 
 /// Pause between two rounds of queries. Each round may produce a view.

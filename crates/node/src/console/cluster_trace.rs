@@ -9,12 +9,12 @@ use serde::Serialize;
 use serde_json::Value;
 use zonemq_queue::ids::MessageId;
 
-use super::message_timeline::TimelineEvent;
-use super::message_trace::message_in;
-use super::node_queries;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
 use crate::http::url_query::message_id;
+use crate::inspection::message_timeline::TimelineEvent;
+use crate::inspection::message_trace::message_in;
+use crate::inspection::node_queries;
 use crate::node_state::NodeState;
 
 /// The state of a message on all nodes, and its life.

@@ -1,4 +1,4 @@
-//! HTTP endpoints under `/console`, and those under `/admin` that show the state of a node.
+//! HTTP endpoints under `/console`.
 
 use std::sync::Arc;
 
@@ -7,9 +7,10 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 
 use super::{
-    cluster_trace, event_stream, fault_broadcast, groups, lessons, login, message_trace, overview,
-    page, peek, prediction, queue_endpoints, raft_log, recording, sqs_proxy, topics,
+    cluster_trace, event_stream, fault_broadcast, groups, lessons, page, prediction, recording,
+    sqs_proxy,
 };
+use crate::access::console_login;
 use crate::node_state::NodeState;
 
 const FAULTS: &str = "/console/faults";
@@ -18,19 +19,6 @@ const FAULT: &str = "/console/faults/{number}";
 pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
     let at_most = DefaultBodyLimit::max(sqs_proxy::MAX_CALL_BYTES);
     Router::new()
-        .route("/admin/overview", get(overview::overview))
-        .route("/admin/log", get(raft_log::log))
-        .route("/admin/queues", get(queue_endpoints::list))
-        .route("/admin/queues/{name}", get(queue_endpoints::one))
-        .route(
-            "/admin/queues/{name}/history",
-            get(queue_endpoints::history),
-        )
-        .route("/admin/queues/{name}/messages", get(peek::peek))
-        .route("/admin/messages/{id}/body", get(message_trace::body))
-        .route("/admin/messages/{id}", get(message_trace::here))
-        .route("/admin/topics", get(topics::topics))
-        .route("/admin/recording", get(recording::here))
         .route("/console/recording", get(recording::everywhere))
         .route("/console/events", get(event_stream::events))
         .route("/console/groups", get(groups::all))
@@ -51,7 +39,7 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
             post(sqs_proxy::forward).layer(at_most),
         )
         .route("/console", get(page::page))
-        .route("/console/enter", get(login::log_in))
+        .route("/console/enter", get(console_login::log_in))
         .route("/console/{part}", get(page::part))
         .with_state(node.clone())
 }

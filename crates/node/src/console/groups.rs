@@ -12,15 +12,14 @@ use futures_util::future::join_all;
 use zonemq_admin::responses::Contents;
 
 use super::aggregation::nodes_json;
-use super::node_queries::query_node;
 use super::viewers::Detail;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
 use crate::http::url_query::number_in;
-use crate::leader::service::LeaderService;
+use crate::inspection::node_queries::query_node;
 use crate::node_state::NodeState;
-use crate::placement::replica_status::{QueueNames, contents};
-use crate::placement::status::members_of;
+use crate::status::queue_groups::members_of;
+use crate::status::replicas::contents_in;
 
 /// `GET /console/groups`: the contents by the number of the group. A group that does not answer is missing.
 pub(super) async fn all(State(node): State<Arc<NodeState>>) -> Json<BTreeMap<u32, Contents>> {
@@ -28,21 +27,6 @@ pub(super) async fn all(State(node): State<Arc<NodeState>>) -> Json<BTreeMap<u32
         .ask_all(&node, |replicas| ready(contents_in(&replicas)))
         .await;
     Json(parts.into_iter().flatten().flatten().collect())
-}
-
-pub(super) fn contents_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, Contents)> {
-    let known = replicas
-        .iter()
-        .filter(|it| it.group.status().knows_committed);
-    // On clones, so that requests are not blocked while the queues are counted.
-    known
-        .map(|it| {
-            (
-                it.group.id().0,
-                contents(&it.group.read(Clone::clone), QueueNames::Shown),
-            )
-        })
-        .collect()
 }
 
 /// `GET /console/groups/{group}?log=N`: the nodes of a group, each with the end of its log.

@@ -11,7 +11,7 @@ use zonemq_admin::prediction::{ClusterView, Prediction, describe_groups, predict
 use zonemq_admin::responses::QueueGroupStatus;
 
 use crate::node_state::NodeState;
-use crate::placement::status::queue_groups;
+use crate::status::queue_groups::queue_groups;
 
 /// As many as a page shows.
 const MAX_NODES: usize = 9;

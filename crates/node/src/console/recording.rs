@@ -1,71 +1,21 @@
 //! `/console/recording`: what all nodes did during the last minute, on one time scale.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
-use serde::{Deserialize, Serialize};
-use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES, timing};
-use zonemq_recording::{
-    ClockOffset, EntryCommand, KEPT, Node, NodeBuffer, Recorded, Recording, merge, micros,
-};
+use zonemq_raft::timing;
+use zonemq_recording::{ClockOffset, Node, NodeBuffer, Recording, merge, micros};
 use zonemq_world::{Clock, World};
 
 use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::peer::query_peer;
 use crate::config::Member;
 use crate::http::url_query::number_in;
+use crate::inspection::recording::{kept_millis, recorded_here};
 use crate::node_state::NodeState;
-use crate::placement::status::members_of;
-use crate::routing::route::Route;
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct OwnRecording {
-    /// Earlier releases always answer for the cluster's own group.
-    #[serde(default)]
-    group: u32,
-    recorded: Recorded,
-    /// The last entries of its log.
-    commands: Vec<EntryCommand>,
-}
-
-fn kept_millis() -> u64 {
-    u64::try_from(KEPT.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// What this node has recorded during the last time.
-pub(super) async fn recorded_here(node: &NodeState, group: u32, millis: u64) -> OwnRecording {
-    let entries = match node.groups.get(GroupId(group)).and_then(Route::replica) {
-        Some(replica) => replica
-            .group
-            .last_entries(MAX_RECENT_ENTRIES)
-            .await
-            .unwrap_or_default(),
-        None => Vec::new(),
-    };
-    OwnRecording {
-        group,
-        commands: entries.iter().map(EntryCommand::from).collect(),
-        // Last, so that its time is as close as possible to the arrival of the response.
-        recorded: node
-            .recorder
-            .of_group(group)
-            .last(Duration::from_millis(millis)),
-    }
-}
-
-/// `GET /admin/recording?millis=N`, with `&group=N` for a queue group.
-pub(super) async fn here(
-    State(node): State<Arc<NodeState>>,
-    uri: Uri,
-) -> Result<Json<OwnRecording>, (StatusCode, String)> {
-    let millis = number_in(&uri, "millis", kept_millis())?;
-    Ok(Json(
-        recorded_here(&node, number_in(&uri, "group", 0)?, millis).await,
-    ))
-}
+use crate::status::queue_groups::members_of;
 
 /// `GET /console/recording?millis=N`, with `&group=N` for a queue group.
 pub(super) async fn everywhere(

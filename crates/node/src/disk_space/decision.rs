@@ -32,7 +32,7 @@ impl From<DiskSpace> for FreeSpace {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Decision {
+pub(crate) enum Decision {
     AcceptSends,
     /// The remaining space is for receives and deletes, which free space.
     RefuseSends,
@@ -42,7 +42,7 @@ pub(super) enum Decision {
 
 /// Decides for the leader `me`. Voters that do not respond are missing in `free_space`: they confirm nothing, whatever
 /// their free space.
-pub(super) fn decide(
+pub(crate) fn decide(
     me: u64,
     members: &GroupMembers,
     free_space: &BTreeMap<u64, FreeSpace>,
@@ -75,7 +75,7 @@ pub(super) fn decide(
 /// Followers with full disks that are not needed for a majority. Replication to them is paused, so that they keep
 /// their remaining space for votes, and for the snapshot by which they catch up. Followers with the shortest log, by
 /// `durable`, are paused first.
-pub(super) fn pausable_followers(
+pub(crate) fn pausable_followers(
     me: u64,
     members: &GroupMembers,
     free_space: &BTreeMap<u64, FreeSpace>,

@@ -1,7 +1,5 @@
 //! Keeps disks from filling up: monitors free space, exchanges reports between nodes, and decides when sends are
 //! rejected.
 
-pub(crate) mod coordination;
 pub(crate) mod decision;
 pub(crate) mod monitor;
-pub(crate) mod queue_groups;

@@ -15,7 +15,7 @@ use zonemq_wal::{Stats, Wal};
 use zonemq_world::{AnyWorld, Disk, Urgency, World};
 
 /// The longest and the shortest pause between checks of free space.
-pub(super) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_millis(100)];
+pub(crate) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_millis(100)];
 /// Assumed maximum write rate, 1 GiB a second: a disk is checked again before it can be full.
 const MAX_BYTES_PER_MILLISECOND: u64 = 1 << 20;
 /// For deletes of a backlog, and for preallocated segments.
@@ -43,25 +43,25 @@ pub(crate) fn check_pause(disk: DiskSpace) -> Duration {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct LeaderDecision {
-    pub(super) refuses_sends: bool,
-    pub(super) full_disks: Vec<u64>,
+pub(crate) struct LeaderDecision {
+    pub(crate) refuses_sends: bool,
+    pub(crate) full_disks: Vec<u64>,
     /// Whether the leader has a majority, if this node is a follower and knows it.
-    pub(super) leader_hears_majority: Option<bool>,
+    pub(crate) leader_hears_majority: Option<bool>,
     /// Whether this node leads, and has paused replication to followers with full disks: they get small snapshots
     /// only.
-    pub(super) has_paused_followers: bool,
+    pub(crate) has_paused_followers: bool,
 }
 
 /// Free space of this node, and the leader's decision for all nodes. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct DiskMonitor {
-    pub(super) disk: watch::Sender<DiskSpace>,
-    pub(super) decision: watch::Sender<LeaderDecision>,
+    pub(crate) disk: watch::Sender<DiskSpace>,
+    pub(crate) decision: watch::Sender<LeaderDecision>,
     /// Requests the current decision.
-    pub(super) refresh: Arc<Notify>,
+    pub(crate) refresh: Arc<Notify>,
     /// Whether any node has just reported a full disk. Only nodes with queue groups report.
-    pub(super) is_any_full: watch::Sender<bool>,
+    pub(crate) is_any_full: watch::Sender<bool>,
     log: Arc<Stats>,
 }
 

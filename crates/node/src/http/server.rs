@@ -22,8 +22,8 @@ use zonemq_world::Listener;
 
 use super::connection_limit::ConnectionLimit;
 use super::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
-use crate::leader::admission::Admission;
-use crate::tls::acceptor::{ClientStream, TlsDetector};
+use super::tls_acceptor::{ClientStream, TlsDetector};
+use crate::admission::Admission;
 
 /// The URL may contain a message, and have 64 KiB; the headers need the rest. Longer ones are rejected with 431.
 const MAX_HEAD_BYTES: usize = 128 << 10;

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
@@ -121,7 +122,7 @@ impl Arrivals {
     }
 
     /// For an empty channel, which is not stalled. Returns at once if something was appended since the last call.
-    pub(super) async fn until_appended(&self, to: GroupId) {
+    pub(crate) async fn until_appended(&self, to: GroupId) {
         self.change(to, |now| now.is_stalled = false);
         match self.channels.get(&to) {
             Some(channel) => channel.appended.notified().await,
@@ -130,7 +131,7 @@ impl Arrivals {
     }
 
     /// A channel that gets further is not stalled any more. `passed_on` tells where its items may have gone instead.
-    pub(super) fn note_left(
+    pub(crate) fn note_left(
         &self,
         to: GroupId,
         end: u64,
@@ -149,15 +150,15 @@ impl Arrivals {
     }
 
     /// The same if the receiving group has taken all items.
-    pub(super) fn note_arrived(&self, to: GroupId, end: u64) {
+    pub(crate) fn note_arrived(&self, to: GroupId, end: u64) {
         self.note_left(to, end, || None);
     }
 
-    pub(super) fn note_stalled(&self, to: GroupId) {
+    pub(crate) fn note_stalled(&self, to: GroupId) {
         self.change(to, |now| now.is_stalled = true);
     }
 
-    pub(super) fn note_refused(&self, to: GroupId, is_refused: bool) {
+    pub(crate) fn note_refused(&self, to: GroupId, is_refused: bool) {
         self.change(to, |now| now.is_refused = is_refused);
     }
 

@@ -1,9 +1,7 @@
 //! The work of the leader: executes commands, lets receivers wait, and runs background tasks for queues.
 
-pub(crate) mod admission;
 pub(crate) mod arrivals;
 pub(crate) mod bootstrap_barrier;
-pub(crate) mod channels;
 pub(crate) mod expirations;
 pub(crate) mod long_polling;
 pub(crate) mod message_counts;
@@ -18,9 +16,7 @@ pub(crate) mod queue_history;
 pub(crate) mod queue_readings;
 mod receives;
 pub(crate) mod request_ids;
-pub(crate) mod rules_upgrade;
 pub(crate) mod send_load;
 pub(crate) mod service;
 pub(crate) mod spreading;
-pub(crate) mod tasks;
 pub(crate) mod topic_contracts;

@@ -82,7 +82,7 @@ impl LeaderService {
     }
 
     /// Spreads a queue of this group, and waits a moment for its partitions.
-    pub(super) async fn spread(&self, queue: QueueKey) -> Result<(), ProposeError> {
+    pub(crate) async fn spread(&self, queue: QueueKey) -> Result<(), ProposeError> {
         let (ticket, name) = (self.session.begin(), queue.name.clone());
         let command = Command::Group(Box::new(GroupCommand::Spread(queue)));
         let reply = self.group.propose(ticket.request(command)).await?;
@@ -120,7 +120,7 @@ impl LeaderService {
     }
 
     /// Whether this is the home of a spread queue, and a recovery has set it back. The cluster's own group then knows more.
-    pub(super) fn is_set_back(&self, queue: &QueueKey) -> bool {
+    pub(crate) fn is_set_back(&self, queue: &QueueKey) -> bool {
         let cluster = self.cluster_group.as_ref();
         let known = cluster.and_then(|it| it.read(|state| state.spread_of(queue)));
         known.is_some_and(|known| self.group.read(|state| state.is_behind(queue, known)))

@@ -1,7 +1,8 @@
 //! Which standard queues are busy: those whose sends keep waiting for their commits.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 
 /// The load of queues is judged this often.
-pub(super) const PERIOD: Duration = Duration::from_secs(1);
+pub(crate) const PERIOD: Duration = Duration::from_secs(1);
 /// A queue is busy in a period if so many of its sends were waiting for their commit, on average.
 const BUSY_SENDS: u32 = 64;
 /// So much content counts as one more send.
@@ -24,7 +25,7 @@ const MAX_SPREADS: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct SendLoad {
     /// Whether busy queues are spread now.
-    pub(super) is_watched: AtomicBool,
+    pub(crate) is_watched: AtomicBool,
     waited: Mutex<BTreeMap<QueueKey, Duration>>,
 }
 
@@ -57,7 +58,7 @@ impl SendLoad {
     }
 
     /// Ends the period.
-    pub(super) fn take(&self) -> BTreeMap<QueueKey, Duration> {
+    pub(crate) fn take(&self) -> BTreeMap<QueueKey, Duration> {
         std::mem::take(&mut *self.locked())
     }
 
@@ -68,7 +69,7 @@ impl SendLoad {
 
 /// For how many periods in a row queues have been busy.
 #[derive(Debug, Default)]
-pub(super) struct Streaks {
+pub(crate) struct Streaks {
     by_queue: BTreeMap<QueueKey, u32>,
     together: u32,
 }
@@ -76,7 +77,7 @@ pub(super) struct Streaks {
 impl Streaks {
     /// Returns the queues to spread after a period. Those of the cluster's own group are also judged `together`, since
     /// every node stores them. A period without commits, as during an election, does not count.
-    pub(super) fn judge(
+    pub(crate) fn judge(
         &mut self,
         waited: BTreeMap<QueueKey, Duration>,
         together: bool,

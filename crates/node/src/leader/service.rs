@@ -1,37 +1,34 @@
 //! The leader's service: checks commands, and proposes them.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use futures_util::FutureExt;
 use tokio::sync::{Notify, mpsc};
-
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
-
 use zonemq_queue::state::State;
-
 use zonemq_queue::topics::command::TopicError;
 use zonemq_raft::{Group, Leadership, ProposeError};
 
-use super::admission::Admission;
 use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
-use super::message_counts::CountedRequest;
-use super::message_counts::MessageCounters;
+use super::message_counts::{CountedRequest, MessageCounters};
 use super::partition_readings::PartitionReadings;
 use super::protocol::{LeaderReply, LeaderRequest};
 use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
-use crate::access::policies::authorizer::{Authorizer, States};
-use crate::access::policies::new_policy::NewPolicy;
+use crate::admission::Admission;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::message_bodies::Encryption;
+use crate::policies::authorizer::{Authorizer, States};
+use crate::policies::new_policy::NewPolicy;
 
 /// Serves requests for one Raft group while this node leads.
 #[derive(Clone, Debug)]

@@ -1,11 +1,8 @@
-//! While this node leads a group, it spreads the queues that need it, and ends the hand-over of FIFO queues.
+//! When a leader spreads a queue, and when the hand-over of a FIFO queue ends.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use futures_util::future::join_all;
-use tokio::time::sleep;
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::ids::{QueueId, QueueKey};
 use zonemq_queue::spread::Spreading;
@@ -13,17 +10,13 @@ use zonemq_queue::state::State;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_raft::ProposeError;
 
-use super::send_load::{PERIOD, Streaks};
 use super::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// A FIFO queue forgets a deduplication id after this time.
 const DEDUPLICATION_INTERVAL: Seconds = Seconds(300);
-/// So many idle queues are spread at once.
-const QUEUES_PER_PERIOD: usize = 100;
 
 impl LeaderService {
-    fn spreading(&self) -> Spreading {
+    pub(crate) fn spreading(&self) -> Spreading {
         let cluster = self.cluster_group.as_ref().unwrap_or(&self.group);
         cluster.read(State::spreading).unwrap_or_default()
     }
@@ -54,7 +47,7 @@ impl LeaderService {
 
     /// Ends the hand-overs whose homes have forgotten all messages of other partitions. `empty_since` has the times at
     /// which this leader found the last of them gone.
-    async fn end_hand_overs(
+    pub(crate) async fn end_hand_overs(
         &self,
         empty_since: &mut BTreeMap<(QueueKey, QueueId), Millis>,
     ) -> Result<(), ProposeError> {
@@ -91,41 +84,9 @@ impl LeaderService {
     }
 }
 
-fn is_spreadable(state: &State, queue: &QueueKey) -> bool {
+pub(crate) fn is_spreadable(state: &State, queue: &QueueKey) -> bool {
     state.directory().is_in_force()
         && state.cluster().rules.supports_spread_queues()
         && state.spread_of(queue).is_none()
         && state.can_be_spread(queue)
-}
-
-/// Runs once the cluster has queue groups, until the group ends.
-pub(crate) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
-    let (groups, load) = (&node.groups, &service.send_load);
-    groups.until_directory().await;
-    let watch = || async {
-        let (mut streaks, mut empty_since) = (Streaks::default(), BTreeMap::new());
-        loop {
-            let is_watched = service.spreading() == Spreading::Busy
-                && groups.is_large()
-                && groups.have_leaders();
-            load.is_watched.store(is_watched, Relaxed);
-            load.take();
-            sleep(PERIOD).await;
-            let mut waited = load.take();
-            waited.retain(|queue, _| service.group.read(|state| is_spreadable(state, queue)));
-            let mut busy = Vec::from_iter(streaks.judge(waited, service.cluster_group.is_none()));
-            if service.spreading() == Spreading::All {
-                // Those from before this was chosen.
-                busy.extend(service.group.read(|state| {
-                    let all = state.queue_keys().filter(|it| is_spreadable(state, it));
-                    all.take(QUEUES_PER_PERIOD).cloned().collect::<Vec<_>>()
-                }));
-            }
-            busy.retain(|queue| !service.is_set_back(queue));
-            // What fails is tried again after the next period.
-            join_all(busy.into_iter().map(|queue| service.spread(queue))).await;
-            let _ = service.end_hand_overs(&mut empty_since).await;
-        }
-    };
-    service.while_leading(node.config.id, watch).await;
 }

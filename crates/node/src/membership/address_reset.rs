@@ -9,9 +9,9 @@ use zonemq_queue::cluster::members::{MemberCommand, NodeAddresses};
 use zonemq_queue::command::Command;
 use zonemq_world::{Disk, World};
 
-use super::member_list::addresses_of;
-use super::stored_addresses::{UNKNOWN, agrees, is_foreign};
 use crate::folder_marks::FolderMark;
+use crate::member_list::addresses_of;
+use crate::member_list::stored_addresses::{UNKNOWN, agrees, is_foreign};
 use crate::node_state::NodeState;
 
 const PAUSE: Duration = Duration::from_millis(200);

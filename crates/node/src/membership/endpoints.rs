@@ -19,13 +19,13 @@ use zonemq_world::Address;
 
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::{OperatorRequest, error_response};
-use crate::admin::status::status_of;
 use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::peer::{query_peer, responds};
-use crate::cluster_query::survey;
 use crate::config::Member;
 use crate::node_state::NodeState;
 use crate::routing::route::Route;
+use crate::status::node_status::status_of;
+use crate::status::survey;
 
 const MEMBERS: &str = "/admin/members";
 /// The same limit as in `zonemq node`.

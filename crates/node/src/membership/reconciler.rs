@@ -12,9 +12,9 @@ use zonemq_queue::command::Command;
 use zonemq_raft::{GroupMembers, Role, Step, WantedMembers};
 
 use super::catch_up::CatchUp;
-use super::member_list::addresses_of;
 use super::plan::{Change, MemberStatus, Plan, plan};
 use super::unresponsive::Unresponsive;
+use crate::member_list::addresses_of;
 use crate::node_state::NodeState;
 
 /// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.

@@ -13,8 +13,8 @@ use zonemq_world::World;
 
 use super::named_queues::NamedQueues;
 use super::scrapes::ScrapeError;
-use crate::cluster_query::survey;
 use crate::node_state::NodeState;
+use crate::status::survey;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::reports::REPORTS;
 use crate::disk_space::monitor::check_pause;
 use crate::node_state::NodeState;
+use crate::routing::reports::REPORTS;
 
 /// News that comes together is reported together.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(5);

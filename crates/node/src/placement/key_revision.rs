@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use zonemq_queue::channels::GroupCommand;
 
-use crate::cluster_query::survey;
 use crate::leader::service::LeaderService;
 use crate::node_state::NodeState;
+use crate::status::survey;
 
 /// The pause between two checks, and the time in which the cluster's own group must answer.
 const PAUSE: Duration = Duration::from_secs(1);

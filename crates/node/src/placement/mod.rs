@@ -5,12 +5,10 @@
 //! accordingly (`replicas`). In a cluster without queue groups, only the planner runs.
 
 mod exchange;
+pub(crate) mod group_tasks;
 mod key_revision;
 mod moves;
 mod plan;
 pub(crate) mod planner;
 pub(crate) mod recovery;
-pub(crate) mod replica_status;
 pub(crate) mod replicas;
-pub(crate) mod reports;
-pub(crate) mod status;

@@ -11,10 +11,10 @@ use zonemq_queue::cluster::members::Members;
 use zonemq_raft::{Group, Step, WantedMembers};
 
 use super::plan::next_voters;
-use super::reports::wanted_voters;
 use crate::leader::service::LeaderService;
 use crate::membership::catch_up::CatchUp;
 use crate::node_state::NodeState;
+use crate::routing::reports::wanted_voters;
 
 /// The pause between two checks while something is to be done.
 const PAUSE: Duration = Duration::from_millis(250);

@@ -14,11 +14,11 @@ use zonemq_queue::ids;
 use zonemq_raft::{Group, GroupError, GroupId, Host, Leadership, StopReason, is_replica};
 use zonemq_wal::RecoveredGroup;
 
-use super::reports::wanted_voters;
-use super::{exchange, key_revision, moves, recovery};
-use crate::disk_space::queue_groups as disk_space;
-use crate::leader::tasks::{self, WAITING_EVENTS};
+use super::group_tasks::WAITING_EVENTS;
+use super::{exchange, group_tasks, key_revision, moves, recovery};
+use crate::full_disks::queue_groups as disk_space;
 use crate::node_state::NodeState;
+use crate::routing::reports::wanted_voters;
 use crate::routing::route::{Absence, Route};
 
 /// How often a replica that was given up lets go of segments that have filled since.
@@ -106,7 +106,7 @@ impl ReplicaSupervisor {
             .for_queue_group(group.clone(), route.session.clone());
         let service = Arc::new(service);
         let mut running = JoinSet::new();
-        tasks::start(node, &service, applied, &mut running);
+        group_tasks::start(node, &service, applied, &mut running);
         running.spawn(moves::run(node.clone(), service.clone()));
         running.spawn(key_revision::run(node.clone(), service.clone()));
         running.spawn(disk_space::run(node.clone(), service.clone()));

@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use zonemq_keys::{ClusterKey, Sealer, from_hex, to_hex};
 use zonemq_world::World;
 
-use crate::admin::health;
 use crate::encryption::keyring::nonce;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::node_state::NodeState;
+use crate::secrets::certificates::issue_for_router;
+use crate::status::health;
 use crate::tls::certificate::Certificate;
-use crate::tls::certificate_authority::issue_for_router;
 
 pub(super) const REPORT_PATH: &str = "/admin/router";
 pub(super) const CERTIFICATE_PATH: &str = "/admin/router/certificate";

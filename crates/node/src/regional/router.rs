@@ -26,7 +26,7 @@ use super::ranking::Reach;
 use super::traffic::{Pending, Traffic};
 use super::upstream::Upstream;
 use crate::access::authentication::Denied;
-use crate::api::endpoints::is_own_path;
+use crate::access::path_permissions::is_own_path;
 use crate::api::handler::request_id;
 use crate::api::service_call::Failure;
 use crate::errors::StartError;
@@ -36,7 +36,7 @@ use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::{LocalhostListener, listen};
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
-use crate::tls::acceptor::TlsDetector;
+use crate::http::tls_acceptor::TlsDetector;
 use crate::tls::certificate::ShownCertificate;
 
 /// The configuration of a [`RegionalRouter`].

@@ -9,9 +9,9 @@ use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
 
 use super::groups::Groups;
 use super::recovery_orders::{self, RECOVERY_ORDERS};
+use super::reports::{REPORTS, Reports};
 use super::route::Route;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
-use crate::placement::reports::{REPORTS, Reports};
 
 /// The response of the other node. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,7 @@
 //! Routes requests to the leader of their group, on this node or on another one.
 
 mod all_groups;
+pub(crate) mod channel_delivery;
 mod channel_requests;
 mod fifo_sends;
 pub(crate) mod forwarding;
@@ -11,6 +12,7 @@ mod polls;
 mod reach;
 mod recovery_orders;
 mod references;
+pub(crate) mod reports;
 mod retries;
 pub(crate) mod route;
 mod routed_request;

@@ -7,9 +7,11 @@ use axum::http::StatusCode;
 use axum::routing::post;
 use axum::{Json, Router};
 
-use super::definitions::{SetupProgress, SetupStage};
-use super::{apply, leftovers, readiness};
+use super::leftovers;
+use crate::api::queue_file;
+use crate::config::setup::{SetupProgress, SetupStage};
 use crate::node_state::NodeState;
+use crate::readiness;
 
 /// The path.
 pub const SETUP_PATH: &str = "/admin/setup";
@@ -29,7 +31,7 @@ async fn apply_file(State(node): State<Arc<NodeState>>) -> Result<String, Refusa
     let Some(file) = file.filter(|_| readiness::is_file_pending(&node)) else {
         return Err(nothing_pending());
     };
-    let applied = apply::file(&node).await;
+    let applied = queue_file::file(&node).await;
     applied.map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, format!("{why}\n")))?;
     let lines = leftovers::of(&node, file).await;
     let lines = lines.map_err(|why| (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")))?;

@@ -7,7 +7,7 @@ use zonemq_queue::queues::attributes::QueueAttributes;
 use zonemq_queue::topics::command::{Subscriber, SubscriptionsOf, TopicCommand, TopicOutcome};
 use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
 
-use super::definitions::{Attributes, Definitions, QueueDefinition, TopicDefinition};
+use crate::config::setup::{Attributes, Definitions, QueueDefinition, TopicDefinition};
 use crate::node_state::NodeState;
 use crate::routing::router::Unavailable;
 

@@ -16,13 +16,13 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::Peek;
 use zonemq_world::World;
 
-use super::definitions::{SetupProgress, SetupStage};
-use crate::admin::health::health;
 use crate::api::handler::request_id;
 use crate::api::queue_lookup;
 use crate::cluster_query::preview::{Preview, preview};
 use crate::cluster_query::queue_query::PreviewQuery;
+use crate::config::setup::{SetupProgress, SetupStage};
 use crate::node_state::NodeState;
+use crate::status::health::health;
 
 /// Far more than the parameters of a receive need.
 const MAX_BODY_BYTES: usize = 64 << 10;

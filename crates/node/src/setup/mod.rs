@@ -1,8 +1,5 @@
 //! Features of servers for tests and development: queues from a file, and the HTTP paths of LocalStack.
 
-pub(crate) mod apply;
-pub(crate) mod definitions;
 pub(crate) mod endpoints;
 mod leftovers;
 pub(crate) mod localstack;
-pub(crate) mod readiness;

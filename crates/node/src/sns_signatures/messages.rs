@@ -15,8 +15,8 @@ use zonemq_world::World;
 
 use super::key::{KeyError, SigningKey, path_of};
 use crate::config::TopicSignatures;
-use crate::encryption::cluster_secrets;
 use crate::node_state::NodeState;
+use crate::secrets::cluster_secrets;
 
 /// Name of the key among the shared secrets.
 const KEY_NAME: &str = "the key that signs messages of topics";

@@ -1,6 +1,6 @@
 //! Spread queues as a whole: the operator's requests, their counts, and their repair after a recovery. `spread-queues.md`
 //! describes them. The path of their messages is in `routing/` and `leader/`.
 
-pub(crate) mod endpoints;
+pub(crate) mod busy_queues;
 pub(crate) mod readings;
 pub(crate) mod repair;

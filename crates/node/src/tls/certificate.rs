@@ -102,7 +102,7 @@ impl ShownCertificate {
     }
 
     /// Waits for the first certificate.
-    pub(super) async fn wait_until_set(&self) {
+    pub(crate) async fn wait_until_set(&self) {
         // Cannot fail, since `self` has the sender.
         let _ = self.0.subscribe().wait_for(Option::is_some).await;
     }
@@ -119,6 +119,6 @@ impl ResolvesServerCert for ShownCertificate {
     deprecated,
     reason = "the library that knows post-quantum keys takes longer to build than all of zonemq"
 )]
-pub(super) fn cryptography() -> CryptoProvider {
+pub(crate) fn cryptography() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }

@@ -15,8 +15,9 @@ use zonemq_world::AnyWorld;
 
 use super::concurrency_limit::{ConcurrencyLimit, Load, Round};
 use super::server_address::Server;
-use super::tls::{Authorities, Tls};
+use super::tls::Tls;
 use crate::http::client::Connection;
+use crate::tls::authorities::Authorities;
 
 /// Limit for all hosts together, if the process may open any number of files.
 const MAX_REQUESTS: usize = 1_000;

@@ -12,8 +12,9 @@ use zonemq_queue::topics::endpoint::Scheme;
 use zonemq_sns::{EndpointUrl, without_password};
 use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
 
-use super::tls::{Authorities, Tls};
+use super::tls::Tls;
 use crate::node_state::NodeState;
+use crate::tls::authorities::Authorities;
 
 /// Why a server cannot be reached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -12,7 +12,7 @@ use zonemq_signature::{Signature, UnixSeconds};
 
 use super::*;
 use crate::access::authentication::{check_signature, read_claim, unknown_key, verified_caller};
-use crate::access::policies::authorizer::Authorizer;
+use crate::policies::authorizer::Authorizer;
 
 const NOW: UnixSeconds = UnixSeconds(1_800_000_000);
 const SECRET: &str = "secret";

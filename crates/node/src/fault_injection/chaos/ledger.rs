@@ -19,25 +19,25 @@ const MAX_DUPLICATES: usize = 1_000;
 
 /// A queue or a topic. It has no region, because a request may leave that open.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Target {
-    pub(super) is_topic: bool,
-    pub(super) account: String,
-    pub(super) name: String,
+pub(crate) struct Target {
+    pub(crate) is_topic: bool,
+    pub(crate) account: String,
+    pub(crate) name: String,
 }
 
 /// A request that chaos can change.
 #[derive(Debug)]
-pub(super) struct Request {
-    pub(super) target: Target,
+pub(crate) struct Request {
+    pub(crate) target: Target,
     /// The same for a single operation and its batch.
-    pub(super) command: &'static str,
-    pub(super) operation: &'static str,
+    pub(crate) command: &'static str,
+    pub(crate) operation: &'static str,
     /// The [`fingerprint`] of each message that it sends.
-    pub(super) bodies: Vec<u64>,
+    pub(crate) bodies: Vec<u64>,
 }
 
 impl Request {
-    pub(super) fn example(&self, message: Option<MessageId>) -> Example {
+    pub(crate) fn example(&self, message: Option<MessageId>) -> Example {
         Example {
             queue: self.target.name.clone(),
             operation: self.operation.to_owned(),
@@ -46,7 +46,7 @@ impl Request {
     }
 
     /// The behaviour that fails an entry of this batch.
-    pub(super) fn failing_entries(&self) -> Behaviour {
+    pub(crate) fn failing_entries(&self) -> Behaviour {
         if self.target.is_topic {
             Behaviour::FailedPublish
         } else {
@@ -55,7 +55,7 @@ impl Request {
     }
 }
 
-pub(super) fn fingerprint(body: &[u8]) -> u64 {
+pub(crate) fn fingerprint(body: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     body.hash(&mut hasher);
     hasher.finish()
@@ -120,7 +120,7 @@ struct Delivery {
 
 /// The memory of chaos on one node.
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     /// Without the findings about queues and topics that still exist.
     report: Report,
     targets: BTreeMap<Target, Traffic>,
@@ -130,11 +130,11 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    pub(super) fn counts(&mut self, behaviour: Behaviour) -> &mut Counts {
+    pub(crate) fn counts(&mut self, behaviour: Behaviour) -> &mut Counts {
         self.report.behaviours.entry(behaviour).or_default()
     }
 
-    pub(super) fn acted(&mut self, behaviour: Behaviour, example: Example) {
+    pub(crate) fn acted(&mut self, behaviour: Behaviour, example: Example) {
         let counts = self.counts(behaviour);
         counts.acted += 1;
         counts.first.get_or_insert(example);
@@ -146,7 +146,7 @@ impl Ledger {
     }
 
     /// Notes which failures a request repeats. Returns whether its last message has just failed.
-    pub(super) fn observe(&mut self, request: &Request) -> bool {
+    pub(crate) fn observe(&mut self, request: &Request) -> bool {
         let Some(traffic) = self.targets.get_mut(&request.target) else {
             return false;
         };
@@ -178,7 +178,7 @@ impl Ledger {
     }
 
     /// Fails the first request of its kind, because SDKs pause before each retry. Returns whether it has.
-    pub(super) fn fail_request(&mut self, request: &Request) -> bool {
+    pub(crate) fn fail_request(&mut self, request: &Request) -> bool {
         let traffic = self.traffic(&request.target);
         let Some(traffic) = traffic.filter(|it| !it.failed_requests.contains_key(request.command))
         else {
@@ -196,12 +196,12 @@ impl Ledger {
     }
 
     /// Whether another failed entry can be remembered. Otherwise, its repetition would fail as well.
-    pub(super) fn may_fail_entry(&mut self, request: &Request) -> bool {
+    pub(crate) fn may_fail_entry(&mut self, request: &Request) -> bool {
         self.traffic(&request.target)
             .is_some_and(|traffic| traffic.failed_entries.len() < MAX_FAILED_ENTRIES)
     }
 
-    pub(super) fn failed_last_entry(&mut self, request: &Request) {
+    pub(crate) fn failed_last_entry(&mut self, request: &Request) {
         if let Some(traffic) = self.traffic(&request.target) {
             traffic.failed_entries.extend(request.bodies.last());
             traffic
@@ -212,7 +212,7 @@ impl Ledger {
     }
 
     /// Empties every second short poll that would get messages, beginning with the first. Returns whether it has.
-    pub(super) fn empty_poll(&mut self, request: &Request) -> bool {
+    pub(crate) fn empty_poll(&mut self, request: &Request) -> bool {
         let is_emptied = self.traffic(&request.target).is_some_and(|traffic| {
             traffic.was_poll_emptied = !traffic.was_poll_emptied;
             traffic.was_poll_emptied
@@ -223,7 +223,7 @@ impl Ledger {
         is_emptied
     }
 
-    pub(super) fn delivered(&mut self, message: &ReceivedMessage) {
+    pub(crate) fn delivered(&mut self, message: &ReceivedMessage) {
         let key = (message.receipt_handle.queue, message.receipt_handle.message);
         if message.receive_count == 1 {
             self.deliveries.insert(
@@ -246,7 +246,7 @@ impl Ledger {
     }
 
     /// Decides about a delete. Returns the message if it is to return instead, which each one does at most once.
-    pub(super) fn deleted(
+    pub(crate) fn deleted(
         &mut self,
         handle: &ReceiptHandle,
         may_return: bool,
@@ -269,7 +269,7 @@ impl Ledger {
         })
     }
 
-    pub(super) fn duplicated(&mut self, handles: [ReceiptHandle; 2], example: Example) {
+    pub(crate) fn duplicated(&mut self, handles: [ReceiptHandle; 2], example: Example) {
         if self.duplicates.len() == MAX_DUPLICATES {
             self.duplicates.pop_front();
         }
@@ -280,7 +280,7 @@ impl Ledger {
 
     /// Notes a batch whose ids are not distinct. Only one with both copies of a duplicate proves anything: a test may
     /// send such a batch on purpose.
-    pub(super) fn rejected_batch(&mut self, operation: &str, request: &str) {
+    pub(crate) fn rejected_batch(&mut self, operation: &str, request: &str) {
         let mut duplicates = self.duplicates.iter();
         if let Some((_, example)) =
             duplicates.rfind(|(handles, _)| handles.iter().all(|handle| request.contains(handle)))
@@ -299,7 +299,7 @@ impl Ledger {
     }
 
     /// Closes the books of deleted queues and topics: one with the same name begins anew.
-    pub(super) fn forget(&mut self, is_deleted: impl Fn(&Target) -> bool) {
+    pub(crate) fn forget(&mut self, is_deleted: impl Fn(&Target) -> bool) {
         for (_, traffic) in self.targets.extract_if(.., |target, _| is_deleted(target)) {
             traffic
                 .findings()
@@ -307,7 +307,7 @@ impl Ledger {
         }
     }
 
-    pub(super) fn report(&self) -> Report {
+    pub(crate) fn report(&self) -> Report {
         let mut report = self.report.clone();
         self.targets
             .values()

@@ -1,11 +1,10 @@
 //! Chaos: does what SQS and SNS are allowed to do, to show which assumptions a client makes.
 //!
-//! It changes commands and replies at the edge (`requests`), so it covers both protocols, and the replicated state
+//! It changes commands and replies at the edge (`api/chaos.rs`), so it covers both protocols, and the replicated state
 //! knows nothing of it. A queue or topic has at most one behaviour, which acts at every chance. Its only state is in
 //! the memory of this node (`ledger`). Several nodes may each act once, which AWS may as well.
 
-mod ledger;
-mod requests;
+pub(crate) mod ledger;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -21,14 +20,14 @@ use zonemq_faults::chaos::{Behaviour, Example, Report};
 pub(crate) struct Chaos(Mutex<State>);
 
 #[derive(Debug, Default)]
-struct State {
+pub(crate) struct State {
     /// The behaviours that are on, each for the queue and topic of a name, or for all.
     active: Vec<(Behaviour, Option<String>)>,
-    ledger: Ledger,
+    pub(crate) ledger: Ledger,
 }
 
 impl State {
-    fn behaviour_of(&self, name: &str) -> Option<Behaviour> {
+    pub(crate) fn behaviour_of(&self, name: &str) -> Option<Behaviour> {
         let mut active = self.active.iter();
         active
             .find(|(_, only)| only.as_ref().is_none_or(|only| only == name))
@@ -38,7 +37,7 @@ impl State {
 
 impl Chaos {
     // Each critical section leaves the state consistent.
-    fn locked(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn locked(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,0 +1,406 @@
+//! Executes the commands of clients with the behaviour of their queue or topic.
+
+use std::time::Duration;
+
+use zonemq_faults::chaos::Behaviour;
+use zonemq_queue::cluster::requester::Requester;
+use zonemq_queue::command::{Command, CommandError, Notified, Outcome, Reply};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::message::NewMessage;
+use zonemq_queue::messages::receipt_handle::ReceiptHandle;
+use zonemq_queue::queues::attributes::QueueDescription;
+use zonemq_queue::time::Seconds;
+use zonemq_queue::topics::command::{Publication, TopicCommand};
+
+use crate::fault_injection::chaos::Chaos;
+use crate::fault_injection::chaos::ledger::{Request, Target, fingerprint};
+use crate::routing::router::{Router, Unavailable};
+
+/// Marks the receive count in the receipt handle of a copy, so that both copies have their own handles.
+const COPY: u32 = 1 << 31;
+/// How long a single message waits for another one that can overtake it.
+const OVERTAKING: Duration = Duration::from_millis(100);
+
+type Executed = Result<Reply, Unavailable>;
+
+fn target(is_topic: bool, account: &str, name: &str) -> Target {
+    Target {
+        is_topic,
+        account: account.to_owned(),
+        name: name.to_owned(),
+    }
+}
+
+/// The request, if chaos can change its command.
+fn request_of(command: &Command, operation: &'static str) -> Option<Request> {
+    let of_queue = |queue: &QueueKey| target(false, &queue.account, &queue.name);
+    let body = |message: &NewMessage| fingerprint(&message.content.body);
+    let (target, bodies) = match command {
+        Command::SendMessages { queue, messages } => {
+            (of_queue(queue), messages.iter().map(body).collect())
+        }
+        Command::Publish { topic, messages } => {
+            let bodies = messages
+                .iter()
+                .filter(|it| it.is_message())
+                .map(|it| body(&it.message));
+            (target(true, &topic.account, &topic.name), bodies.collect())
+        }
+        Command::ReceiveMessages { queue, .. }
+        | Command::DeleteMessages { queue, .. }
+        | Command::ChangeMessageVisibilities { queue, .. } => (of_queue(queue), Vec::new()),
+        _ => return None,
+    };
+    Some(Request {
+        target,
+        command: command.name(),
+        operation,
+        bodies,
+    })
+}
+
+/// The queue or topic that a command deletes.
+fn deleted_by(command: &Command) -> Option<Target> {
+    match command {
+        Command::DeleteQueue { queue } => Some(target(false, &queue.account, &queue.name)),
+        Command::Topic(about) => match &**about {
+            TopicCommand::Delete { topic } => Some(target(true, &topic.account, &topic.name)),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// The handle of a copy works like that of the original, also after the fault has ended.
+fn unmark_copies(command: &mut Command) {
+    let unmark = |handle: &mut ReceiptHandle| handle.receive_count &= !COPY;
+    match command {
+        Command::DeleteMessages { handles, .. } => handles.iter_mut().for_each(unmark),
+        Command::ChangeMessageVisibilities { changes, .. } => changes
+            .iter_mut()
+            .map(|(handle, _)| handle)
+            .for_each(unmark),
+        _ => {}
+    }
+}
+
+fn messages_of(outcome: Outcome) -> Vec<Notified> {
+    match outcome {
+        Outcome::Notified(messages) => messages,
+        Outcome::Received(messages) => messages
+            .into_iter()
+            .map(|message| Notified {
+                message,
+                notification: None,
+            })
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn outcome_of(messages: Vec<Notified>) -> Outcome {
+    if messages.iter().any(|it| it.notification.is_some()) {
+        return Outcome::Notified(messages);
+    }
+    Outcome::Received(messages.into_iter().map(|it| it.message).collect())
+}
+
+/// Whether a message can be delivered this often before it becomes a dead letter.
+fn allows_deliveries(queue: &QueueDescription, deliveries: u32) -> bool {
+    let policy = queue.attributes.redrive_policy.as_ref();
+    policy.is_none_or(|policy| policy.max_receive_count >= deliveries)
+}
+
+impl Chaos {
+    /// Executes the command of an operation. Returns `None` if the client is to get a server error instead.
+    pub(crate) async fn execute(
+        &self,
+        router: &Router,
+        operation: &'static str,
+        command: &mut Command,
+        by: Option<&Requester>,
+    ) -> Option<Executed> {
+        let Some(request) = request_of(command, operation) else {
+            let executed = router.execute_borrowed(command, by).await;
+            if let (Ok(Ok(_)), Some(deleted)) = (&executed, deleted_by(command)) {
+                self.locked().ledger.forget(|target| *target == deleted);
+            }
+            return Some(executed);
+        };
+        unmark_copies(command);
+        let (behaviour, last_has_failed) = {
+            let mut state = self.locked();
+            let behaviour = state.behaviour_of(&request.target.name);
+            state.ledger.counts(Behaviour::ServerError).chances += 1;
+            let last_has_failed = state.ledger.observe(&request);
+            if behaviour == Some(Behaviour::ServerError) && state.ledger.fail_request(&request) {
+                return None;
+            }
+            (behaviour, last_has_failed)
+        };
+        let call = Call {
+            chaos: self,
+            router,
+            by,
+            request,
+            behaviour,
+        };
+        Some(match &*command {
+            Command::SendMessages { .. } | Command::Publish { .. }
+                if operation.ends_with("Batch") && !last_has_failed =>
+            {
+                call.batch(command).await
+            }
+            Command::ReceiveMessages { queue, .. } if !queue.is_fifo() => {
+                call.receive(queue, command).await
+            }
+            Command::DeleteMessages { queue, handles } if !queue.is_fifo() => {
+                call.delete(queue, handles).await
+            }
+            _ => call.execute(command).await,
+        })
+    }
+}
+
+/// A request on its way.
+struct Call<'c> {
+    chaos: &'c Chaos,
+    router: &'c Router,
+    by: Option<&'c Requester>,
+    request: Request,
+    /// The behaviour of its queue or topic.
+    behaviour: Option<Behaviour>,
+}
+
+impl Call<'_> {
+    async fn execute(&self, command: &Command) -> Executed {
+        self.router.execute_borrowed(command, self.by).await
+    }
+
+    /// Counts a chance of a behaviour, and returns whether it is on.
+    fn chance(&self, behaviour: Behaviour) -> bool {
+        self.chaos.locked().ledger.counts(behaviour).chances += 1;
+        self.behaviour == Some(behaviour)
+    }
+
+    /// `None` if that fails, in which case the client's own command gets the error.
+    async fn describe(&self, queue: &QueueKey) -> Option<Box<QueueDescription>> {
+        match self
+            .execute(&Command::GetQueueAttributes {
+                queue: queue.clone(),
+            })
+            .await
+        {
+            Ok(Ok(Outcome::Described(description))) => Some(description),
+            _ => None,
+        }
+    }
+
+    /// Makes received messages visible again.
+    async fn release(&self, queue: &QueueKey, handles: Vec<ReceiptHandle>) -> Executed {
+        let changes = handles
+            .into_iter()
+            .map(|handle| (handle, Seconds(0)))
+            .collect();
+        self.execute(&Command::ChangeMessageVisibilities {
+            queue: queue.clone(),
+            changes,
+        })
+        .await
+    }
+
+    /// Fails the last entry, so that a client that sends it again keeps the order of a FIFO queue.
+    async fn batch(&self, command: &Command) -> Executed {
+        if !self.chance(self.request.failing_entries())
+            || !self.chaos.locked().ledger.may_fail_entry(&self.request)
+        {
+            return self.execute(command).await;
+        }
+        let mut rest = command.clone();
+        match &mut rest {
+            Command::SendMessages { messages, .. } => drop(messages.pop()),
+            Command::Publish { messages, .. } => messages.truncate(
+                messages
+                    .iter()
+                    .rposition(Publication::is_message)
+                    .unwrap_or(0),
+            ),
+            _ => {}
+        }
+        // Without another entry, only the existence of the queue or topic is checked.
+        let rest = match rest {
+            Command::SendMessages { queue, messages } if messages.is_empty() => {
+                Command::GetQueueUrl { queue }
+            }
+            Command::Publish { topic, messages } if messages.is_empty() => {
+                Command::Topic(Box::new(TopicCommand::ListTags { topic: *topic }))
+            }
+            rest => rest,
+        };
+        Ok(self.execute(&rest).await?.map(|outcome| {
+            let mut entries = if let Outcome::Sent(entries) = outcome {
+                entries
+            } else {
+                Vec::new()
+            };
+            entries.push(Err(CommandError::RequestAbandoned));
+            self.chaos.locked().ledger.failed_last_entry(&self.request);
+            Outcome::Sent(entries)
+        }))
+    }
+
+    async fn receive(&self, queue: &QueueKey, command: &Command) -> Executed {
+        let &Command::ReceiveMessages {
+            max_messages,
+            wait_time,
+            visibility_timeout,
+            ..
+        } = command
+        else {
+            return self.execute(command).await;
+        };
+        if wait_time.is_none_or(|time| time == Seconds(0))
+            && self.chance(Behaviour::EmptyPoll)
+            && let Some(now) = self.describe(queue).await
+            && wait_time.unwrap_or(now.attributes.receive_message_wait_time) == Seconds(0)
+            && now.visible > 0
+            && self.chaos.locked().ledger.empty_poll(&self.request)
+        {
+            return Ok(Ok(Outcome::Received(Vec::new())));
+        }
+        let mut messages = match self.execute(command).await? {
+            Ok(outcome) => messages_of(outcome),
+            error => return Ok(error),
+        };
+        let first = messages
+            .iter()
+            .find(|it| it.message.receive_count == 1)
+            .cloned();
+        if let Some(first) = &first
+            && self.chance(Behaviour::Reorder)
+        {
+            messages.reverse();
+            if messages.len() == 1
+                && let Some(other) = self.overtaker(queue, first, visibility_timeout).await
+            {
+                messages = vec![other];
+            }
+            if messages.len() > 1 || messages[0].message.id != first.message.id {
+                self.chaos.locked().ledger.acted(
+                    Behaviour::Reorder,
+                    self.request.example(Some(first.message.id)),
+                );
+            }
+        }
+        for delivered in &messages {
+            self.chaos.locked().ledger.delivered(&delivered.message);
+        }
+        // Making room would break tests of the size of a batch.
+        if let Some(mut copy) = first
+            && messages.len() < usize::from(max_messages)
+            && self.chance(Behaviour::Duplicate)
+        {
+            let original = copy.message.receipt_handle;
+            copy.message.receipt_handle.receive_count |= COPY;
+            let example = self.request.example(Some(copy.message.id));
+            self.chaos
+                .locked()
+                .ledger
+                .duplicated([original, copy.message.receipt_handle], example);
+            messages.push(copy);
+        }
+        Ok(Ok(outcome_of(messages)))
+    }
+
+    /// Receives another message to deliver in the place of this one, which is released then.
+    async fn overtaker(
+        &self,
+        queue: &QueueKey,
+        held: &Notified,
+        visibility_timeout: Option<Seconds>,
+    ) -> Option<Notified> {
+        let now = self.describe(queue).await?;
+        // The held message uses up a receive, and must still get a delivery and a retry.
+        if !allows_deliveries(&now, 3)
+            || visibility_timeout.unwrap_or(now.attributes.visibility_timeout) == Seconds(0)
+        {
+            return None;
+        }
+        if now.visible == 0 {
+            tokio::time::sleep(OVERTAKING).await;
+        }
+        let receive = Command::ReceiveMessages {
+            queue: queue.clone(),
+            max_messages: 1,
+            visibility_timeout,
+            wait_time: Some(Seconds(0)),
+            attempt_id: None,
+        };
+        let other = messages_of(self.execute(&receive).await.ok()?.ok()?).pop()?;
+        if other.message.id != held.message.id {
+            // If this fails, the message returns after its visibility timeout.
+            let _ = self.release(queue, vec![held.message.receipt_handle]).await;
+        }
+        Some(other)
+    }
+
+    /// Lets first deliveries return instead of deleting them.
+    async fn delete(&self, queue: &QueueKey, handles: &[ReceiptHandle]) -> Executed {
+        let may_return = self.behaviour == Some(Behaviour::Redelivery)
+            && self
+                .describe(queue)
+                .await
+                .is_some_and(|now| allows_deliveries(&now, 2));
+        let decide = |handle| self.chaos.locked().ledger.deleted(handle, may_return);
+        let mut returning: Vec<_> = handles.iter().map(decide).collect();
+        if returning.iter().any(Option::is_some) {
+            let chosen = handles
+                .iter()
+                .zip(&returning)
+                .filter(|(_, id)| id.is_some());
+            let released = self
+                .release(queue, chosen.map(|(handle, _)| *handle).collect())
+                .await?;
+            let mut released = if let Ok(Outcome::Each(each)) = released {
+                each
+            } else {
+                Vec::new()
+            }
+            .into_iter();
+            // A message that was not in flight, or whose handle is wrong, gets the result of a real delete.
+            for id in returning.iter_mut().filter(|id| id.is_some()) {
+                *id = id.filter(|_| released.next() == Some(Ok(())));
+                if id.is_some() {
+                    self.chaos
+                        .locked()
+                        .ledger
+                        .acted(Behaviour::Redelivery, self.request.example(*id));
+                }
+            }
+        }
+        let others: Vec<_> = handles
+            .iter()
+            .zip(&returning)
+            .filter(|(_, id)| id.is_none())
+            .map(|(handle, _)| *handle)
+            .collect();
+        let mut results = if others.is_empty() {
+            Vec::new()
+        } else {
+            match self
+                .execute(&Command::DeleteMessages {
+                    queue: queue.clone(),
+                    handles: others,
+                })
+                .await?
+            {
+                Ok(Outcome::Each(each)) => each,
+                other => return Ok(other),
+            }
+        };
+        for (position, _) in returning.iter().enumerate().filter(|(_, id)| id.is_some()) {
+            results.insert(position, Ok(()));
+        }
+        Ok(Ok(Outcome::Each(results)))
+    }
+}

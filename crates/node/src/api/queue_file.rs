@@ -1,0 +1,342 @@
+//! Creates the queues and topics of the node's file, and gives existing ones its values. What the file does not
+//! mention stays as it is. All of this takes the path of a client's requests, so the same rules apply.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{Request, request};
+use bytes::Bytes;
+use serde_json::{Value, json};
+use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
+use zonemq_queue::command::Cooldown;
+use zonemq_queue::ids::TopicKey;
+use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
+use zonemq_sqs::{Defaults, Identity, OutcomeCode};
+
+use super::{execution, service_call};
+use crate::access::authentication::verified_caller;
+use crate::config::setup::{Attributes, QueueDefinition, TopicDefinition, is_fifo};
+use crate::node_state::NodeState;
+
+const RETENTION: &str = "MessageRetentionPeriod";
+
+/// Why a file cannot be applied.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ApplyError {
+    #[error("the {what} cannot be created: {why}")]
+    Refused { what: String, why: String },
+    #[error(
+        "the queue {queue} keeps messages for {stored} s, and {wanted} s could delete some: change its \
+         MessageRetentionPeriod with SetQueueAttributes first, or start without the existing data"
+    )]
+    ShorterRetention {
+        queue: String,
+        stored: u64,
+        wanted: u64,
+    },
+}
+
+/// An error of SQS or SNS.
+#[derive(Debug)]
+struct Refusal {
+    code: &'static str,
+    message: String,
+}
+
+impl Refusal {
+    fn of(self, what: String) -> ApplyError {
+        let why = self.message;
+        ApplyError::Refused { what, why }
+    }
+
+    /// SNS has no code of its own for this.
+    fn is_for_other_attributes(&self) -> bool {
+        self.message.ends_with("exists with different attributes")
+    }
+}
+
+/// Applies the node's file, if it has one. If that could delete messages, nothing changes.
+pub(crate) async fn file(node: &NodeState) -> Result<(), ApplyError> {
+    let Some(file) = &node.config.setup.file else {
+        return Ok(());
+    };
+    let of_queue = |name: &str, refusal: Refusal| refusal.of(format!("queue {name}"));
+    let mut existing = BTreeMap::new();
+    for (name, queue) in &file.queues {
+        if let Some(stored) = attributes_of(node, name)
+            .await
+            .map_err(|it| of_queue(name, it))?
+        {
+            check_retention(name, &stored, &queue.attributes)?;
+            existing.insert(name, stored);
+        }
+    }
+    for (name, queue) in &file.queues {
+        let done = match existing.get(name) {
+            Some(stored) => update_queue(node, name, queue, stored).await,
+            None => create_queue(node, name, queue).await,
+        };
+        done.map_err(|it| of_queue(name, it))?;
+    }
+    // Now all dead-letter queues exist.
+    for (name, queue) in &file.queues {
+        let set = set_dead_letters(node, name, queue).await;
+        set.map_err(|it| of_queue(name, it))?;
+    }
+    for (name, topic) in &file.topics {
+        apply_topic(node, name, topic).await?;
+    }
+    Ok(())
+}
+
+/// Creates a queue that a request has named, with the dead-letter queue of the template if it can have that one.
+pub(crate) async fn create_on_demand(
+    node: &NodeState,
+    name: &str,
+    template: &QueueDefinition,
+) -> Result<(), ApplyError> {
+    let creating = async {
+        create_queue(node, name, template).await?;
+        let target = template.dead_letters.as_ref().map(|(target, _)| target);
+        let Some(target) = target.filter(|it| *it != name && is_fifo(it) == is_fifo(name)) else {
+            return Ok(());
+        };
+        if attributes_of(node, target).await?.is_none() {
+            create_queue(node, target, template).await?;
+        }
+        set_dead_letters(node, name, template).await
+    };
+    let created: Result<(), Refusal> = creating.await;
+    created.map_err(|refusal| refusal.of(format!("queue {name}")))
+}
+
+fn check_retention(name: &str, stored: &Value, wanted: &Attributes) -> Result<(), ApplyError> {
+    let stored = stored[RETENTION].as_str().and_then(|it| it.parse().ok());
+    let wanted = wanted.get(RETENTION).and_then(|it| it.parse().ok());
+    match (stored, wanted) {
+        (Some(stored), Some(wanted)) if wanted < stored => Err(ApplyError::ShorterRetention {
+            queue: name.to_owned(),
+            stored,
+            wanted,
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// `None` if the queue does not exist.
+async fn attributes_of(node: &NodeState, name: &str) -> Result<Option<Value>, Refusal> {
+    let input = json!({ "QueueUrl": name, "AttributeNames": ["All"] });
+    match sqs(node, "GetQueueAttributes", &input).await {
+        Ok(mut output) => Ok(Some(output["Attributes"].take())),
+        Err(refusal) if refusal.code.ends_with("NonExistentQueue") || name.is_empty() => Ok(None),
+        Err(refusal) => Err(refusal),
+    }
+}
+
+async fn create_queue(
+    node: &NodeState,
+    name: &str,
+    queue: &QueueDefinition,
+) -> Result<(), Refusal> {
+    let input = json!({ "QueueName": name, "Attributes": queue.attributes, "tags": queue.tags });
+    sqs(node, "CreateQueue", &input).await.map(drop)
+}
+
+async fn update_queue(
+    node: &NodeState,
+    name: &str,
+    queue: &QueueDefinition,
+    stored: &Value,
+) -> Result<(), Refusal> {
+    let mut changed = queue.attributes.clone();
+    changed.retain(|name, value| match stored[name].as_str() {
+        Some(stored) => stored != value,
+        // Standard queues do not report this attribute, and it cannot be set.
+        None => (name.as_str(), value.as_str()) != ("FifoQueue", "false"),
+    });
+    if !changed.is_empty() {
+        let input = json!({ "QueueUrl": name, "Attributes": changed });
+        sqs(node, "SetQueueAttributes", &input).await?;
+    }
+    if !queue.tags.is_empty() {
+        let input = json!({ "QueueUrl": name, "Tags": queue.tags });
+        sqs(node, "TagQueue", &input).await?;
+    }
+    Ok(())
+}
+
+async fn set_dead_letters(
+    node: &NodeState,
+    name: &str,
+    queue: &QueueDefinition,
+) -> Result<(), Refusal> {
+    let Some((target, max_receive_count)) = &queue.dead_letters else {
+        return Ok(());
+    };
+    let target = arn_of_queue(&node.default_queue(target));
+    let policy = json!({ "deadLetterTargetArn": target, "maxReceiveCount": max_receive_count });
+    let input = json!({ "QueueUrl": name, "Attributes": { "RedrivePolicy": policy.to_string() } });
+    sqs(node, "SetQueueAttributes", &input).await.map(drop)
+}
+
+async fn apply_topic(
+    node: &NodeState,
+    name: &str,
+    topic: &TopicDefinition,
+) -> Result<(), ApplyError> {
+    let arn = arn_of_topic(&TopicKey {
+        account: node.defaults.account.clone(),
+        region: node.defaults.region.clone(),
+        name: name.to_owned(),
+    });
+    let created = match sns(node, "CreateTopic", &[("Name", name)], &topic.attributes).await {
+        Err(refusal) if refusal.is_for_other_attributes() => {
+            let mut attributes = topic.attributes.clone();
+            attributes.remove("FifoTopic");
+            set_each(node, "SetTopicAttributes", ("TopicArn", &arn), &attributes).await
+        }
+        created => created.map(drop),
+    };
+    created.map_err(|refusal| refusal.of(format!("topic {name}")))?;
+    for (queue, attributes) in &topic.subscribers {
+        let subscribed = subscribe(node, &arn, queue, attributes).await;
+        subscribed.map_err(|it| it.of(format!("subscription of {queue} to the topic {name}")))?;
+    }
+    Ok(())
+}
+
+async fn subscribe(
+    node: &NodeState,
+    topic: &str,
+    queue: &str,
+    attributes: &Attributes,
+) -> Result<(), Refusal> {
+    let queue = arn_of_queue(&node.default_queue(queue));
+    let input = [
+        ("TopicArn", topic),
+        ("Protocol", "sqs"),
+        ("Endpoint", &queue),
+    ];
+    match sns(node, "Subscribe", &input, attributes).await {
+        Err(refusal) if refusal.is_for_other_attributes() => {
+            let existing = sns(node, "Subscribe", &input, &Attributes::new()).await?;
+            let arn = element(&existing, "SubscriptionArn").unwrap_or_default();
+            let subscription = ("SubscriptionArn", arn.as_str());
+            set_each(node, "SetSubscriptionAttributes", subscription, attributes).await
+        }
+        subscribed => subscribed.map(drop),
+    }
+}
+
+/// SNS sets one attribute at a time. A filter policy and its scope must fit each other after each step, so an attribute
+/// that is refused is tried again after the others.
+async fn set_each(
+    node: &NodeState,
+    action: &str,
+    resource: (&str, &str),
+    attributes: &Attributes,
+) -> Result<(), Refusal> {
+    let (mut refused, no_others) = (Vec::new(), Attributes::new());
+    for (name, value) in attributes {
+        let input = [resource, ("AttributeName", name), ("AttributeValue", value)];
+        if sns(node, action, &input, &no_others).await.is_err() {
+            refused.push(input);
+        }
+    }
+    for input in refused {
+        sns(node, action, &input, &no_others).await?;
+    }
+    Ok(())
+}
+
+async fn sqs(node: &NodeState, operation: &str, input: &Value) -> Result<Value, Refusal> {
+    let request = Request::post("/")
+        .header(CONTENT_TYPE, "application/x-amz-json-1.0")
+        .header("x-amz-target", format!("AmazonSQS.{operation}"));
+    let output = call(node, request, input.to_string()).await?;
+    Ok(serde_json::from_str(&output).unwrap_or_default())
+}
+
+async fn sns(
+    node: &NodeState,
+    action: &str,
+    parameters: &[(&str, &str)],
+    attributes: &Attributes,
+) -> Result<String, Refusal> {
+    let entries = (1..).zip(attributes).flat_map(|(number, (name, value))| {
+        let entry = format!("Attributes.entry.{number}");
+        [
+            (format!("{entry}.key"), name),
+            (format!("{entry}.value"), value),
+        ]
+    });
+    let form = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs([("Action", action), ("Version", "2010-03-31")])
+        .extend_pairs(parameters)
+        .extend_pairs(entries)
+        .finish();
+    let request = Request::post("/").header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+    call(node, request, form).await
+}
+
+/// Executes a request as the operator, and returns the body of the response.
+async fn call(
+    node: &NodeState,
+    request: request::Builder,
+    body: String,
+) -> Result<String, Refusal> {
+    let request = request.body(Bytes::from(body));
+    let request = request.expect("the path and the headers are valid constants");
+    let defaults = Defaults {
+        // A reset has just deleted the queues.
+        cooldown: Cooldown::Off,
+        reads_emulator_urls: false,
+        ..node.defaults.clone()
+    };
+    let identity = if node.authenticator.requires_signatures(node.cluster()) {
+        Identity::Signed {
+            account: defaults.account.clone(),
+            access_key: "queue-file".to_owned(),
+            region: defaults.region.clone(),
+            who: VerifiedIdentity::Root,
+        }
+    } else {
+        Identity::Unverified
+    };
+    let response = match service_call::decode(&request, &defaults, &identity) {
+        Ok(call) => {
+            let by = verified_caller(identity, Transport::default(), &defaults).map(Box::new);
+            let answered = execution::answer(node, Ipv4Addr::LOCALHOST.into(), call, by, "").await;
+            answered.unwrap_or_else(|missed| missed.into_response(""))
+        }
+        Err(failure) => failure.into_response(""),
+    };
+    let body = String::from_utf8_lossy(response.body()).into_owned();
+    if response.status().is_success() {
+        return Ok(body);
+    }
+    let json: Value = serde_json::from_str(&body).unwrap_or_default();
+    let in_json = json["message"].as_str().or(json["Message"].as_str());
+    let message = in_json
+        .map(str::to_owned)
+        .or_else(|| element(&body, "Message"));
+    Err(Refusal {
+        code: OutcomeCode::of(&response).0,
+        message: message.unwrap_or(body),
+    })
+}
+
+/// The text of the first element of this name in a response of SNS.
+fn element(xml: &str, name: &str) -> Option<String> {
+    let (_, after) = xml.split_once(&format!("<{name}>"))?;
+    let (text, _) = after.split_once('<')?;
+    let escapes = [
+        ("&quot;", "\""),
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&amp;", "&"),
+    ];
+    let unescape = |text: String, (from, to): &(&str, &str)| text.replace(from, to);
+    Some(escapes.iter().fold(text.to_owned(), unescape))
+}

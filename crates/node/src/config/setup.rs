@@ -1,0 +1,113 @@
+//! The queues, topics and init scripts that a server must have processed before it is ready.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use zonemq_sqs::QueueNames;
+
+/// Attributes or tags, with the names and the values of SQS and SNS.
+pub type Attributes = BTreeMap<String, String>;
+
+/// The setup of a server for tests or development. By default there is none.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Setup {
+    /// Whether the node also accepts what only ElasticMQ, LocalStack and moto accept.
+    pub is_for_tests: bool,
+    /// The contents of the file of `--queues`.
+    pub file: Option<Definitions>,
+    /// How far the setup is when the node starts. The program that started it reports the rest.
+    pub progress: SetupProgress,
+}
+
+/// The queues and topics of a file, in the default account and region.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Definitions {
+    /// By name, including all that others refer to.
+    pub queues: BTreeMap<String, QueueDefinition>,
+    /// By name.
+    pub topics: BTreeMap<String, TopicDefinition>,
+    /// Whether its queues are found by their names alone.
+    pub is_of_elasticmq: bool,
+    /// For a standard and for a FIFO queue that is created by the first request for it.
+    pub templates: Option<(QueueDefinition, QueueDefinition)>,
+}
+
+/// A queue in a file.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct QueueDefinition {
+    /// Its attributes.
+    pub attributes: Attributes,
+    /// Its tags.
+    pub tags: Attributes,
+    /// The name of its dead-letter queue, and the maximum receive count.
+    pub dead_letters: Option<(String, u32)>,
+}
+
+/// A topic in a file.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TopicDefinition {
+    /// Its attributes.
+    pub attributes: Attributes,
+    /// The attributes of its subscriptions, by the name of the queue.
+    pub subscribers: BTreeMap<String, Attributes>,
+}
+
+/// How far a setup is.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct SetupProgress {
+    /// What happens at the moment.
+    pub stage: SetupStage,
+    /// The init scripts in the order in which they run, by their file names.
+    pub scripts: Vec<(String, ScriptState)>,
+}
+
+/// The stages of a setup, in their order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SetupStage {
+    /// The file is being applied. The node is not healthy, and requests wait.
+    File,
+    /// Init scripts are running. The node is healthy.
+    Scripts,
+    /// Nothing is left to do.
+    #[default]
+    Done,
+}
+
+/// The state of an init script, in the words of LocalStack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum ScriptState {
+    /// It has not started.
+    Unknown,
+    /// It is running.
+    Running,
+    /// It ended with exit code 0.
+    Successful,
+    /// It failed.
+    Error,
+}
+
+impl Setup {
+    /// The queues that a file of ElasticMQ stands for.
+    pub(crate) fn found_by_name(&self) -> QueueNames {
+        match self.file.as_ref().filter(|file| file.is_of_elasticmq) {
+            None => QueueNames::None,
+            Some(file) if file.templates.is_some() => QueueNames::All,
+            Some(file) => QueueNames::Only(Arc::new(file.queues.keys().cloned().collect())),
+        }
+    }
+}
+
+impl Definitions {
+    /// The settings of a queue that is created on demand.
+    pub(crate) fn template(&self, name: &str) -> Option<&QueueDefinition> {
+        let (standard, fifo) = self.templates.as_ref()?;
+        let template = if is_fifo(name) { fifo } else { standard };
+        Some(self.queues.get(name).unwrap_or(template))
+    }
+}
+
+pub(crate) fn is_fifo(name: &str) -> bool {
+    name.strip_suffix(".fifo").is_some()
+}

@@ -1,0 +1,154 @@
+//! HTTP endpoints of the API port: some paths belong to the node, all others to SQS and SNS.
+
+use std::error::Error;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::ConnectInfo;
+use axum::http::header::{ACCEPT, AUTHORIZATION};
+use axum::http::{Method, Request, Response, StatusCode, Uri};
+use axum::middleware::from_fn_with_state;
+use axum::response::{IntoResponse, Redirect};
+use axum::routing::{get, post};
+use bytes::Bytes;
+use http_body_util::{Either, Full};
+use hyper::body::Incoming;
+use hyper::service::Service;
+use hyper_util::service::TowerToHyperService;
+use zonemq_keys::RouterKey;
+
+use crate::access::path_permissions;
+use crate::access::path_permissions::is_own_path;
+use crate::admin::{access_keys, chosen_messages, clock, recovery, reset};
+use crate::api::handler;
+use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
+use crate::http::plain_http::PLAIN_HTTP_PATHS;
+use crate::metrics::endpoint;
+use crate::node_state::NodeState;
+use crate::secrets::certificates;
+use crate::sns_signatures::certificate_endpoint;
+use crate::status::{health, node_status};
+use crate::{backup, event_catalog, fault_injection, membership, regional, setup};
+
+/// Responses of SQS are complete; those of other endpoints may be streamed.
+pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
+
+/// All endpoints of the API port.
+pub(crate) struct Endpoints {
+    node: Arc<NodeState>,
+    own: TowerToHyperService<Router>,
+    router_keys: Vec<RouterKey>,
+}
+
+impl Endpoints {
+    pub(crate) fn new(node: Arc<NodeState>, console: Router) -> Endpoints {
+        let own = TowerToHyperService::new(own_endpoints(&node, console));
+        let router_keys = node.config.cluster_keys.iter().map(RouterKey::new);
+        Endpoints {
+            router_keys: router_keys.collect(),
+            node,
+            own,
+        }
+    }
+
+    /// Responds to a request.
+    pub(crate) async fn answer(
+        self: Arc<Self>,
+        peer: SocketAddr,
+        mut request: Request<Incoming>,
+    ) -> ApiResponse {
+        let caller = match regional::caller::restore(&mut request, peer, &self.router_keys) {
+            Ok(caller) => caller,
+            Err(error) => return forbidden(&error),
+        };
+        if is_browser_at_root(&request) {
+            return Redirect::to("/console").into_response().map(Either::Right);
+        }
+        if self.node.config.setup.is_for_tests && is_probe_of_root(&request) {
+            *request.uri_mut() = Uri::from_static("/health");
+        }
+        if !is_own_path(request.uri().path()) {
+            // Without the HTTP router, since nearly all requests come here.
+            let faults = self.node.config.faults.as_ref();
+            apply_request_faults(faults).await;
+            let answer = handler::handle(&self.node, caller.ip().to_canonical(), request).await;
+            apply_response_faults(faults).await;
+            return answer.map(|body| Either::Left(Full::new(body)));
+        }
+        let node = &self.node;
+        if let Err(error) = node
+            .origin_check
+            .check_host(request.uri(), request.headers())
+        {
+            return forbidden(&error);
+        }
+        let plain_http = node.config.plain_http;
+        if !PLAIN_HTTP_PATHS.contains(&request.uri().path())
+            && let Err(heard) = plain_http.check(caller.ip(), request.extensions())
+        {
+            return forbidden(&heard);
+        }
+        request.extensions_mut().insert(ConnectInfo(caller));
+        let Ok(answer) = self.own.call(request).await;
+        answer.map(Either::Right)
+    }
+}
+
+fn forbidden(why: &dyn Error) -> ApiResponse {
+    let refusal = (StatusCode::FORBIDDEN, format!("{why}\n"));
+    refusal.into_response().map(Either::Right)
+}
+
+/// Whether a browser opened the address that `zonemq up` prints, where SQS has nothing to show.
+fn is_browser_at_root<B>(request: &Request<B>) -> bool {
+    let wants = request.headers().get(ACCEPT);
+    let wants_page = wants.is_some_and(|wants| wants.as_bytes().starts_with(b"text/html"));
+    wants_page && request.method() == Method::GET && request.uri() == "/"
+}
+
+/// Whether a request only asks if the server is up, as `curl --fail` of its address does in loops that wait for it.
+fn is_probe_of_root<B>(request: &Request<B>) -> bool {
+    [Method::GET, Method::HEAD].contains(request.method())
+        && request.uri() == "/"
+        && !request.headers().contains_key(AUTHORIZATION)
+}
+
+/// Each of these paths is also in the table of `path_permissions`.
+fn own_endpoints(node: &Arc<NodeState>, console: Router) -> Router {
+    Router::new()
+        .route("/health", get(health::health))
+        .route("/health/live", get(health::live))
+        .route("/metrics", get(endpoint::metrics))
+        .route("/admin/status", get(node_status::status))
+        .route("/admin/statuses", get(node_status::statuses))
+        .route(
+            "/admin/queues/{name}/return",
+            post(chosen_messages::return_messages),
+        )
+        .route(
+            "/admin/queues/{name}/delete",
+            post(chosen_messages::delete_messages),
+        )
+        .with_state(node.clone())
+        .merge(access_keys::routes(node))
+        .merge(membership::endpoints::routes(node))
+        .merge(crate::admin::scale::routes(node))
+        .merge(certificates::routes(node))
+        .merge(regional::probe::routes(node))
+        .merge(clock::routes(node))
+        .merge(reset::routes(node))
+        .merge(recovery::routes(node))
+        .merge(backup::endpoints::routes(node))
+        .merge(setup::endpoints::routes(node))
+        .merge(setup::localstack::routes(node))
+        .merge(certificate_endpoint::routes(node))
+        .merge(crate::inspection::endpoints::routes(node))
+        .merge(console)
+        .merge(event_catalog::endpoints::routes(node))
+        .merge(fault_injection::endpoints::routes(
+            node.config.faults.as_ref(),
+        ))
+        .route_layer(from_fn_with_state(node.clone(), path_permissions::check))
+}

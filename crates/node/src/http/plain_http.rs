@@ -1,0 +1,54 @@
+//! Restricts plain HTTP, if other callers must use TLS.
+
+use std::net::IpAddr;
+
+use axum::http::Extensions;
+use zonemq_queue::cluster::requester::Transport;
+
+use crate::config::PlainHttp;
+
+/// Paths that may always be read over plain HTTP, since their content is public.
+pub(crate) const PLAIN_HTTP_PATHS: [&str; 6] = [
+    "/health",
+    "/health/live",
+    "/metrics",
+    "/admin/status",
+    "/admin/statuses",
+    crate::tls::certificate_authority::PATH,
+];
+
+/// The request was not encrypted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("this service requires TLS: begin its address with https:// instead of http://")]
+pub(crate) struct TlsRequired;
+
+impl PlainHttp {
+    /// Rejects requests that others on the network could read.
+    pub(crate) fn check(self, caller: IpAddr, request: &Extensions) -> Result<(), TlsRequired> {
+        let is_fine = self == PlainHttp::Taken
+            || caller.to_canonical().is_loopback()
+            || request.get() == Some(&Transport::Tls);
+        is_fine.then_some(()).ok_or(TlsRequired)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn if_tls_is_required_only_local_callers_may_use_plain_http() {
+        let (here, elsewhere) = ([127, 0, 0, 1], [10, 0, 0, 1]);
+        let (plain, mut tls) = (Extensions::new(), Extensions::new());
+        tls.insert(Transport::Tls);
+        for (from, request, strict) in [
+            (here, &plain, Ok(())),
+            (here, &tls, Ok(())),
+            (elsewhere, &plain, Err(TlsRequired)),
+            (elsewhere, &tls, Ok(())),
+        ] {
+            assert_eq!(PlainHttp::FromHere.check(from.into(), request), strict);
+            assert_eq!(PlainHttp::Taken.check(from.into(), request), Ok(()));
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! The paths of these views.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::routing::get;
+
+use super::{message_trace, overview, peek, queue_endpoints, raft_log, recording, topics};
+use crate::node_state::NodeState;
+
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+    Router::new()
+        .route("/admin/overview", get(overview::overview))
+        .route("/admin/log", get(raft_log::log))
+        .route("/admin/queues", get(queue_endpoints::list))
+        .route("/admin/queues/{name}", get(queue_endpoints::one))
+        .route(
+            "/admin/queues/{name}/history",
+            get(queue_endpoints::history),
+        )
+        .route("/admin/queues/{name}/messages", get(peek::peek))
+        .route("/admin/messages/{id}/body", get(message_trace::body))
+        .route("/admin/messages/{id}", get(message_trace::here))
+        .route("/admin/topics", get(topics::topics))
+        .route("/admin/recording", get(recording::here))
+        .with_state(node.clone())
+}

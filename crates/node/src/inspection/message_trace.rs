@@ -1,0 +1,281 @@
+//! `/admin/messages/{id}`: the state of one message on this node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use serde_json::{Value, json};
+use zonemq_queue::ids::{MessageId, QueueKey};
+use zonemq_queue::message::ContentLocation;
+use zonemq_queue::state::inspect::InspectedMessage;
+use zonemq_queue::time::Millis;
+use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
+use zonemq_world::World;
+
+use super::message_timeline::{TimelineEvent, timeline_of};
+use super::shown_message::{PeekedMessage, ShownMessage};
+use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
+use crate::http::url_query::message_id;
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+/// A channel may deliver a published message repeatedly, and queues hold only the first content.
+const MAX_DELIVERIES: usize = 8;
+
+/// The state of a message on one node. Stable: tools read it.
+#[derive(Debug, Serialize)]
+pub(super) struct Trace {
+    node: u64,
+    zone: String,
+    id: String,
+    now_millis: u64,
+    durable_index: u64,
+    committed_index: u64,
+    applied_index: u64,
+    /// The queue that holds the message, as applied on this node.
+    queue: Option<String>,
+    /// The Raft group to which the indexes refer.
+    group: u32,
+    message: Option<ShownMessage>,
+    /// For a message that was published to a topic: the queues that hold copies.
+    copies: Vec<String>,
+    /// The queues of other groups for which it waits in a channel.
+    on_its_way_to: Vec<String>,
+    /// The log entry that contains the message. Known while a queue holds the message, or while the entry is among
+    /// the last of the log.
+    entry: Option<EntryPosition>,
+    /// What happened to the message while this node led.
+    life: Vec<TimelineEvent>,
+    /// Earlier events are not known.
+    life_since_millis: Option<u64>,
+}
+
+#[derive(Debug, Serialize)]
+struct EntryPosition {
+    index: u64,
+    durable: bool,
+    committed: bool,
+    applied: bool,
+}
+
+/// `GET /admin/messages/{id}`
+pub(super) async fn here(
+    State(node): State<Arc<NodeState>>,
+    Path(id): Path<String>,
+) -> Result<Json<Trace>, (StatusCode, String)> {
+    Ok(Json(trace_of(&node, message_id(&id)?).await))
+}
+
+/// The queue that holds a message, with its group.
+async fn find(
+    node: &NodeState,
+    replicas: Replicas,
+    id: MessageId,
+) -> Option<(Arc<LeaderService>, QueueKey, InspectedMessage)> {
+    let states: Vec<_> = replicas
+        .iter()
+        .map(|it| it.group.read(Clone::clone))
+        .collect();
+    let mut states = states.into_iter().enumerate();
+    let search = move || states.find_map(|(at, state)| Some((at, state.find_message(id)?)));
+    let (at, (queue, message)) = node.world.compute(search).await??;
+    Some((replicas.into_iter().nth(at)?, queue, message))
+}
+
+/// The message with its content as JSON, if a queue of these groups holds it.
+pub(crate) async fn message_in(
+    node: &NodeState,
+    replicas: Replicas,
+    id: MessageId,
+) -> Option<Value> {
+    let (replica, _, message) = find(node, replicas, id).await?;
+    let group = &replica.group;
+    let now = group.time().now();
+    let now = group.read(|state| state.queue_time(now));
+    let content = node.content_of(group, message.content).await;
+    Some(json!(PeekedMessage::with(now, &message, content)))
+}
+
+/// Its whole body, or why that cannot be read.
+pub(crate) async fn body_in(
+    node: &NodeState,
+    replicas: Replicas,
+    id: MessageId,
+) -> Option<Result<String, String>> {
+    let (replica, _, message) = find(node, replicas, id).await?;
+    let content = node.content_of(&replica.group, message.content).await;
+    Some(content.map(|content| String::from_utf8_lossy(&content.body).into_owned()))
+}
+
+/// What this node knows of a message that no queue holds under its id.
+#[derive(Default)]
+struct Elsewhere {
+    /// The group and entry that have its content.
+    entry: Option<(Arc<LeaderService>, u64)>,
+    copies: Vec<String>,
+    on_its_way_to: Vec<String>,
+}
+
+async fn elsewhere(node: &NodeState, id: MessageId) -> Elsewhere {
+    let mut found = Elsewhere::default();
+    for service in node.groups.with_queues() {
+        let group = &service.group;
+        let past =
+            group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
+        let sent = past.await.map(|past| past.found).unwrap_or_default();
+        let places: BTreeSet<ContentLocation> = sent.iter().map(|it| it.location).collect();
+        let mut index = sent
+            .iter()
+            .rfind(|it| !it.is_from_channel)
+            .map(|it| it.location.index);
+        let state = group.read(Clone::clone);
+        let search = move || {
+            let holders = if places.is_empty() {
+                BTreeMap::new()
+            } else {
+                state.holders(&places)
+            };
+            let waiting = state.in_channels().filter(|it| it.id() == id);
+            let waiting = waiting.flat_map(|it| {
+                it.destinations()
+                    .map(move |to| (it.content(), to.name.clone()))
+            });
+            (holders, waiting.collect::<Vec<_>>())
+        };
+        let (holders, waiting) = node.world.compute(search).await.unwrap_or_default();
+        found
+            .copies
+            .extend(holders.into_values().flatten().map(|queue| queue.name));
+        for (content, to) in waiting {
+            index.get_or_insert(content.index);
+            found.on_its_way_to.push(to);
+        }
+        if found.entry.is_none() {
+            if index.is_none() {
+                index = entry_that_sent(group, id).await;
+            }
+            found.entry = index.map(|index| (service.clone(), index));
+        }
+    }
+    // A message leaves its channel a moment after it has arrived.
+    let arrived: BTreeSet<&String> = found.copies.iter().collect();
+    found.on_its_way_to.retain(|to| !arrived.contains(to));
+    found
+}
+
+/// The state of the message on this node. Indexes are those of its group.
+pub(super) async fn trace_of(node: &NodeState, id: MessageId) -> Trace {
+    let found = find(node, node.groups.with_queues(), id).await;
+    let Elsewhere {
+        entry,
+        copies,
+        on_its_way_to,
+    } = match &found {
+        Some((service, _, message)) => Elsewhere {
+            entry: Some((service.clone(), message.content.index)),
+            ..Elsewhere::default()
+        },
+        None => elsewhere(node, id).await,
+    };
+    let (service, index) = entry.unzip();
+    let service = service.unwrap_or_else(|| node.groups.of_cluster().clone());
+    let group = &service.group;
+    let stamp = group.time().now();
+    let now = group.read(|state| state.queue_time(stamp));
+    let (life, life_since) = timeline_in_all_groups(node, id);
+    let durable_index = group.durable_index();
+    let status = group.status();
+    Trace {
+        node: node.config.id,
+        zone: node.config.zone.clone(),
+        id: id.to_string(),
+        now_millis: now.0,
+        durable_index,
+        committed_index: status.committed_index,
+        applied_index: status.applied_index,
+        entry: index.map(|index| EntryPosition {
+            index,
+            durable: index <= durable_index,
+            committed: index <= status.committed_index,
+            applied: index <= status.applied_index,
+        }),
+        copies,
+        on_its_way_to,
+        group: group.id().0,
+        queue: found.as_ref().map(|(_, queue, _)| queue.name.clone()),
+        message: found.map(|(_, _, message)| ShownMessage::at(now, &message)),
+        life,
+        life_since_millis: life_since.map(|since| since.0),
+    }
+}
+
+/// What happened to a message while this node led its groups, and since when that is known.
+fn timeline_in_all_groups(node: &NodeState, id: MessageId) -> (Vec<TimelineEvent>, Option<Millis>) {
+    let (mut life, mut since) = (Vec::new(), None);
+    for replica in node.groups.with_queues() {
+        let (group, message_counters) = (&replica.group, &replica.message_counters);
+        let history = message_counters.events.of(id);
+
+        life.extend(timeline_of(id, &history, group.time().now()));
+        since = since.max(history.since);
+    }
+    life.sort_by_key(|event| event.at_millis);
+    (life, since)
+}
+
+/// `GET /admin/messages/{id}/body`: the whole body, as a file.
+pub(super) async fn body(
+    State(node): State<Arc<NodeState>>,
+    Path(id): Path<String>,
+) -> Result<Response, (StatusCode, String)> {
+    let id = message_id(&id)?;
+    let missing = |why| (StatusCode::NOT_FOUND, format!("{why}\n"));
+    let question = GroupQuery::Body(id);
+    let mut parts = question
+        .ask_all(&node, |replicas| body_in(&node, replicas, id))
+        .await;
+    let Some(body) = parts.iter_mut().flatten().find_map(Option::take) else {
+        complete(parts)?;
+        return Err(missing(format!("no queue holds the message {id}")));
+    };
+    let body = body.map_err(missing)?;
+    let saved = format!("attachment; filename=\"{id}.txt\"");
+    let headers = [
+        (header::CONTENT_TYPE, "application/octet-stream"),
+        (header::CONTENT_DISPOSITION, saved.as_str()),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    Ok((headers, body).into_response())
+}
+
+/// Searches the last entries, which list the first of their messages.
+async fn entry_that_sent(group: &Group, id: MessageId) -> Option<u64> {
+    let id = id.to_string();
+    let entries = group.last_entries(MAX_RECENT_ENTRIES).await.ok()?;
+    let sent_it = |kind: &EntryKind| match kind {
+        EntryKind::Batch { message_ids, .. } => message_ids.contains(&id),
+        EntryKind::Blank | EntryKind::Membership { .. } | EntryKind::Unreadable { .. } => false,
+    };
+    let entry = entries.iter().find(|entry| sent_it(&entry.kind));
+    entry.map(|entry| entry.index)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn message_id_is_parsed_in_its_printed_form() {
+        let id = MessageId(0x123e_4567_e89b_42d3_a456_4266_1417_4000);
+        assert_eq!(message_id(&id.to_string()), Ok(id));
+        for wrong in ["", "123", "123e4567-e89b-42d3-a456-42661417400g", "é"] {
+            let (status, sentence) = message_id(wrong).unwrap_err();
+            assert_eq!(status, StatusCode::BAD_REQUEST);
+            assert!(sentence.contains("looks like"), "{sentence}");
+        }
+    }
+}

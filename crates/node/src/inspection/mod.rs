@@ -1,0 +1,21 @@
+//! Read-only views of queues, messages, topics and the log under `/admin`, for the console and for tools.
+//!
+//! Nothing here counts as a receive, or changes the log.
+
+pub(crate) mod backlog;
+pub(crate) mod channel_messages;
+pub(crate) mod dead_letter_sources;
+pub(crate) mod endpoints;
+pub(crate) mod message_timeline;
+pub(crate) mod message_trace;
+pub(crate) mod node_queries;
+pub(crate) mod overview;
+pub(crate) mod peek;
+pub(crate) mod queue_endpoints;
+pub(crate) mod queue_list;
+pub(crate) mod queue_ranking;
+pub(crate) mod queue_report;
+pub(crate) mod raft_log;
+pub(crate) mod recording;
+pub(crate) mod shown_message;
+pub(crate) mod topics;

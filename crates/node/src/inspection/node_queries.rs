@@ -1,0 +1,105 @@
+//! Answers queries about this node, and lets the console ask this node like any other.
+
+use axum::http::{StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use zonemq_raft::MAX_RECENT_ENTRIES;
+
+use super::message_trace::trace_of;
+use super::overview::overview_of;
+use super::queue_list::{curves_here, page_of, part_in};
+use super::queue_report::QueueReport;
+use super::raft_log::log_of_group;
+use super::recording::recorded_here;
+use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
+use crate::cluster_query::peer::query_peer;
+use crate::config::Member;
+use crate::event_catalog::topics::{topics_in, topics_of};
+use crate::http::url_query::{message_id, text_in};
+use crate::node_state::NodeState;
+use crate::status::node_status::status_with_replicas;
+use crate::status::replicas::QueueNames;
+
+/// The answer to a query that has come over the link.
+pub(crate) async fn answer_to_peer(node: &NodeState, request: &[u8]) -> Option<String> {
+    answer(node, &serde_json::from_slice(request).ok()?).await
+}
+
+async fn answer(node: &NodeState, query: &Inspection) -> Option<String> {
+    match query {
+        Inspection::Overview {
+            entries,
+            without_queues,
+        } => {
+            // To keep overviews small, only the leader of the cluster's own group lists the queues, or every node if
+            // there is no leader.
+            let has_queues = !without_queues && node.cluster().status().hears_leader != Some(true);
+            let entries = (*entries).min(MAX_RECENT_ENTRIES);
+            let overview = overview_of(node, entries, has_queues).await;
+            serde_json::to_string(&overview).ok()
+        }
+        Inspection::Message { id } => {
+            let trace = trace_of(node, message_id(id).ok()?).await;
+            serde_json::to_string(&trace).ok()
+        }
+        Inspection::Topics => {
+            serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())], None)).ok()
+        }
+        Inspection::Status => {
+            serde_json::to_string(&status_with_replicas(node, QueueNames::Shown)).ok()
+        }
+        Inspection::Recording { millis, group } => {
+            serde_json::to_string(&recorded_here(node, *group, *millis).await).ok()
+        }
+        Inspection::Log { group, entries } => {
+            serde_json::to_string(&log_of_group(node, *group, *entries).await?.shortened()).ok()
+        }
+        Inspection::Queues(query) => {
+            let part = part_in(node, node.groups.with_queues(), query).await;
+            serde_json::to_string(&page_of(node.config.id, vec![part], 0, query.limit)).ok()
+        }
+        Inspection::Queue(queue) => {
+            serde_json::to_string(&QueueReport::detailed(node, queue).await?).ok()
+        }
+        Inspection::QueueHistory(queue, window) => {
+            serde_json::to_string(&curves_here(node, queue, *window)?).ok()
+        }
+    }
+}
+
+/// The response of the leader, or of this node if there is none or if the request asks for it.
+pub(super) async fn answer_of_leader(
+    node: &NodeState,
+    leader: Option<u64>,
+    uri: &Uri,
+    query: &Inspection,
+) -> Result<Response, (StatusCode, String)> {
+    let members = node.member_list.current();
+    let mut others = members.iter();
+    let leader = others.find(|it| Some(it.id) == leader && it.id != node.config.id);
+    let of_leader = match leader.filter(|_| text_in(uri, NODE_PARAMETER).is_none()) {
+        Some(leader) => query_node(node, leader, query).await.ok(),
+        None => None,
+    };
+    let json = match of_leader {
+        Some(json) => Some(json),
+        None => answer(node, query).await,
+    };
+    let json = json.ok_or_else(|| {
+        let sentence = "not found on this node\n".to_owned();
+        (StatusCode::NOT_FOUND, sentence)
+    })?;
+    Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
+}
+
+/// The response of a node as one line of JSON, or the reason why there is none.
+pub(crate) async fn query_node(
+    node: &NodeState,
+    member: &Member,
+    query: &Inspection,
+) -> Result<String, String> {
+    if member.id == node.config.id {
+        let answer = answer(node, query).await;
+        return answer.ok_or_else(|| "no data available".to_owned());
+    }
+    query_peer(node, member, query).await
+}

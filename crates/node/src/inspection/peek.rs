@@ -1,0 +1,216 @@
+//! `/admin/queues/{name}/messages`: peeks at the messages of a queue, and searches them. Nothing is received, hidden,
+//! counted or deleted, and no log entry is written.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::{StatusCode, Uri};
+use serde::Serialize;
+use serde_json::{Value, json};
+use zonemq_queue::ids::{MessageKey, QueueKey};
+use zonemq_queue::message::{AttributeContent, Content};
+use zonemq_queue::state::inspect::InspectedMessage;
+
+use super::channel_messages;
+use super::shown_message::PeekedMessage;
+use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
+use crate::cluster_query::left_out::{LeftOut, lacks_partition};
+use crate::cluster_query::queue_key::queue_named;
+use crate::cluster_query::queue_query::PeekQuery;
+use crate::http::url_query::{number_in, text_in};
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+const MESSAGES: usize = 20;
+const MAX_MESSAGES: usize = 100;
+/// For all bodies of a response; further ones are not included.
+const BODIES_BYTES: usize = 2 << 20;
+/// A search ends after so many messages, and can be continued from there.
+const MAX_SEARCHED: usize = 10_000;
+/// Or after it has read so many bytes.
+const SEARCHED_BYTES: usize = 64 << 20;
+
+/// The oldest messages of a queue, as applied on this node. Stable: tools read it.
+#[derive(Debug, Serialize)]
+struct Peeked {
+    queue: String,
+    node: u64,
+    applied_index: u64,
+    /// Queue time, to which all timestamps refer.
+    now_millis: u64,
+    messages: Vec<PeekedMessage>,
+    /// Whether there are more messages.
+    more: bool,
+    /// Messages that were looked at. If the request has a search text, `messages` has only those that match.
+    searched: usize,
+    /// The place of the last of them: `after=N` continues from there.
+    last: Option<u64>,
+}
+
+/// Text that a message contains in its id, group, body or attributes, whatever the case.
+struct Search(String);
+
+impl Search {
+    fn matches(&self, message: &InspectedMessage, content: Option<&Content>) -> bool {
+        let has = |text: &str| text.to_lowercase().contains(&self.0);
+        let is_named =
+            has(&message.id.to_string()) || message.message_group.as_deref().is_some_and(has);
+        is_named
+            || content.is_some_and(|content| {
+                let mut attributes = content.attributes.iter();
+                has(&String::from_utf8_lossy(&content.body))
+                    || attributes.any(|(name, attribute)| match &attribute.value {
+                        AttributeContent::Text(text) => has(name) || has(text),
+                        AttributeContent::Binary(_) => has(name),
+                    })
+            })
+    }
+}
+
+/// `GET /admin/queues/{name}/messages?limit=N`, with `&region=REGION&account=ACCOUNT` if there are several queues of this
+/// name, `&search=TEXT` for those that contain a text, and `&after=N` to continue. Without these two, the response
+/// also has the messages `in_channels`.
+pub(super) async fn peek(
+    State(node): State<Arc<NodeState>>,
+    Path(name): Path<String>,
+    uri: Uri,
+) -> Result<Json<Value>, (StatusCode, String)> {
+    let search = text_in(&uri, "search").filter(|text| !text.is_empty());
+    let query = PeekQuery {
+        limit: number_in(&uri, "limit", MESSAGES)?.min(MAX_MESSAGES),
+        after: match text_in(&uri, "after") {
+            Some(_) => Some(MessageKey(number_in(&uri, "after", 0)?)),
+            None => None,
+        },
+        search: search.map(|text| text.to_lowercase()),
+    };
+    let queue = queue_named(&node, &name, &uri).await?;
+    let missing = || {
+        (
+            StatusCode::NOT_FOUND,
+            format!("there is no queue {name} on this node\n"),
+        )
+    };
+    let mut peeked = peek_all(&node, &queue, &query).await?.ok_or_else(missing)?;
+    if query.after.is_none() && query.search.is_none() {
+        peeked["in_channels"] = json!(channel_messages::of_queue(&node, &queue, query.limit).await);
+    }
+    Ok(Json(peeked))
+}
+
+/// Peeks at one partition after the other: their keys rise in that order. Those that cannot be read are skipped, and named
+/// in the response. `None` if the queue does not exist.
+async fn peek_all(
+    node: &NodeState,
+    queue: &QueueKey,
+    query: &PeekQuery,
+) -> Result<Option<Value>, Unanswered> {
+    let mut routes = node.groups.routes_to_partitions(queue);
+    let first = query.after.and_then(MessageKey::partition);
+    let first = routes
+        .iter()
+        .position(|it| first.is_some_and(|first| it.id.0 == first.0));
+    let (mut all, mut rest) = (None::<Value>, query.clone());
+    let mut left_out = LeftOut::none_of(routes.len());
+    for route in routes.split_off(first.unwrap_or(0)) {
+        let question = GroupQuery::Peek(queue.clone(), rest.clone());
+        let part = question.ask(node, route, |replica| peek_in(node, replica, queue, &rest));
+        let is_current = || {
+            node.groups.serves(route) && route.replica().is_none_or(|it| it.has_applied_its_log())
+        };
+        let mut part = match part.await {
+            Ok(Some(part)) => part,
+            Ok(None) if left_out.partitions == 1 || is_current() => continue,
+            Ok(None) | Err(_) => {
+                left_out.groups.insert(route.id.0);
+                continue;
+            }
+        };
+        let found = part["messages"]
+            .as_array_mut()
+            .map(std::mem::take)
+            .unwrap_or_default();
+        rest.limit -= found.len().min(rest.limit);
+        let searched = |it: &Value| it["searched"].as_u64().unwrap_or(0);
+        let before = all.as_ref().map_or(0, searched);
+        let all = all.get_or_insert_with(|| part.clone());
+        if let Some(messages) = all["messages"].as_array_mut() {
+            messages.extend(found);
+        }
+        all["searched"] = json!(before + searched(&part));
+        (all["more"], all["last"]) = (part["more"].take(), part["last"].take());
+        // The position in this partition is before all keys of the next one.
+        rest.after = all["last"].as_u64().map(MessageKey);
+        if all["more"] == true {
+            break;
+        }
+    }
+    if left_out.groups.is_empty() {
+        return Ok(all);
+    }
+    let Some(mut all) = all else {
+        return Err(Unanswered(Vec::from_iter(left_out.groups)));
+    };
+    all["incomplete"] = json!(left_out.to_string());
+    all["skipped_groups"] = json!(left_out.groups);
+    Ok(Some(all))
+}
+
+/// The response as JSON; `None` if the queue does not exist, or this replica does not know its partition yet.
+pub(crate) async fn peek_in(
+    node: &NodeState,
+    replica: Arc<LeaderService>,
+    queue: &QueueKey,
+    query: &PeekQuery,
+) -> Option<Value> {
+    if lacks_partition(node, &replica, queue) {
+        return None;
+    }
+    let (group, limit, mut last) = (&replica.group, query.limit, query.after);
+    let search = query.search.clone().map(Search);
+    let applied_index = group.status().applied_index;
+    let now = group.time().now();
+    let now = group.read(|state| state.queue_time(now));
+    let next = |after, limit| group.read(|state| state.peek(queue, after, limit));
+    let mut messages = Vec::new();
+    let (mut searched, mut read_bytes, mut body_bytes_shown) = (0, 0, 0);
+    'all: while messages.len() < limit && searched < MAX_SEARCHED && read_bytes < SEARCHED_BYTES {
+        let seen = next(last, limit - messages.len())?;
+        if seen.is_empty() {
+            break;
+        }
+        for message in seen {
+            (searched, last) = (searched + 1, Some(message.key));
+            let mut content = if body_bytes_shown < BODIES_BYTES || search.is_some() {
+                node.content_of(group, message.content).await
+            } else {
+                Err("not included: the response has reached its size limit".to_owned())
+            };
+            let size = content.as_ref().map_or(0, Content::size_bytes);
+            read_bytes += size;
+            let is_found = |search: &Search| search.matches(&message, content.as_ref().ok());
+            if search.as_ref().is_none_or(is_found) {
+                if body_bytes_shown >= BODIES_BYTES {
+                    content =
+                        Err("not included: the response has reached its size limit".to_owned());
+                }
+                body_bytes_shown += size;
+                messages.push(PeekedMessage::with(now, &message, content));
+            }
+            if read_bytes >= SEARCHED_BYTES {
+                break 'all;
+            }
+        }
+    }
+    Some(json!(Peeked {
+        more: !next(last, 1)?.is_empty(),
+        queue: queue.name.clone(),
+        node: node.config.id,
+        applied_index,
+        now_millis: now.0,
+        messages,
+        searched,
+        last: last.map(|key| key.0),
+    }))
+}

@@ -1,0 +1,235 @@
+//! A page of all queues, with their reports, as this node sees them.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+use zonemq_queue::ids::QueueKey;
+
+use super::backlog::Condition;
+use super::dead_letter_sources;
+use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
+use super::queue_report::{QueueReport, backlog_of};
+use crate::cluster_query::group_queries::Replicas;
+use crate::cluster_query::left_out::is_spread;
+use crate::cluster_query::queue_query::{QueueQuery, Show};
+use crate::leader::queue_history::{Curves, QueueReading, Window};
+use crate::leader::queue_readings::{read_all_queues, read_queue};
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+/// All queues are read at most this often, however many consoles there are.
+const READ_PAUSE: Duration = Duration::from_secs(1);
+/// With very many queues, the pause is longer, so that ranking them takes the same share of the time.
+const QUEUES_PER_PAUSE: usize = 2_500;
+/// Intervals of the small curves.
+const CURVE_INTERVALS: usize = 24;
+
+/// A page of queues. Stable: tools read it.
+#[derive(Debug, Serialize)]
+pub(super) struct QueuePage {
+    /// The node that has answered.
+    node: u64,
+    #[serde(flatten)]
+    counts: QueueCounts,
+    /// Those that need attention come first, then those with traffic, then others with messages.
+    queues: Vec<Value>,
+    /// Why the queues of some groups are missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) incomplete: Option<String>,
+}
+
+/// The numbers of queues by what `show` can list.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct QueueCounts {
+    all: usize,
+    attention: usize,
+    busy: usize,
+    dead_letters: usize,
+    /// Queues that match the request.
+    matching: usize,
+}
+
+/// What some groups contribute to a page.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PagePart {
+    counts: QueueCounts,
+    queues: Vec<(Rank, QueueKey, Value)>,
+    /// The groups whose replicas have not applied their logs. Their spread queues are left to another partition.
+    #[serde(default)]
+    pub(super) starting: Vec<u32>,
+}
+
+#[derive(Debug, Serialize)]
+struct ListedQueue {
+    #[serde(flatten)]
+    report: QueueReport,
+    /// Visible messages during the last hour, or since the node started.
+    curve: Vec<Option<u32>>,
+}
+
+fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQueue) -> Ranked {
+    let backlog = backlog_of(replica, &reading, elsewhere);
+    let rates = backlog.rates;
+    let is_busy = rates.sent + rates.received + rates.deleted > 0.0;
+    let rank = if backlog.needs_attention() {
+        Rank::Attention
+    } else if is_busy {
+        Rank::Busy
+    } else if reading.holds.messages() > 0 {
+        Rank::HasMessages
+    } else {
+        Rank::Idle
+    };
+    Ranked {
+        rank,
+        is_urgent: backlog.condition().is_some_and(Condition::is_urgent),
+        is_busy,
+        is_dead_letter_queue: backlog.is_dead_letter_queue,
+        reading,
+    }
+}
+
+/// All queues of clients on this node, in the order in which they are listed.
+fn all_queues(node: &NodeState, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
+    let latest = node.queue_readings.ranked.lock();
+    let mut latest = latest.unwrap_or_else(PoisonError::into_inner);
+    if let Some((at, all)) = &*latest
+        && at.elapsed()
+            < READ_PAUSE * u32::try_from(all.len().div_ceil(QUEUES_PER_PAUSE)).unwrap_or(u32::MAX)
+    {
+        return Arc::clone(all);
+    }
+    let readings = read_all_queues(&node.groups.with_queues()).into_iter();
+    let of_clients = readings.filter(|reading| !reading.key.is_outbox());
+    let ranked = of_clients.filter_map(|reading| {
+        let replica = node.groups.route_to_queue(&reading.key).replica()?;
+        Some(ranked(&replica, reading, elsewhere))
+    });
+    let mut all: Vec<Ranked> = ranked.collect();
+    // Stable: within a rank by account, region and name.
+    all.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
+    let all = Arc::new(all);
+    *latest = Some((Instant::now(), Arc::clone(&all)));
+    all
+}
+
+/// The queues of some groups that a query asks for, as this node sees them.
+pub(crate) async fn part_in(node: &NodeState, replicas: Replicas, query: &QueueQuery) -> PagePart {
+    let elsewhere = dead_letter_sources::in_other_groups(node).await;
+    let (here, directory) = (all_queues(node, &elsewhere), node.groups.directory());
+    let all = here.iter().filter_map(|queue| {
+        let group = directory.group_of_queue(&queue.reading.key);
+        Some((
+            queue,
+            replicas.iter().find(|it| it.group.id().0 == group.0)?,
+        ))
+    });
+    let starting = replicas.iter().filter(|it| !it.has_applied_its_log());
+    let starting: Vec<u32> = starting.map(|it| it.group.id().0).collect();
+    let all = all.filter(|(queue, replica)| {
+        !(starting.contains(&replica.group.id().0) && is_spread(node, &queue.reading.key))
+    });
+    let part = part_of(node, &all.collect::<Vec<_>>(), query, &elsewhere);
+    PagePart { starting, ..part }
+}
+
+/// The spread queues of homes that cannot list them, according to their partitions in this replica.
+pub(crate) async fn part_for_homes(
+    node: &NodeState,
+    replica: Arc<LeaderService>,
+    homes: &[u32],
+    query: &QueueQuery,
+) -> Option<PagePart> {
+    if !replica.has_applied_its_log() {
+        return None;
+    }
+    let elsewhere = dead_letter_sources::in_other_groups(node).await;
+    let (state, directory) = (replica.group.read(Clone::clone), node.groups.directory());
+    let queues = state.spread_queues().map(|(queue, _)| queue);
+    let queues = queues.filter(|queue| homes.contains(&directory.group_of_queue(queue).0));
+    let queues =
+        queues.filter_map(|queue| Some(ranked(&replica, read_queue(&replica, queue)?, &elsewhere)));
+    let mut queues: Vec<Ranked> = queues.collect();
+    queues.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
+    let all: Vec<_> = queues.iter().map(|queue| (queue, &replica)).collect();
+    Some(part_of(node, &all, query, &elsewhere))
+}
+
+/// Those of these queues that a query asks for, each read from its replica.
+fn part_of(
+    node: &NodeState,
+    all: &[(&Ranked, &Arc<LeaderService>)],
+    query: &QueueQuery,
+    elsewhere: &SourcesByQueue,
+) -> PagePart {
+    let count = |show| all.iter().filter(|(queue, _)| queue.is_shown(show)).count();
+    let matching = || {
+        all.iter()
+            .filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search))
+    };
+    // The history of this group began when the node started.
+    let own = node.groups.of_cluster();
+    let window = own
+        .queue_history
+        .window(own.group.time().now(), CURVE_INTERVALS);
+    let queues = matching().skip(query.offset).take(query.limit);
+    // The order may be some seconds old, but the numbers are current.
+    let queues = queues.filter_map(|(queue, replica)| {
+        let reading = read_queue(replica, &queue.reading.key)?;
+        let listed = ListedQueue {
+            report: QueueReport::of(replica, &reading, elsewhere),
+            curve: replica.queue_history.curves(&reading.key, window).visible,
+        };
+        Some((queue.rank, reading.key, json!(listed)))
+    });
+    PagePart {
+        queues: queues.collect(),
+        starting: Vec::new(),
+        counts: QueueCounts {
+            all: all.len(),
+            attention: count(Show::Attention),
+            busy: count(Show::Busy),
+            dead_letters: count(Show::DeadLetters),
+            matching: matching().count(),
+        },
+    }
+}
+
+/// What the replicas on this node have recorded of a queue. `None` if none of them holds a partition of it.
+pub(super) fn curves_here(node: &NodeState, queue: &QueueKey, window: Window) -> Option<Curves> {
+    let routes = node.groups.routes_to_partitions(queue).into_iter();
+    let each =
+        routes.filter_map(|route| Some(route.replica()?.queue_history.curves(queue, window)));
+    each.reduce(|mut all, other| {
+        all.add(&other);
+        all
+    })
+}
+
+/// Merges parts, and keeps `limit` queues after the first `offset`.
+pub(super) fn page_of(node: u64, parts: Vec<PagePart>, offset: usize, limit: usize) -> QueuePage {
+    let (mut counts, mut queues) = (QueueCounts::default(), Vec::new());
+    for part in parts {
+        counts.all += part.counts.all;
+        counts.attention += part.counts.attention;
+        counts.busy += part.counts.busy;
+        counts.dead_letters += part.counts.dead_letters;
+        counts.matching += part.counts.matching;
+        queues.extend(part.queues);
+    }
+    queues.sort_by_cached_key(|(rank, key, listed)| {
+        let is_urgent =
+            Condition::deserialize(&listed["condition"]).is_ok_and(Condition::is_urgent);
+        (*rank, !is_urgent, key.clone())
+    });
+    let queues = queues.into_iter().skip(offset).take(limit);
+    QueuePage {
+        node,
+        counts,
+        incomplete: None,
+        queues: queues.map(|(.., listed)| listed).collect(),
+    }
+}

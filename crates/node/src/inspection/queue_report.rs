@@ -1,0 +1,239 @@
+//! The report on a queue: its depth, its rates, and why messages wait.
+
+use serde::{Deserialize, Serialize};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::Readiness;
+use zonemq_queue::state::inspect::{DeadLetterLinks, MessageState};
+use zonemq_raft::Group;
+
+use super::backlog::{Backlog, Condition, Reason, duration};
+use super::dead_letter_sources;
+use super::dead_letter_sources::MAX_SOURCES;
+use super::queue_ranking::SourcesByQueue;
+use crate::cluster_query::left_out::lacks_partition;
+use crate::leader::queue_history::{QueueReading, Rates};
+use crate::leader::queue_readings::read_queue;
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+/// Messages among which locked groups are searched.
+const MAX_LOCKED: usize = 1_000;
+
+/// The state of a queue. Stable: tools read it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct QueueReport {
+    name: String,
+    arn: String,
+    account: String,
+    region: String,
+    fifo: bool,
+    /// The Raft group that holds it: a queue group, or 0 for the cluster's own group.
+    group: u32,
+    /// If it is spread: its partitions, the one in `group` first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    partitions: Vec<PartitionReport>,
+    visible: u64,
+    in_flight: u64,
+    delayed: u64,
+    oldest_age_seconds: Option<u64>,
+    /// Long polls that wait at this moment. For a spread queue, the nodes on which any wait.
+    waiting_receivers: usize,
+    #[serde(flatten)]
+    rates: Rates,
+    dead_letter_queue: Option<String>,
+    /// The queues that use this one as their dead-letter queue.
+    dead_letter_sources: Vec<String>,
+    needs_attention: bool,
+    /// Why it needs attention.
+    condition: Option<Condition>,
+    /// Why messages wait, in a few words. Empty if there are none.
+    reason: String,
+}
+
+/// A partition of a spread queue. Stable: tools read it.
+#[derive(Debug, Serialize, Deserialize)]
+struct PartitionReport {
+    group: u32,
+    /// Visible, in flight and delayed. As last seen, if it is not available.
+    messages: u64,
+    available: bool,
+    /// This node has not seen it since it started, so its messages are missing from all counts.
+    #[serde(default)]
+    uncounted: bool,
+}
+
+/// What this node knows of the messages that wait in a queue.
+pub(super) fn backlog_of(
+    leader: &LeaderService,
+    reading: &QueueReading,
+    elsewhere: &SourcesByQueue,
+) -> Backlog {
+    let (key, holds) = (&reading.key, reading.holds);
+    let (now, status) = (leader.group.time().now(), leader.group.status());
+    let mut backlog = Backlog {
+        is_unavailable: !status.has_working_leader(),
+        visible: holds.visible,
+        in_flight: holds.in_flight,
+        delayed: holds.delayed,
+        oldest_age_millis: reading.oldest_age_millis.unwrap_or(0),
+        rates: leader.queue_history.rates(key),
+        ..Backlog::default()
+    };
+    let others = leader.other_partitions(key);
+    for other in &others {
+        let partitions = &mut backlog.other_partitions;
+        partitions.all += 1;
+        partitions.unavailable += usize::from(!other.is_available);
+        partitions.uncounted += usize::from(!other.is_available && !other.is_counted);
+        backlog.rates.sent += other.reading.rates.sent;
+        backlog.rates.received += other.reading.rates.received;
+        backlog.rates.deleted += other.reading.rates.deleted;
+    }
+    let others = others.iter().map(|it| it.reading);
+    let waiting = others.clone().map(|it| it.waiting_nodes);
+    backlog.waiting_receivers = waiting.fold(leader.waiters.at(key), usize::max);
+    // Most queues are empty, and need no more.
+    if holds.messages() == 0 {
+        return backlog;
+    }
+    let last_receives = others.clone().map(|it| it.last_receive);
+    let last_receive = last_receives.fold(leader.message_counters.last_receive(key), Option::max);
+    let since = last_receive.max(leader.queue_history.leads_since());
+    backlog.idle_millis = since.map(|since| now.millis_since(since));
+    let is_locked = key.is_fifo() && holds.visible > 0 && !others.clone().any(|it| it.can_receive);
+    let readiness = is_locked.then(|| leader.readiness(key));
+    backlog.is_dead_letter_queue =
+        elsewhere.contains_key(key) || leader.group.read(|state| state.is_dead_letter_queue(key));
+    if let Some(Readiness::At(free)) = readiness {
+        backlog.locked_millis = Some(free.millis_since(now));
+    }
+    backlog
+}
+
+impl QueueReport {
+    pub(super) fn of(
+        replica: &LeaderService,
+        reading: &QueueReading,
+        elsewhere: &SourcesByQueue,
+    ) -> QueueReport {
+        let (key, holds) = (&reading.key, reading.holds);
+        let backlog = backlog_of(replica, reading, elsewhere);
+        let DeadLetterLinks {
+            target,
+            mut sources,
+        } = replica
+            .group
+            .read(|state| state.dead_letter_links(key, MAX_SOURCES));
+        sources.extend(elsewhere.get(key).into_iter().flatten().cloned());
+        sources.sort();
+        sources.dedup();
+        sources.truncate(MAX_SOURCES);
+        let others = replica
+            .other_partitions(key)
+            .into_iter()
+            .map(|it| PartitionReport {
+                group: it.group,
+                messages: it.reading.holds.messages(),
+                available: it.is_available,
+                uncounted: !it.is_counted,
+            });
+        let own = replica.spread_of(key).map(|_| PartitionReport {
+            group: replica.group.id().0,
+            messages: replica.group.read(|state| state.messages_in(key)),
+            available: !backlog.is_unavailable,
+            uncounted: false,
+        });
+        let mut partitions: Vec<PartitionReport> = own.into_iter().chain(others).collect();
+        // Another partition may stand in for the home.
+        let home = replica
+            .group
+            .read(|state| state.directory().group_of_queue(key).0);
+        partitions.sort_by_key(|it| (it.group != home, it.group));
+        QueueReport {
+            name: key.name.clone(),
+            arn: key.arn(),
+            account: key.account.clone(),
+            region: key.region.clone(),
+            fifo: key.is_fifo(),
+            group: home,
+            partitions,
+            visible: holds.visible,
+            in_flight: holds.in_flight,
+            delayed: holds.delayed,
+            oldest_age_seconds: reading.oldest_age_millis.map(|age| age / 1000),
+            waiting_receivers: backlog.waiting_receivers,
+            rates: backlog.rates,
+            dead_letter_queue: target.map(|target| target.name),
+            needs_attention: backlog.needs_attention(),
+            condition: backlog.condition(),
+            reason: reason(&backlog, &sources),
+            dead_letter_sources: sources.into_iter().map(|source| source.name).collect(),
+        }
+    }
+
+    /// The current state of one queue, with the names of locked message groups.
+    pub(crate) async fn detailed(node: &NodeState, queue: &QueueKey) -> Option<QueueReport> {
+        let replica = node.groups.route_to_queue(queue).replica()?;
+        QueueReport::detailed_in(node, &replica, queue).await
+    }
+
+    /// The same according to this partition.
+    pub(crate) async fn detailed_in(
+        node: &NodeState,
+        replica: &LeaderService,
+        queue: &QueueKey,
+    ) -> Option<QueueReport> {
+        if lacks_partition(node, replica, queue) {
+            return None;
+        }
+        let elsewhere = dead_letter_sources::in_other_groups(node).await;
+        let reading = read_queue(replica, queue)?;
+        let mut report = QueueReport::of(replica, &reading, &elsewhere);
+        if let Reason::Locked(_) = backlog_of(replica, &reading, &elsewhere).reason()
+            && let Some(locked) = locked_groups(&replica.group, queue)
+        {
+            report.reason = locked;
+        }
+        Some(report)
+    }
+}
+
+fn reason(backlog: &Backlog, sources: &[QueueKey]) -> String {
+    let reason = backlog.reason();
+    match (reason, sources) {
+        (Reason::DeadLetters, [source]) => format!("{reason} of {}", source.name),
+        _ => reason.to_string(),
+    }
+}
+
+/// Which message groups of a FIFO queue are locked, and for how long.
+fn locked_groups(group: &Group, queue: &QueueKey) -> Option<String> {
+    let now = group.time().now();
+    let (now, first) =
+        group.read(|state| (state.queue_time(now), state.peek(queue, None, MAX_LOCKED)));
+    let mut locked: Vec<(String, u64)> = Vec::new();
+    for message in first? {
+        let (MessageState::InFlightUntil(until), Some(group)) =
+            (message.state, message.message_group)
+        else {
+            continue;
+        };
+        let left = until.millis_since(now);
+        match locked.iter_mut().find(|(name, _)| *name == group) {
+            Some((_, longest)) => *longest = left.max(*longest),
+            None => locked.push((group, left)),
+        }
+    }
+    let (group, left) = locked.first()?;
+    Some(match locked.len() {
+        1 => format!(
+            "message group {group} is locked for {} more, or until its consumer deletes what it has received",
+            duration(*left)
+        ),
+        count => format!(
+            "{count} message groups are locked until their consumers delete what they have received: {group} for {} \
+             more",
+            duration(*left)
+        ),
+    })
+}

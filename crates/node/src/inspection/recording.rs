@@ -1,0 +1,61 @@
+//! `/admin/recording`: what this node did during the last minute.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::{StatusCode, Uri};
+use serde::{Deserialize, Serialize};
+use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES};
+use zonemq_recording::{EntryCommand, KEPT, Recorded};
+
+use crate::http::url_query::number_in;
+use crate::node_state::NodeState;
+use crate::routing::route::Route;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct OwnRecording {
+    /// Earlier releases always answer for the cluster's own group.
+    #[serde(default)]
+    pub(crate) group: u32,
+    pub(crate) recorded: Recorded,
+    /// The last entries of its log.
+    pub(crate) commands: Vec<EntryCommand>,
+}
+
+pub(crate) fn kept_millis() -> u64 {
+    u64::try_from(KEPT.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// What this node has recorded during the last time.
+pub(crate) async fn recorded_here(node: &NodeState, group: u32, millis: u64) -> OwnRecording {
+    let entries = match node.groups.get(GroupId(group)).and_then(Route::replica) {
+        Some(replica) => replica
+            .group
+            .last_entries(MAX_RECENT_ENTRIES)
+            .await
+            .unwrap_or_default(),
+        None => Vec::new(),
+    };
+    OwnRecording {
+        group,
+        commands: entries.iter().map(EntryCommand::from).collect(),
+        // Last, so that its time is as close as possible to the arrival of the response.
+        recorded: node
+            .recorder
+            .of_group(group)
+            .last(Duration::from_millis(millis)),
+    }
+}
+
+/// `GET /admin/recording?millis=N`, with `&group=N` for a queue group.
+pub(crate) async fn here(
+    State(node): State<Arc<NodeState>>,
+    uri: Uri,
+) -> Result<Json<OwnRecording>, (StatusCode, String)> {
+    let millis = number_in(&uri, "millis", kept_millis())?;
+    Ok(Json(
+        recorded_here(&node, number_in(&uri, "group", 0)?, millis).await,
+    ))
+}

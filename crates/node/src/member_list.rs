@@ -1,0 +1,223 @@
+//! The members of the cluster as this node knows them.
+
+pub(crate) mod stored_addresses;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use zonemq_queue::cluster::members::{MemberCommand, Members, NodeAddresses};
+use zonemq_raft::{GroupMembers, LinkKeyError, Peers};
+
+use crate::config::Member;
+use crate::fault_injection::active_faults::ActiveFaults;
+use crate::member_list::stored_addresses::{Trust, UNKNOWN, is_foreign};
+
+/// Members with their addresses. Clones share them.
+#[derive(Clone, Debug)]
+pub(crate) struct MemberList {
+    members: watch::Sender<Arc<[Member]>>,
+    /// Nodes that are being removed, as long as Raft's membership has them: one of them may lead.
+    leaving: watch::Sender<Vec<Member>>,
+    /// From the configuration, as a fallback if all peers have moved.
+    configured: Arc<[Member]>,
+    trust: watch::Sender<Trust>,
+}
+
+impl MemberList {
+    /// The members until the replicated state has others.
+    pub(crate) fn new(members: &[Member], trust: Trust) -> MemberList {
+        MemberList {
+            configured: members.into(),
+            trust: watch::Sender::new(trust),
+            members: watch::Sender::new(members.into()),
+            leaving: watch::Sender::default(),
+        }
+    }
+
+    /// Whether the stored addresses are not used, because they may be those of another cluster.
+    pub(crate) fn is_distrusted(&self) -> bool {
+        *self.trust.borrow() == Trust::None
+    }
+
+    pub(crate) async fn until_distrusted(&self) {
+        // The sender lives as long as `self`.
+        let _ = self
+            .trust
+            .subscribe()
+            .wait_for(|it| *it == Trust::None)
+            .await;
+    }
+
+    pub(crate) fn trust(&self) {
+        self.trust.send_replace(Trust::Full);
+    }
+
+    fn configured(&self, id: u64) -> Option<&Member> {
+        self.configured.iter().find(|member| member.id == id)
+    }
+
+    /// A stored member with the addresses that this node uses.
+    fn located(&self, stored: Member) -> Member {
+        if !self.is_distrusted() && stored.peer != UNKNOWN.into() {
+            return stored;
+        }
+        let configured = self
+            .configured(stored.id)
+            .map(|it| (it.api.clone(), it.peer.clone()));
+        let (api, peer) = configured.unwrap_or((UNKNOWN.into(), UNKNOWN.into()));
+        Member {
+            api,
+            peer,
+            ..stored
+        }
+    }
+
+    pub(crate) fn current(&self) -> Arc<[Member]> {
+        self.members.borrow().clone()
+    }
+
+    /// Nodes that are being removed.
+    pub(crate) fn leaving(&self) -> Vec<Member> {
+        self.leaving.borrow().clone()
+    }
+
+    /// All nodes that a new node must be able to reach.
+    pub(crate) fn including_leaving(&self) -> Vec<Member> {
+        let mut all = self.current().to_vec();
+        all.extend(self.leaving());
+        all
+    }
+
+    /// Resolves when the members differ from these.
+    pub(crate) async fn changed_from(&self, members: &[Member]) {
+        let mut now = self.members.subscribe();
+        // The sender lives as long as `self`.
+        let _ = now.wait_for(|now| **now != *members).await;
+    }
+
+    pub(crate) fn ids(&self) -> Vec<u64> {
+        self.current().iter().map(|member| member.id).collect()
+    }
+
+    /// All nodes that apply the log: the members, and those that are being removed, as long as Raft's membership has
+    /// them.
+    pub(crate) fn replicas(&self, served: &GroupMembers) -> BTreeSet<u64> {
+        let mut all = served.all();
+        all.extend(self.ids());
+        all
+    }
+
+    /// Updates the members from the replicated state, while Raft's membership is `served`.
+    pub(crate) fn update(
+        &self,
+        state: &Members,
+        served: &GroupMembers,
+        peers: &Peers,
+        faults: Option<&ActiveFaults>,
+    ) {
+        if let Err(error) = self.try_update(state, served, peers, faults) {
+            tracing::error!(%error, "the links to the members cannot be set up");
+        }
+    }
+
+    fn try_update(
+        &self,
+        state: &Members,
+        served: &GroupMembers,
+        peers: &Peers,
+        faults: Option<&ActiveFaults>,
+    ) -> Result<(), LinkKeyError> {
+        if !state.are_known() {
+            return Ok(());
+        }
+        if *self.trust.borrow() == Trust::UnlessForeign && is_foreign(&self.configured, state) {
+            self.trust.send_replace(Trust::None);
+        }
+        let members = state.nodes().iter();
+        let members: Arc<[Member]> = members
+            .filter_map(|(id, member)| member_at(*id, &member.addresses))
+            .map(|stored| self.located(stored))
+            .collect();
+        for member in members.iter() {
+            let mut addresses = vec![member.peer.clone()];
+            addresses.extend(self.configured(member.id).map(|it| it.peer.clone()));
+            addresses.retain(|address| *address != UNKNOWN.into());
+            addresses.dedup();
+            if let Some(faults) = faults {
+                faults.locate(member.id, &addresses);
+            }
+            peers.know(member.id, addresses)?;
+        }
+        // A removed node may finish its requests until Raft's membership ends without it.
+        let served = served.all();
+        for gone in state.removed().filter(|gone| !served.contains(gone)) {
+            peers.forget(gone)?;
+        }
+        let mut leaving = self.including_leaving();
+        let stays = |id: u64| members.iter().any(|member| member.id == id);
+        leaving.retain(|member| served.contains(&member.id) && !stays(member.id));
+        self.leaving.send_replace(leaving);
+        self.members.send_if_modified(|known| {
+            let has_changed = *known != members;
+            *known = members;
+            has_changed
+        });
+        Ok(())
+    }
+}
+
+/// Records the initial members. Has no effect if they are recorded already.
+pub(crate) fn initial_members(members: &[Member]) -> MemberCommand {
+    let nodes = members.iter();
+    let nodes = nodes.map(|member| (member.id, addresses_of(member)));
+    MemberCommand::Bootstrap {
+        nodes: nodes.collect(),
+    }
+}
+
+/// `None` for an invalid address, which is never recorded.
+fn member_at(id: u64, addresses: &NodeAddresses) -> Option<Member> {
+    Some(Member {
+        id,
+        zone: addresses.zone.clone(),
+        api: addresses.api.parse().ok()?,
+        peer: addresses.peer.parse().ok()?,
+    })
+}
+
+/// The member's location as it is recorded.
+pub(crate) fn addresses_of(member: &Member) -> NodeAddresses {
+    NodeAddresses {
+        zone: member.zone.clone(),
+        api: member.api.to_string(),
+        peer: member.peer.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use super::*;
+
+    #[test]
+    fn a_removed_node_is_a_replica_as_long_as_raft_has_it_as_a_member() {
+        let member = |id| Member {
+            id,
+            zone: "a".to_owned(),
+            api: SocketAddr::from(([127, 0, 0, 1], 1)).into(),
+            peer: SocketAddr::from(([127, 0, 0, 1], 2)).into(),
+        };
+        // Node 4 replaces node 2.
+        let member_list = MemberList::new(&[1, 3, 4].map(member), Trust::Full);
+        let served = |voters| GroupMembers {
+            voters: vec![BTreeSet::from(voters)],
+            learners: BTreeSet::new(),
+        };
+        let replicas = member_list.replicas(&served([1, 2, 3]));
+        assert_eq!(replicas, BTreeSet::from([1, 2, 3, 4]));
+        let replicas = member_list.replicas(&served([1, 3, 4]));
+        assert_eq!(replicas, BTreeSet::from([1, 3, 4]));
+    }
+}

@@ -1,0 +1,176 @@
+//! Registers the release of this node. While it leads, also puts new rules in force once all nodes have supported
+//! them for long enough, and records the initial data that they need.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::sleep;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::cluster::access_keys::AccessKeyCommand;
+use zonemq_queue::cluster::rules::{Build, Cluster, RulesVersion};
+use zonemq_queue::command::Command;
+use zonemq_queue::time::Millis;
+use zonemq_raft::Role;
+use zonemq_world::World;
+
+use crate::member_list::initial_members;
+use crate::node_state::NodeState;
+
+/// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
+const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+
+#[derive(Clone, Debug)]
+pub(crate) struct RulesUpgrade {
+    pub(crate) me: u64,
+    pub(crate) build: Build,
+    pub(crate) raise_after: Option<Duration>,
+    pub(crate) settled: watch::Sender<bool>,
+}
+
+impl RulesUpgrade {
+    /// Runs until the node stops.
+    pub(crate) async fn run(self, node: Arc<NodeState>) {
+        let [shortest, longest] = PAUSES;
+        let mut pause = shortest;
+        let mut last = None;
+        loop {
+            let next = self.next(&node);
+            if let Some(command) = next.clone() {
+                // If this fails, the next leader is asked.
+                let _ = node.router.execute(command, None).await;
+            }
+            // A node that lags behind does not see its own change yet.
+            if next.is_some() && next != last {
+                pause = shortest;
+            }
+            last = next;
+            sleep(pause).await;
+            pause = longest.min(pause * 2);
+        }
+    }
+
+    /// The next command, if any.
+    fn next(&self, node: &NodeState) -> Option<Command> {
+        let group = node.cluster();
+        let now = group.time().now();
+        let (cluster, is_new, are_known, cluster_id) = group.read(|state| {
+            let are_known = state.members().are_known();
+            let cluster_id = state.access_keys().cluster_id();
+            (
+                state.cluster().clone(),
+                state.is_new(),
+                are_known,
+                cluster_id,
+            )
+        });
+        if let Some(cluster_id) = cluster_id {
+            node.router.peers.know_cluster_id(cluster_id);
+        }
+        let registered = cluster.nodes.get(&self.me);
+        if registered.is_none_or(|registered| registered.build != self.build) {
+            return Some(Command::RegisterNode {
+                node: self.me,
+                build: self.build.clone(),
+            });
+        }
+        let replicas = node.member_list.replicas(&group.members());
+        let raised = self.raised(&cluster, &replicas, is_new, now);
+        let are_registered = replicas.iter().all(|node| cluster.nodes.contains_key(node));
+        // Bodies are encrypted from the first message on.
+        let keyring = node.encryption.keyring_without_key(&cluster);
+        let must_record_members = cluster.rules.supports_members() && !are_known;
+        let has_initial_data = keyring.is_none() && !must_record_members;
+        let is_settled = raised.is_none() && (are_registered || !is_new) && has_initial_data;
+        self.settled
+            .send_if_modified(|known| std::mem::replace(known, is_settled) != is_settled);
+        let leads = group.status().role == Role::Leader;
+        if let Some(keyring) = keyring.filter(|_| leads) {
+            let command = keyring.new_key(node.world.random())?;
+            return Some(Command::AccessKey(Box::new(command)));
+        }
+        // Before any node can join: new nodes read it from the state.
+        if cluster.rules.supports_members()
+            && cluster_id.is_none()
+            && leads
+            && let Some(cluster_id) = node.router.peers.cluster_id()
+        {
+            let command = AccessKeyCommand::set_cluster_id(cluster_id);
+            return Some(Command::AccessKey(Box::new(command)));
+        }
+        if must_record_members && leads {
+            let initial_members = initial_members(&node.config.members);
+            return Some(Command::Member(Box::new(initial_members)));
+        }
+        let to = raised.filter(|_| leads)?;
+        tracing::info!(
+            rules = to.0,
+            "all nodes support the next rules: they are put in force"
+        );
+        Some(Command::RaiseRules { to })
+    }
+
+    /// The next rules, if they may be put in force. In a new cluster there is no need for a downgrade.
+    fn raised(
+        &self,
+        cluster: &Cluster,
+        replicas: &BTreeSet<u64>,
+        is_new: bool,
+        now: Millis,
+    ) -> Option<RulesVersion> {
+        let holding_back = cluster.holding_back(replicas).count();
+        let is_minority = || holding_back * 2 < replicas.len();
+        if holding_back > 0 && !(is_injected(Bug::RaisedByMajority) && is_minority()) {
+            return None;
+        }
+        let latest = cluster.nodes.values().map(|node| node.since).max()?;
+        let known_for = Duration::from_millis(now.millis_since(latest));
+        let is_due = is_new || self.raise_after.is_some_and(|after| known_for >= after);
+        is_due.then(|| cluster.rules.next())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use zonemq_queue::cluster::rules::RegisteredBuild;
+
+    use super::*;
+    use crate::leader::bootstrap_barrier::BootstrapBarrier;
+
+    fn cluster(knows: [u16; 3]) -> Cluster {
+        let registered = |(node, knows)| {
+            let build = Build {
+                release: "1".to_owned(),
+                knows: RulesVersion(knows),
+            };
+            let since = Millis(1_000 * node);
+            (node, RegisteredBuild { build, since })
+        };
+        Cluster {
+            rules: RulesVersion(1),
+            nodes: (1..).zip(knows).map(registered).collect(),
+        }
+    }
+
+    #[test]
+    fn rules_version_upgrade_is_delayed_for_rollback_except_in_a_new_cluster() {
+        let upgrade = |raise_after| RulesUpgrade {
+            me: 1,
+            build: cluster([2, 2, 2]).nodes[&1].build.clone(),
+            raise_after,
+            settled: BootstrapBarrier::channel().0,
+        };
+        let after = upgrade(Some(Duration::from_mins(10)));
+        let all = cluster([2, 2, 3]);
+        let raised = |upgrade: &RulesUpgrade, cluster, is_new, now| {
+            upgrade.raised(cluster, &BTreeSet::from([1, 2, 3]), is_new, Millis(now))
+        };
+        assert_eq!(raised(&after, &all, false, 602_999), None);
+        assert_eq!(raised(&after, &all, false, 603_000), Some(RulesVersion(2)));
+        assert_eq!(raised(&after, &all, true, 3_000), Some(RulesVersion(2)));
+        assert_eq!(raised(&upgrade(None), &all, false, u64::MAX), None);
+        let old = cluster([2, 1, 3]);
+        assert_eq!(raised(&after, &old, true, u64::MAX), None);
+    }
+}

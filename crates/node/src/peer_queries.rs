@@ -1,0 +1,108 @@
+//! Answers the queries of other nodes: about this node (`node_queries.rs`), and about its queue groups.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use zonemq_raft::{ForwardedRequest, GroupId};
+
+use crate::admin::{access_keys, chosen_messages, reset};
+use crate::cluster_query::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
+use crate::cluster_query::{preview, queue_key};
+use crate::event_catalog::{correlation, endpoints, topics};
+use crate::inspection::queue_report::QueueReport;
+use crate::inspection::{
+    channel_messages, dead_letter_sources, message_trace, node_queries, overview, peek, queue_list,
+};
+use crate::node_state::NodeState;
+use crate::spread::{readings, repair};
+use crate::status::replicas::contents_in;
+
+/// Further queries about queue groups are not answered.
+const MAX_GROUP_QUERIES: usize = 32;
+
+/// Serves queries until `queries` closes. Those about this node are answered one after the other.
+pub(crate) async fn serve(node: Arc<NodeState>, mut queries: mpsc::Receiver<ForwardedRequest>) {
+    let mut running = JoinSet::new();
+    while let Some(ForwardedRequest {
+        group,
+        request,
+        reply,
+    }) = queries.recv().await
+    {
+        while running.try_join_next().is_some() {}
+        let node = node.clone();
+        // An unknown query is not answered: the exchange ends, and the peer reports it.
+        let answering = async move {
+            let answer = match group {
+                GROUP_QUERIES => of_groups(&node, &request).await,
+                _ => node_queries::answer_to_peer(&node, &request).await,
+            };
+            if let Some(answer) = answer {
+                reply.send(answer.into()).await;
+            }
+        };
+        if group != GROUP_QUERIES {
+            answering.await;
+        } else if running.len() < MAX_GROUP_QUERIES {
+            running.spawn(answering);
+        }
+    }
+}
+
+async fn of_groups(node: &NodeState, request: &[u8]) -> Option<String> {
+    let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
+    let replica = |group| node.groups.get(GroupId(group))?.replica();
+    let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
+    let one = all.first()?.clone();
+    match query {
+        GroupQuery::Overview => json(&overview::queues_in(&all)),
+        GroupQuery::Queues(query) => json(&queue_list::part_in(node, all, &query).await),
+        GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&all, &name)),
+        GroupQuery::Peek(queue, query) => json(&peek::peek_in(node, one, &queue, &query).await),
+        GroupQuery::InChannels(queue, limit) => {
+            json(&channel_messages::waiting_in(node, all, &queue, limit).await)
+        }
+        GroupQuery::MessageKeys(queue, ids) => {
+            json(&chosen_messages::keys_in(node, one, queue, ids).await)
+        }
+        GroupQuery::Message(id) => json(&message_trace::message_in(node, all, id).await),
+        GroupQuery::Body(id) => json(&message_trace::body_in(node, all, id).await),
+        GroupQuery::Topics => json(&topics::topics_in(&all)),
+        GroupQuery::Recipients(message) => json(&topics::recipients_in(
+            &one,
+            &serde_json::from_value(message).ok()?,
+        )),
+        GroupQuery::Omissions(message) => json(&topics::omissions_in(
+            &one,
+            &serde_json::from_value(message).ok()?,
+        )),
+        GroupQuery::Contents => json(&contents_in(&all)),
+        GroupQuery::Report(queue) => json(&QueueReport::detailed(node, &queue).await),
+        GroupQuery::PartitionReport(queue) => {
+            json(&QueueReport::detailed_in(node, &one, &queue).await)
+        }
+        GroupQuery::QueuesOfHomes(homes, query) => {
+            json(&queue_list::part_for_homes(node, one, &homes, &query).await)
+        }
+        GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
+        GroupQuery::Correlation(id) => json(&correlation::trace_in(node, all, id).await),
+        GroupQuery::Policy(question) => json(&access_keys::explain_in(
+            &one,
+            serde_json::from_value(question).ok()?,
+        )),
+        GroupQuery::Preview(queue, query) => {
+            json(&preview::preview_in(node, one, &queue, query).await)
+        }
+        GroupQuery::Partitions => json(&readings::read_in(&all)),
+        GroupQuery::SpreadQueues => json(&repair::known_in(node, one).await),
+        GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
+        GroupQuery::Names => json(&reset::names_in(node, all).await),
+        GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
+    }
+}
+
+fn json(answer: &impl Serialize) -> Option<String> {
+    serde_json::to_string(answer).ok()
+}

@@ -1,0 +1,38 @@
+//! Starts the background tasks for the queues of one group.
+
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use zonemq_queue::command::Event;
+
+use crate::leader::service::LeaderService;
+use crate::leader::{expirations, message_moves, queue_readings};
+use crate::node_state::NodeState;
+use crate::routing::channel_delivery;
+use crate::spread::busy_queues;
+
+/// Applied entries whose events may wait to be handled.
+pub(crate) const WAITING_EVENTS: usize = 1024;
+
+/// `events` are those of the entries that the replica applies.
+pub(crate) fn start(
+    node: &Arc<NodeState>,
+    service: &Arc<LeaderService>,
+    events: mpsc::Receiver<Vec<Event>>,
+    tasks: &mut JoinSet<()>,
+) {
+    let (me, group, session) = (node.config.id, &service.group, &service.session);
+    tasks.spawn(service.clone().wake_receivers(me, events));
+    tasks.spawn(queue_readings::keep_history(me, service.clone()));
+    let started = service.move_task_started.clone();
+    tasks.spawn(message_moves::run(
+        me,
+        group.clone(),
+        session.clone(),
+        started,
+    ));
+    tasks.spawn(expirations::run(me, service.clone()));
+    tasks.spawn(channel_delivery::run(node.clone(), service.clone()));
+    tasks.spawn(busy_queues::run(node.clone(), service.clone()));
+}

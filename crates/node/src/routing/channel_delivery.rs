@@ -1,0 +1,195 @@
+//! While this node leads a group, delivers the items of its [channels](zonemq_queue::channels) to the other groups.
+//!
+//! The channels are served side by side, so a group without a majority holds up no other. The state machines recognise
+//! what comes twice, so a delivery may end at any step, and a former leader does no harm.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
+use zonemq_queue::command::{Command, CommandError, Outcome};
+use zonemq_queue::ids::{GroupId, QueueKey};
+use zonemq_queue::message::ContentLocation;
+use zonemq_queue::state::State;
+use zonemq_raft::ProposeError;
+
+use super::router::{Router, Unavailable};
+use crate::leader::arrivals::LONGEST_WAIT;
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+
+/// The pause after a failed delivery.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Items that were all taken are acknowledged this much later, together with those that follow. No client waits for that.
+const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(100);
+/// How long a channel waits for a node with a readable copy of a published message, before it goes on without it.
+const UNREADABLE_TIMEOUT: Duration = Duration::from_mins(1);
+/// The pause between two searches for dead-letter queues that have refused a letter.
+const SEARCH_PAUSE: Duration = Duration::from_secs(5);
+
+/// Why the first items of a channel are still there.
+#[derive(Debug, thiserror::Error)]
+enum Stalled {
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+    #[error("the other group takes nothing now: {0}")]
+    Refused(#[from] CommandError),
+    #[error(transparent)]
+    Propose(#[from] ProposeError),
+    #[error("the other group has given no acknowledgement")]
+    NoAcknowledgement,
+}
+
+/// Serves the channels from one group once the cluster has queue groups, until the group ends.
+pub(crate) async fn run(node: Arc<NodeState>, from: Arc<LeaderService>) {
+    let (router, from) = (&node.router, &*from);
+    let directory = node.groups.until_directory().await;
+    // Also to itself, for what a home passes on to the partition here.
+    let channels = directory
+        .all_groups()
+        .map(|to| Channel { router, from, to });
+    let channels: Vec<Channel<'_>> = channels.collect();
+    let lead = || async {
+        let all = join_all(channels.iter().map(Channel::run));
+        tokio::join!(all, find_missing_queues(router, from));
+    };
+    from.while_leading(node.config.id, lead).await;
+}
+
+/// Lets dead letters leave again once their queue exists again.
+async fn find_missing_queues(router: &Router, service: &LeaderService) {
+    loop {
+        sleep(SEARCH_PAUSE).await;
+        let missing: Vec<(QueueKey, bool)> = service.group.read(|state| {
+            let missing = state.missing_dead_letter_queues();
+            missing.map(|(key, named)| (key.clone(), named)).collect()
+        });
+        for (queue, is_named) in missing {
+            let question = Command::GetQueueUrl {
+                queue: queue.clone(),
+            };
+            if !is_named || matches!(router.execute(question, None).await, Ok(Ok(_))) {
+                // If this fails, the queue is still missing at the next search.
+                let _ = service.maintain(GroupCommand::QueueFound(queue)).await;
+            }
+        }
+    }
+}
+
+struct Channel<'n> {
+    router: &'n Router,
+    from: &'n LeaderService,
+    to: GroupId,
+}
+
+/// The latest answer without refusals, which is not in the log yet.
+struct Taken {
+    answer: Acknowledgement,
+    due: Instant,
+}
+
+impl Channel<'_> {
+    /// One delivery is under way at a time. It takes all that waits, so deliveries grow with the load.
+    async fn run(&self) {
+        let (group, to, arrivals) = (&self.from.group, self.to, &self.from.arrivals);
+        let mut last_progress = Instant::now();
+        let mut taken: Option<Taken> = None;
+        loop {
+            if let Some(taken) = taken.as_mut().filter(|_| group.are_channels_held()) {
+                taken.due = Instant::now() + ACKNOWLEDGEMENT_DELAY;
+            }
+            if let Some(Taken { answer, .. }) = taken.take_if(|it| it.due <= Instant::now()) {
+                if is_injected(Bug::AcknowledgementRepeated) {
+                    taken = Some(Taken {
+                        answer: answer.clone(),
+                        due: Instant::now() + Duration::from_millis(1),
+                    });
+                }
+                // If this fails, the items are delivered again.
+                let _ = self.acknowledge(answer).await;
+            }
+            let end = taken.as_ref().map_or(0, |it| it.answer.end);
+            let (acknowledged, next) =
+                group.read(|state| (state.acknowledged_by(to), state.next_delivery(to, end)));
+            arrivals.note_left(to, acknowledged, || Some(group.read(State::channel_ends)));
+            let Some(next) = next else {
+                match &taken {
+                    Some(it) => drop(timeout_at(it.due, arrivals.until_appended(to)).await),
+                    None => arrivals.until_appended(to).await,
+                }
+                last_progress = Instant::now();
+                continue;
+            };
+            let result = tokio::select! {
+                biased;
+                result = self.deliver(next, last_progress) => result,
+                never = self.tell_of_delay(last_progress) => match never {},
+            };
+            match result {
+                Ok(answer) => {
+                    last_progress = Instant::now();
+                    let due = taken.map_or(last_progress + ACKNOWLEDGEMENT_DELAY, |it| it.due);
+                    taken = answer.map(|answer| Taken { answer, due });
+                }
+                Err(why) => {
+                    tracing::debug!(from = group.id().0, to = to.0, %why, "a channel is stalled");
+                    arrivals.note_refused(
+                        to,
+                        matches!(why, Stalled::Refused(CommandError::StorageFull)),
+                    );
+                    let _ = timeout(RETRY_PAUSE, self.tell_of_delay(last_progress)).await;
+                }
+            }
+        }
+    }
+
+    /// All nodes learn that this group's channels lag, before a reply stops waiting for them.
+    async fn tell_of_delay(&self, last_progress: Instant) -> Infallible {
+        self.router.groups.announce_lag(self.from);
+        sleep_until(last_progress + LONGEST_WAIT / 2).await;
+        self.router.groups.announce_lag(self.from);
+        sleep_until(last_progress + LONGEST_WAIT).await;
+        self.from.arrivals.note_stalled(self.to);
+        std::future::pending().await
+    }
+
+    /// Returns the answer if its acknowledgement can wait.
+    async fn deliver(
+        &self,
+        delivery: Delivery<ContentLocation>,
+        last_progress: Instant,
+    ) -> Result<Option<Acknowledgement>, Stalled> {
+        self.from.group.until_channels_are_free().await;
+        let places: Vec<ContentLocation> = delivery.contents().copied().collect();
+        let mut contents = self.from.group.contents(&places).await.into_iter();
+        let delivery = delivery.map_contents(|_| contents.next().flatten());
+        if delivery.lacks_published_content() {
+            if last_progress.elapsed() < UNREADABLE_TIMEOUT {
+                return Err(ProposeError::Unreadable.into());
+            }
+            tracing::error!(
+                to = self.to.0,
+                "no node has a readable copy of a published message: it does not reach its queues in another group"
+            );
+        }
+        let has_copies = delivery.has_copies();
+        let Outcome::Delivered(answer) = self.router.deliver(delivery).await?? else {
+            return Err(Stalled::NoAcknowledgement);
+        };
+        if answer.refused.is_empty() && !has_copies {
+            self.from.arrivals.note_arrived(self.to, answer.end);
+            return Ok(Some(*answer));
+        }
+        // Only the acknowledgement returns or sends on what was refused, and frees the name of a deleted queue.
+        self.acknowledge(*answer).await?;
+        Ok(None)
+    }
+
+    async fn acknowledge(&self, answer: Acknowledgement) -> Result<(), ProposeError> {
+        self.from.maintain(GroupCommand::Acknowledge(answer)).await
+    }
+}

@@ -1,0 +1,245 @@
+//! Reports that the nodes of a cluster with queue groups exchange: the groups that each leads, and their state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::Instant;
+use zonemq_admin::responses::DiskSpace;
+use zonemq_queue::cluster::members::Members;
+use zonemq_queue::state::State;
+use zonemq_raft::{CopyState, GroupId, GroupMembers, codec};
+
+use super::groups::Groups;
+use super::route::{GroupReport, REPORT_TTL};
+use super::ways::Way;
+use crate::disk_space::decision::FreeSpace;
+use crate::disk_space::monitor::DiskMonitor;
+use crate::leader::service::LeaderService;
+
+/// Reports are forwarded to this group id, which no group has. The answer is the report of the other node.
+pub(crate) const REPORTS: GroupId = GroupId(u32::MAX);
+
+/// A member is behind if it lacks an entry that was committed this long ago.
+const MAX_LAG: Duration = Duration::from_secs(1);
+
+/// The report of a node. It is part of the format on the link.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct NodeReport {
+    node: u64,
+    disk: DiskSpace,
+    /// Whether it knows the placement, and is not about to stop.
+    is_ready: bool,
+    /// The groups whose replicas here are complete, and could serve as leaders.
+    complete: BTreeSet<u32>,
+    led: Vec<GroupReport>,
+}
+
+/// Makes the reports of this node, and keeps those of all nodes.
+#[derive(Debug)]
+pub(crate) struct Reports {
+    me: u64,
+    groups: Arc<Groups>,
+    disk_monitor: DiskMonitor,
+    /// Turns true before the node gives away its leaderships.
+    leaving: watch::Receiver<bool>,
+    heard: Mutex<BTreeMap<u64, (Instant, NodeReport)>>,
+    /// For each group that this node has led.
+    commits: Mutex<BTreeMap<GroupId, Commits>>,
+    started: Instant,
+}
+
+impl Reports {
+    pub(crate) fn new(me: u64, groups: Arc<Groups>, leaving: watch::Receiver<bool>) -> Reports {
+        Reports {
+            me,
+            disk_monitor: groups.of_cluster().disk_monitor.clone(),
+            groups,
+            leaving,
+            heard: Mutex::default(),
+            commits: Mutex::default(),
+            started: Instant::now(),
+        }
+    }
+
+    /// The report of this node, as it is sent. Since rules 13, its ways follow.
+    pub(crate) fn encoded(&self) -> Bytes {
+        let rules = self.groups.cluster().read(|state| state.cluster().rules);
+        if rules.deliver_to_owners() {
+            codec::encode(&(self.own(), self.groups.own_ways())).into()
+        } else {
+            codec::encode(&self.own()).into()
+        }
+    }
+
+    /// Takes note of the report of any node. One of a later release may not be understood, and then counts as silence.
+    pub(crate) fn hear(&self, encoded: &[u8], is_answer: bool) {
+        let without_ways = |_| codec::decode(encoded).map(|report| (report, Vec::new()));
+        if let Ok((report, ways)) =
+            codec::decode::<(NodeReport, Vec<Way>)>(encoded).or_else(without_ways)
+        {
+            let node = report.node;
+            self.take(report);
+            self.groups.hear_ways(node, &ways, is_answer);
+        }
+    }
+
+    fn own(&self) -> NodeReport {
+        let members = self.groups.placed.borrow().clone();
+        let (mut complete, mut led) = (BTreeSet::new(), Vec::new());
+        for replica in self.groups.replicas().skip(1) {
+            let (id, status) = (replica.group.id(), replica.group.status());
+            if status.copy == CopyState::Complete
+                && status.knows_committed
+                && !replica.waits_for_cluster()
+            {
+                complete.insert(id.0);
+            }
+            if status.hears_majority == Some(true) {
+                let mut commits = self.commits.lock().unwrap_or_else(PoisonError::into_inner);
+                let due = commits
+                    .entry(id)
+                    .or_default()
+                    .due(Instant::now(), status.committed_index);
+                led.push(self.of_group(&replica, &members, due));
+            }
+        }
+        NodeReport {
+            node: self.me,
+            disk: self.disk_monitor.disk(),
+            is_ready: !members.placement().is_empty() && !*self.leaving.borrow(),
+            complete,
+            led,
+        }
+    }
+
+    /// Members that lack the entry `due` are behind.
+    fn of_group(&self, replica: &LeaderService, members: &Members, due: u64) -> GroupReport {
+        let (group, status) = (&replica.group, replica.group.status());
+        let placed = wanted_voters(members, group.id());
+        let placed = GroupMembers {
+            voters: vec![placed.iter().copied().collect()],
+            learners: BTreeSet::new(),
+        };
+        let is_settled = group.committed_members() == Some(placed);
+        let lagging = group
+            .durable_indexes()
+            .into_iter()
+            .filter(|(_, has)| *has < due);
+        GroupReport {
+            group: group.id().0,
+            leader: self.me,
+            term: status.term,
+            committed_index: status.committed_index,
+            members: GroupMembers::clone(&group.members()),
+            settled_at: is_settled.then(|| members.revision()),
+            behind: lagging
+                .map(|(node, _)| node)
+                .chain(group.silent())
+                .collect(),
+            messages: group.read(State::messages),
+            refuses_sends: replica.refuses_sends(),
+        }
+    }
+
+    fn take(&self, mut report: NodeReport) {
+        for group in std::mem::take(&mut report.led) {
+            if let Some(route) = self.groups.get(GroupId(group.group)) {
+                route.hear(group);
+            }
+        }
+        let mut heard = self.locked();
+        heard.insert(report.node, (Instant::now(), report));
+        heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
+        let is_any_full = heard.values().any(|(_, it)| it.disk.is_full);
+        self.disk_monitor.note_any_full(is_any_full);
+    }
+
+    /// Whether this node has run for so long that it would have heard of each leader.
+    pub(crate) fn are_complete(&self) -> bool {
+        self.started.elapsed() >= REPORT_TTL
+    }
+
+    /// Whether another node has just reported.
+    pub(crate) fn hears_peers(&self) -> bool {
+        self.disks().keys().any(|node| *node != self.me)
+    }
+
+    /// The disks of the nodes that have just reported.
+    pub(crate) fn disks(&self) -> BTreeMap<u64, DiskSpace> {
+        let heard = self.locked();
+        let current = heard.values().filter(|(at, _)| at.elapsed() < REPORT_TTL);
+        current.map(|(_, it)| (it.node, it.disk)).collect()
+    }
+
+    pub(crate) fn is_ready_for_replicas(&self, node: u64) -> bool {
+        self.is_ready(node, |_| true)
+    }
+
+    pub(crate) fn is_ready_to_lead(&self, node: u64, group: GroupId) -> bool {
+        self.is_ready(node, |report| report.complete.contains(&group.0))
+    }
+
+    fn is_ready(&self, node: u64, also: impl Fn(&NodeReport) -> bool) -> bool {
+        self.locked().get(&node).is_some_and(|(at, report)| {
+            let has_space = FreeSpace::from(report.disk) == FreeSpace::Ample;
+            at.elapsed() < REPORT_TTL && report.is_ready && has_space && also(report)
+        })
+    }
+
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<u64, (Instant, NodeReport)>> {
+        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Two earlier commit indexes of a group. Reports may follow each other within milliseconds, so the previous report
+/// does not tell what members should have by now.
+#[derive(Debug, Default)]
+struct Commits {
+    /// At least [`MAX_LAG`] old.
+    due: u64,
+    next: Option<(Instant, u64)>,
+}
+
+impl Commits {
+    fn due(&mut self, now: Instant, committed: u64) -> u64 {
+        if let Some((_, index)) = self
+            .next
+            .take_if(|(at, _)| now.duration_since(*at) >= MAX_LAG)
+        {
+            self.due = index;
+        }
+        self.next.get_or_insert((now, committed));
+        self.due
+    }
+}
+
+/// The nodes that should vote in a queue group, its leader first. Empty if this node does not know them yet.
+pub(crate) fn wanted_voters(members: &Members, group: GroupId) -> &[u64] {
+    let at = (group.0 as usize).checked_sub(1);
+    let voters = at.and_then(|at| members.placement().get(at));
+    voters.map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_is_behind_only_if_it_lacks_what_was_committed_a_second_ago() {
+        let (start, mut commits) = (Instant::now(), Commits::default());
+        let due = [
+            (0, 10),
+            (5, 11),
+            (999, 20),
+            (1_000, 21),
+            (1_005, 22),
+            (2_000, 30),
+        ]
+        .map(|(millis, committed)| commits.due(start + Duration::from_millis(millis), committed));
+        assert_eq!(due, [0, 0, 0, 10, 10, 21]);
+    }
+}

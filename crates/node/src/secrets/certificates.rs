@@ -1,0 +1,133 @@
+//! Certificates of the cluster's own authority, which all nodes share as a secret.
+
+use std::net::{Ipv4Addr, Ipv6Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::State;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use rcgen::SanType;
+use tokio::time::sleep;
+use zonemq_keys::Secret;
+use zonemq_world::Host;
+
+use super::cluster_secrets;
+use crate::config::{ClientTls, NodeConfig};
+use crate::node_state::NodeState;
+use crate::tls::certificate::ShownCertificate;
+use crate::tls::certificate_authority::{Authority, AuthorityError, PATH, subject_alt_name};
+
+/// Name of the authority among the shared secrets.
+const SECRET: &str = "the authority for certificates of nodes";
+/// Why there is no authority.
+const NOT_YET: &str = "the cluster has no certificate authority yet: it is created once there is a majority, and ten \
+                       minutes after all nodes run a release that supports it";
+/// Pauses between attempts: the first, and the longest.
+const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+
+/// The names and addresses by which clients reach a node.
+fn names(config: &NodeConfig) -> Vec<SanType> {
+    let mut names = vec![
+        "localhost".to_owned(),
+        Ipv4Addr::LOCALHOST.to_string(),
+        Ipv6Addr::LOCALHOST.to_string(),
+    ];
+    if !config.api.ip().is_unspecified() {
+        names.push(config.api.ip().to_string());
+    }
+    names.extend(config.own().map(|member| match &member.api.host {
+        Host::Ip(ip) => ip.to_string(),
+        Host::Name(name) => name.clone(),
+    }));
+    names.extend(config.host_names.iter().cloned());
+    let public = config.public_url.as_ref().and_then(|url| url.parse().ok());
+    let public = public.as_ref().and_then(axum::http::Uri::host);
+    names.extend(public.map(str::to_owned));
+
+    let mut all = Vec::new();
+    for name in names {
+        match subject_alt_name(&name) {
+            Some(name) if all.contains(&name) => {}
+            Some(name) => all.push(name),
+            None => tracing::warn!(?name, "no certificate can be issued for this name"),
+        }
+    }
+    all
+}
+
+/// The cluster's authority, which is created if there is none; `None` if that is not possible now.
+async fn cluster_authority(node: &NodeState) -> Result<Option<Authority>, AuthorityError> {
+    let cluster = &node.config.cluster;
+    let new = Authority::make(cluster)?;
+    let secret = cluster_secrets::secret(node, SECRET, || new).await;
+    secret
+        .map(|secret| Authority::read(cluster, secret.expose()))
+        .transpose()
+}
+
+/// Issues a certificate for this node, and serves it.
+pub(crate) async fn issue_own_certificate(node: Arc<NodeState>, served: ShownCertificate) {
+    let [mut pause, longest] = PAUSES;
+    let mut is_logged = false;
+    loop {
+        let issued = match cluster_authority(&node).await {
+            Ok(Some(authority)) => authority.issue(node.config.id, names(&node.config)),
+            // There is no majority yet, or some nodes run an earlier release.
+            Ok(None) => {
+                if pause == longest && !is_logged {
+                    is_logged = true;
+                    tracing::warn!("TLS is not available yet: {NOT_YET}");
+                }
+                sleep(pause).await;
+                pause = longest.min(pause * 2);
+                continue;
+            }
+            Err(error) => Err(error),
+        };
+        match issued {
+            Ok(certificate) => served.show(certificate),
+            Err(error) => {
+                tracing::error!(%error, "this node has no certificate: TLS connections are rejected");
+            }
+        }
+        return;
+    }
+}
+
+/// `GET /admin/ca`: the root certificate.
+pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+    Router::new()
+        .route(PATH, get(root_certificate))
+        .with_state(node.clone())
+}
+
+async fn root_certificate(State(node): State<Arc<NodeState>>) -> Response {
+    let kind = [(header::CONTENT_TYPE, "application/x-pem-file")];
+    let authority = served_authority(&node).await;
+    authority.map(|it| (kind, it.certificate)).into_response()
+}
+
+/// A certificate with the names of this node, and its private key, in PEM form.
+pub(crate) async fn issue_for_router(node: &NodeState) -> Result<Secret<String>, Refusal> {
+    let authority = served_authority(node).await?;
+    let issued = authority.issue_pem("router", names(&node.config));
+    issued.map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")))
+}
+
+/// The status and the text of a response.
+type Refusal = (StatusCode, String);
+
+async fn served_authority(node: &NodeState) -> Result<Authority, Refusal> {
+    if !matches!(node.config.tls, ClientTls::Auto) {
+        let why = "this node has no certificate of the cluster's own authority: start it with --tls auto\n";
+        return Err((StatusCode::NOT_FOUND, why.to_owned()));
+    }
+    match cluster_authority(node).await {
+        Ok(Some(authority)) => Ok(authority),
+        Ok(None) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_YET}\n"))),
+        Err(error) => Err((StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n"))),
+    }
+}

@@ -1,0 +1,49 @@
+//! While this node leads a group, it spreads the queues that need it, and ends the hand-over of FIFO queues.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use futures_util::future::join_all;
+use tokio::time::sleep;
+use zonemq_queue::spread::Spreading;
+
+use crate::leader::send_load::{PERIOD, Streaks};
+use crate::leader::service::LeaderService;
+use crate::leader::spreading::is_spreadable;
+use crate::node_state::NodeState;
+
+/// So many idle queues are spread at once.
+const QUEUES_PER_PERIOD: usize = 100;
+
+/// Runs once the cluster has queue groups, until the group ends.
+pub(crate) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
+    let (groups, load) = (&node.groups, &service.send_load);
+    groups.until_directory().await;
+    let watch = || async {
+        let (mut streaks, mut empty_since) = (Streaks::default(), BTreeMap::new());
+        loop {
+            let is_watched = service.spreading() == Spreading::Busy
+                && groups.is_large()
+                && groups.have_leaders();
+            load.is_watched.store(is_watched, Relaxed);
+            load.take();
+            sleep(PERIOD).await;
+            let mut waited = load.take();
+            waited.retain(|queue, _| service.group.read(|state| is_spreadable(state, queue)));
+            let mut busy = Vec::from_iter(streaks.judge(waited, service.cluster_group.is_none()));
+            if service.spreading() == Spreading::All {
+                // Those from before this was chosen.
+                busy.extend(service.group.read(|state| {
+                    let all = state.queue_keys().filter(|it| is_spreadable(state, it));
+                    all.take(QUEUES_PER_PERIOD).cloned().collect::<Vec<_>>()
+                }));
+            }
+            busy.retain(|queue| !service.is_set_back(queue));
+            // What fails is tried again after the next period.
+            join_all(busy.into_iter().map(|queue| service.spread(queue))).await;
+            let _ = service.end_hand_overs(&mut empty_since).await;
+        }
+    };
+    service.while_leading(node.config.id, watch).await;
+}

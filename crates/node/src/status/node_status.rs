@@ -1,0 +1,123 @@
+//! The status of a node, as JSON.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use zonemq_admin::responses::{Status, StatusMember};
+use zonemq_raft::{CopyState, Role};
+
+use super::queue_groups::{lacks_data, queue_groups};
+use super::replicas::{QueueNames, replicas, spread_queues};
+use super::survey;
+use crate::access::operator_request::error_response;
+use crate::config::Member;
+use crate::node_state::NodeState;
+
+pub(crate) fn status_of(node: &NodeState) -> Status {
+    let config = &node.config;
+    let group = node.cluster().status();
+    let cluster = node.cluster().read(|state| state.cluster().clone());
+    let silent: Vec<u64> = node.cluster().silent().collect();
+    let silent = (group.role == Role::Leader).then_some(&silent[..]);
+    let member_list = node.member_list.current();
+    let raft_members = node.cluster().members();
+    let desired = node.cluster().read(|state| state.members().clone());
+    let describe = |member: &Member| StatusMember {
+        id: member.id,
+        zone: member.zone.clone(),
+        api: member.api.to_string(),
+        standing: raft_members
+            .standing(member.id)
+            .map(|it| it.as_str().to_owned()),
+        answers: silent.map(|silent| !silent.contains(&member.id)),
+        wanted: desired
+            .nodes()
+            .get(&member.id)
+            .map(|it| it.wanted.as_str().to_owned()),
+    };
+    let replicas = node.member_list.replicas(&raft_members);
+    let compared = node.cluster().last_compared();
+    let paused_webhooks = node
+        .cluster()
+        .read(|state| state.access_keys().paused_webhooks());
+    let disk_monitor = &node.disk_monitor;
+    let (copy, filled_at_index) = match group.copy {
+        CopyState::Complete if lacks_data(node) => ("filling", None),
+        CopyState::Complete => ("whole", None),
+        CopyState::Empty => ("empty", None),
+        CopyState::Filling { until } => ("filling", Some(until)),
+    };
+    Status {
+        cluster: config.cluster.clone(),
+        cluster_fingerprint: node.router.peers.cluster_id().map(|id| (id >> 96) as u32),
+        id: config.id,
+        zone: config.zone.clone(),
+        pid: config.pid,
+        api: config
+            .own()
+            .map_or_else(String::new, |own| own.api.to_string()),
+        members: member_list.iter().map(describe).collect(),
+        members_revision: desired.revision(),
+        leaving: node.member_list.leaving().iter().map(describe).collect(),
+        role: group.role.as_str().to_owned(),
+        term: group.term,
+        leader: group.leader,
+        hears_majority: group.hears_majority,
+        copy: Some(copy.to_owned()),
+        filled_at_index,
+        last_log_index: group.last_log_index,
+        committed_index: group.committed_index,
+        applied_index: group.applied_index,
+        release: Some(config.build.release.clone()),
+        knows_rules: Some(config.build.knows.0),
+        rules: Some(cluster.rules.0),
+        compared_index: compared.map(|(index, _)| index),
+        compared_hash: compared.map(|(_, hash)| format!("{hash:016x}")),
+        rules_wait_for: cluster.holding_back(&replicas).collect(),
+        region: Some(node.defaults.region.clone()),
+        must_sign: Some(node.authenticator.requires_signatures(node.cluster())),
+        disk: Some(disk_monitor.disk()),
+        full_disks: disk_monitor.full_disks(),
+        refuses_sends: Some(disk_monitor.are_sends_refused(group.role == Role::Leader)),
+        queue_groups: queue_groups(node),
+        bootstraps_queue_groups: desired.is_bootstrapping(),
+        spread: spread_queues(node, QueueNames::Hidden),
+        is_restored: node.router.peers.is_restored(),
+        was_replicated: node
+            .cluster()
+            .read(|state| state.access_keys().was_replicated()),
+        missing_key: node.keyring.missing_key(config.last_key.as_ref()),
+        paused_webhooks: Some(paused_webhooks).filter(|count| *count > 0),
+        replicas: None,
+    }
+}
+
+/// The same with all that a [diagnosis](zonemq_admin::diagnosis) needs.
+pub(crate) fn status_with_replicas(node: &NodeState, names: QueueNames) -> Status {
+    Status {
+        replicas: Some(replicas(node, names)),
+        spread: spread_queues(node, names),
+        ..status_of(node)
+    }
+}
+
+/// `GET /admin/status`
+pub(crate) async fn status(State(node): State<Arc<NodeState>>) -> Json<Status> {
+    Json(status_with_replicas(&node, QueueNames::Hidden))
+}
+
+/// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
+pub(crate) async fn statuses(State(node): State<Arc<NodeState>>) -> Response {
+    let Ok(_turn) = node.surveys.try_acquire() else {
+        return error_response(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "too many callers ask for this at once",
+        );
+    };
+    let mut statuses = survey::ask_all(&node).await;
+    statuses.iter_mut().for_each(Status::hide_queue_names);
+    Json(statuses).into_response()
+}

@@ -1,0 +1,109 @@
+//! The queue groups as this node sees them, for `/admin/status` and `/health`.
+
+use axum::http::StatusCode;
+use zonemq_admin::responses::{QueueGroup, QueueGroupStatus};
+use zonemq_raft::CopyState;
+
+use crate::config::Member;
+use crate::node_state::NodeState;
+use crate::routing::reports::wanted_voters;
+use crate::routing::route::Route;
+
+/// Empty in a cluster without queue groups.
+pub(crate) fn queue_groups(node: &NodeState) -> Vec<QueueGroupStatus> {
+    let members = node.groups.placed.borrow().clone();
+    let status = |route: &Route| {
+        let report = route.last_report();
+        let report = report.as_deref();
+        let report = QueueGroup {
+            group: route.id.0,
+            leader: route.current_report().map(|it| it.leader),
+            term: report.map_or(0, |it| it.term),
+            committed_index: report.map_or(0, |it| it.committed_index),
+            voters: report.map(|it| it.members.all_voters()).unwrap_or_default(),
+            learners: report
+                .map(|it| it.members.learners.clone())
+                .unwrap_or_default(),
+            wanted: wanted_voters(&members, route.id).to_vec(),
+            behind: report.map(|it| it.behind.clone()).unwrap_or_default(),
+            messages: report.map_or(0, |it| it.messages),
+            refuses_sends: report.is_some_and(|it| it.refuses_sends),
+        };
+        QueueGroupStatus {
+            report,
+            applied_index: route.replica().map(|it| it.group.applied_index()),
+        }
+    };
+    node.groups.queue_groups().iter().map(status).collect()
+}
+
+/// The nodes that have a replica of a group, or should have one.
+pub(crate) fn members_of(
+    node: &NodeState,
+    group: u32,
+) -> Result<Vec<Member>, (StatusCode, String)> {
+    let mut members = node.member_list.current().to_vec();
+    if group > 0 {
+        let found = queue_groups(node)
+            .into_iter()
+            .map(|it| it.report)
+            .find(|it| it.group == group);
+        let found = found.ok_or_else(|| {
+            (
+                StatusCode::NOT_FOUND,
+                format!("there is no queue group {group}\n"),
+            )
+        })?;
+        members.retain(|it| {
+            found
+                .voters
+                .iter()
+                .chain(&found.learners)
+                .chain(&found.wanted)
+                .any(|id| *id == it.id)
+        });
+    }
+    Ok(members)
+}
+
+/// Why this node is not ready, as far as queue groups are concerned. A group without a leader is no reason: a load
+/// balancer would then drop all nodes, although they serve the other groups.
+pub(crate) fn health_problem(node: &NodeState) -> Option<&'static str> {
+    let me = node.config.id;
+    let is_behind = |route: &Route| {
+        let report = route.current_report().filter(|it| it.members.is_voter(me));
+        report.is_some_and(|report| {
+            route.replica().is_none_or(|replica| {
+                let own = replica.group.status();
+                own.copy != CopyState::Complete
+                    || !own.knows_committed
+                    || report.behind.contains(&me)
+            })
+        })
+    };
+    let knows_others = || node.member_list.current().len() == 1 || node.reports.hears_peers();
+    let groups = node.groups.queue_groups();
+    if node.router.awaits_queue_groups() {
+        Some("the queue groups of this new cluster are being bootstrapped")
+    } else if node.groups.is_sharded() && (groups.is_empty() || !knows_others()) {
+        Some("this node does not know the state of the queue groups yet")
+    } else if groups.iter().any(is_behind) && !node.disk_monitor.disk().is_full {
+        Some("this node is catching up in a queue group")
+    } else {
+        None
+    }
+}
+
+/// Whether this node should vote in a queue group of which it has not all data.
+pub(crate) fn lacks_data(node: &NodeState) -> bool {
+    let members = node.groups.placed.borrow().clone();
+    let mut groups = node.groups.queue_groups().iter();
+    groups.any(|route| {
+        let is_whole = || {
+            route
+                .replica()
+                .is_some_and(|it| it.group.status().copy == CopyState::Complete)
+        };
+        wanted_voters(&members, route.id).contains(&node.config.id) && !is_whole()
+    })
+}

@@ -1,0 +1,186 @@
+//! The replicas of this node, as it reports them for a [diagnosis](zonemq_admin::diagnosis).
+
+use std::sync::Arc;
+
+use zonemq_admin::responses::{
+    Contents, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues, SpreadQueues,
+};
+use zonemq_queue::ids::{GroupId, QueueKey};
+use zonemq_queue::state::State;
+use zonemq_queue::time::Millis;
+use zonemq_raft::{CopyState, GroupMembers};
+
+use crate::leader::service::LeaderService;
+use crate::node_state::NodeState;
+use crate::routing::route::{Absence, Route};
+
+/// More would not fit into a message to the operator.
+const MAX_QUEUE_NAMES: usize = 20;
+/// A younger change of a spread queue may only be waiting for an election.
+const OVERDUE_MILLIS: u64 = 2_000;
+
+/// Whether the reader of a report may see the names of queues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QueueNames {
+    Shown,
+    Hidden,
+}
+
+impl QueueNames {
+    fn first_of(self, names: impl Iterator<Item = String>) -> Vec<String> {
+        let shown = if self == QueueNames::Shown {
+            MAX_QUEUE_NAMES
+        } else {
+            0
+        };
+        names.take(shown).collect()
+    }
+}
+
+/// The replicas that run, and those that are being opened or were given up.
+pub(crate) fn replicas(node: &NodeState, names: QueueNames) -> Vec<Replica> {
+    let describe = |route: &Route| {
+        if let Some(service) = route.replica() {
+            return Some(running(node.config.id, &service, names));
+        }
+        let (copy, index) = match *route.absence.borrow() {
+            Absence::NeverHeld => return None,
+            Absence::Opening => (ReplicaCopy::Opening, 0),
+            Absence::GivenUp { index } => (ReplicaCopy::Empty, index),
+        };
+        Some(Replica {
+            group: route.id.0,
+            copy,
+            last_log: (0, index),
+            ..Replica::default()
+        })
+    };
+    node.groups
+        .all_routes()
+        .iter()
+        .filter_map(describe)
+        .collect()
+}
+
+pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
+    let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
+    let whole = queues().filter(|queue| state.spread_of(queue).is_none());
+    let partitions = || {
+        state
+            .spread_queues()
+            .filter(|(queue, _)| state.visibility_timeout(queue).is_some())
+    };
+    let marked = |queue: &QueueKey| format!("{}{}", queue.name, Contents::PARTITION_MARK);
+    // Spread queues are in every group, and must not push out the queues that are only in this one.
+    let all = whole
+        .map(|queue| queue.name.clone())
+        .chain(partitions().map(|(queue, _)| marked(queue)));
+    Contents {
+        messages: state.messages(),
+        queues: queues().count() as u64,
+        queue_names: names.first_of(all),
+        partitions: partitions().count() as u64,
+    }
+}
+
+/// The spread queues of the cluster. `None` if it has no queue groups.
+pub(crate) fn spread_queues(node: &NodeState, names: QueueNames) -> Option<SpreadQueues> {
+    let is_large = node.groups.is_sharded().then(|| node.groups.is_large())?;
+    Some(node.cluster().read(|state| SpreadQueues {
+        spread_queues: state.spreading().unwrap_or_default(),
+        is_large,
+        queues: state.spread_count(),
+        queue_names: names.first_of(state.spread_queues().map(|(queue, _)| queue.name.clone())),
+        in_own_group: spread_from_own_group(state, names),
+    }))
+}
+
+fn spread_from_own_group(state: &State, names: QueueNames) -> Option<SomeQueues> {
+    let directory = state.directory();
+    directory
+        .groups()
+        .next()
+        .filter(|first| *first == GroupId::CLUSTER)?;
+    let queues = || {
+        let all = state.spread_queues().map(|(queue, _)| queue);
+        all.filter(|queue| directory.group_of_queue(queue) == GroupId::CLUSTER)
+    };
+    Some(SomeQueues {
+        queues: queues().count(),
+        queue_names: names.first_of(queues().map(|queue| queue.name.clone())),
+    })
+}
+
+fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges {
+    let group = &service.group;
+    if !group.read(State::has_any_pending_copies) {
+        return PendingChanges::default();
+    }
+    // A clone, so that no entry waits while the channels are searched.
+    let state = group.read(Clone::clone);
+    let pending =
+        state.changes_pending_since(Millis(group.time().now().0.saturating_sub(OVERDUE_MILLIS)));
+    let first = pending.iter().take(MAX_QUEUE_NAMES);
+    let changes = first.map(|((queue, kind), groups)| PendingChange {
+        queue: (names == QueueNames::Shown).then(|| queue.name.clone()),
+        kind: *kind,
+        home: group.id().0,
+        groups: groups.iter().map(|group| group.0).collect(),
+    });
+    PendingChanges {
+        count: pending.len(),
+        changes: changes.collect(),
+    }
+}
+
+fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
+    let (group, status) = (&service.group, service.group.status());
+    let last_log = group.last_log_position();
+    let leader = match (status.hears_majority, status.hears_leader) {
+        (Some(true), _) => Some(me),
+        (_, Some(true)) => status.leader,
+        _ => None,
+    };
+    let has_applied_its_log = service.has_applied_its_log();
+    let speaks_for_group = has_applied_its_log && leader.is_none_or(|leader| leader == me);
+    Replica {
+        group: group.id().0,
+        copy: match status.copy {
+            CopyState::Complete => ReplicaCopy::Whole,
+            CopyState::Filling { .. } => ReplicaCopy::Filling,
+            CopyState::Empty if last_log.1 > 0 => ReplicaCopy::RolledBack,
+            CopyState::Empty => ReplicaCopy::Empty,
+        },
+        term: status.term,
+        last_log,
+        missing_until: group.missing_until(),
+        may_lead: group.may_lead(),
+        members: GroupMembers::clone(&group.members()),
+        leader,
+        waits_for_cluster: service.waits_for_cluster(),
+        // Counting takes long with many queues, and matters only for a group that does not serve.
+        contents: (leader.is_none() && has_applied_its_log)
+            .then(|| group.read(|state| contents(state, names))),
+        pending_changes: if speaks_for_group {
+            pending_changes(service, names)
+        } else {
+            PendingChanges::default()
+        },
+    }
+}
+
+/// The contents of some groups, by their numbers.
+pub(crate) fn contents_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, Contents)> {
+    let known = replicas
+        .iter()
+        .filter(|it| it.group.status().knows_committed);
+    // On clones, so that requests are not blocked while the queues are counted.
+    known
+        .map(|it| {
+            (
+                it.group.id().0,
+                contents(&it.group.read(Clone::clone), QueueNames::Shown),
+            )
+        })
+        .collect()
+}

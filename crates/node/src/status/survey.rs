@@ -1,0 +1,48 @@
+//! Asks all nodes for their status, from which a [diagnosis](zonemq_admin::diagnosis) is made.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+use zonemq_admin::diagnosis::diagnose;
+use zonemq_admin::responses::Status;
+use zonemq_raft::GroupId;
+
+use super::node_status::status_with_replicas;
+use super::replicas::QueueNames;
+use crate::cluster_query::inspection::Inspection;
+use crate::node_state::NodeState;
+
+/// A node without a response by then is silent.
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The limit for surveys that callers have asked for.
+pub(crate) const MAX_AT_ONCE: usize = 4;
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The statuses of this node and of all that respond. It uses the links between nodes only: a node that is cut off
+/// cannot take part in anything, even if its API can be reached.
+pub(crate) async fn ask_all(node: &NodeState) -> Vec<Status> {
+    let peers = &node.router.peers;
+    let question = Bytes::from(serde_json::json!(Inspection::Status).to_string());
+    let asked = peers.nodes().into_iter().map(|id| {
+        let answer = timeout(
+            RESPONSE_TIMEOUT,
+            peers.inspect(id, GroupId::CLUSTER, question.clone()),
+        );
+        async move { serde_json::from_slice(&answer.await.ok()?.ok()?).ok() }
+    });
+    let mut statuses: Vec<Status> = join_all(asked).await.into_iter().flatten().collect();
+    statuses.push(status_with_replicas(node, QueueNames::Shown));
+    statuses
+}
+
+/// Keeps the latest diagnosis current, until the node stops.
+pub(crate) async fn run(node: Arc<NodeState>) {
+    loop {
+        node.diagnosis.until_wanted().await;
+        node.diagnosis.set(diagnose(&ask_all(&node).await));
+        sleep(PAUSE).await;
+    }
+}
