@@ -19,36 +19,37 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use zonemq_keys::RouterKey;
 
-use crate::access::path_permissions;
 use crate::access::path_permissions::is_own_path;
-use crate::admin::{access_keys, chosen_messages, clock, recovery, reset};
+use crate::access::{console_login, path_permissions};
+use crate::admin::{access_keys, chosen_messages, clock, recovery, reset, scale};
+use crate::api::context::ApiContext;
 use crate::api::handler;
+use crate::contexts::Contexts;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::http::plain_http::PLAIN_HTTP_PATHS;
 use crate::metrics::endpoint;
-use crate::node_state::NodeState;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
 use crate::status::{health, node_status};
-use crate::{backup, event_catalog, fault_injection, membership, regional, setup};
+use crate::{backup, event_catalog, fault_injection, inspection, membership, regional, setup};
 
 /// Responses of SQS are complete; those of other endpoints may be streamed.
 pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
 
 /// All endpoints of the API port.
 pub(crate) struct Endpoints {
-    node: Arc<NodeState>,
+    node: Arc<ApiContext>,
     own: TowerToHyperService<Router>,
     router_keys: Vec<RouterKey>,
 }
 
 impl Endpoints {
-    pub(crate) fn new(node: Arc<NodeState>, console: Router) -> Endpoints {
-        let own = TowerToHyperService::new(own_endpoints(&node, console));
-        let router_keys = node.config.cluster_keys.iter().map(RouterKey::new);
+    pub(crate) fn new(node: &Contexts, console: Router) -> Endpoints {
+        let own = TowerToHyperService::new(own_endpoints(node, console));
+        let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
         Endpoints {
             router_keys: router_keys.collect(),
-            node,
+            node: node.api.clone(),
             own,
         }
     }
@@ -116,13 +117,16 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
 }
 
 /// Each of these paths is also in the table of `path_permissions`.
-fn own_endpoints(node: &Arc<NodeState>, console: Router) -> Router {
+fn own_endpoints(node: &Contexts, console: Router) -> Router {
+    let (config, admin) = (&node.api.config, &node.admin);
     Router::new()
         .route("/health", get(health::health))
         .route("/health/live", get(health::live))
-        .route("/metrics", get(endpoint::metrics))
         .route("/admin/status", get(node_status::status))
         .route("/admin/statuses", get(node_status::statuses))
+        .with_state(node.status.clone())
+        .route("/metrics", get(endpoint::metrics))
+        .with_state(node.scrapes.clone())
         .route(
             "/admin/queues/{name}/return",
             post(chosen_messages::return_messages),
@@ -131,24 +135,27 @@ fn own_endpoints(node: &Arc<NodeState>, console: Router) -> Router {
             "/admin/queues/{name}/delete",
             post(chosen_messages::delete_messages),
         )
-        .with_state(node.clone())
-        .merge(access_keys::routes(node))
-        .merge(membership::endpoints::routes(node))
-        .merge(crate::admin::scale::routes(node))
-        .merge(certificates::routes(node))
-        .merge(regional::probe::routes(node))
-        .merge(clock::routes(node))
-        .merge(reset::routes(node))
-        .merge(recovery::routes(node))
-        .merge(backup::endpoints::routes(node))
-        .merge(setup::endpoints::routes(node))
-        .merge(setup::localstack::routes(node))
-        .merge(certificate_endpoint::routes(node))
-        .merge(crate::inspection::endpoints::routes(node))
+        .with_state(admin.clone())
+        .route("/console/enter", get(console_login::log_in))
+        .with_state(node.access.clone())
+        .merge(access_keys::routes(admin))
+        .merge(membership::endpoints::routes(&node.membership))
+        .merge(scale::routes(admin))
+        .merge(certificates::routes(&node.secrets))
+        .merge(regional::probe::routes(&node.status, &node.secrets))
+        .merge(clock::routes(config.clock_command, &admin.router))
+        .merge(reset::routes(&node.api))
+        .merge(recovery::routes(admin))
+        .merge(backup::endpoints::routes(&node.backup))
+        .merge(setup::endpoints::routes(&node.api))
+        .merge(setup::localstack::routes(&node.status, &node.api))
+        .merge(certificate_endpoint::routes(&node.signer))
+        .merge(inspection::endpoints::routes(&node.inspection))
         .merge(console)
-        .merge(event_catalog::endpoints::routes(node))
-        .merge(fault_injection::endpoints::routes(
-            node.config.faults.as_ref(),
+        .merge(event_catalog::endpoints::routes(&node.catalog))
+        .merge(fault_injection::endpoints::routes(config.faults.as_ref()))
+        .route_layer(from_fn_with_state(
+            node.access.clone(),
+            path_permissions::check,
         ))
-        .route_layer(from_fn_with_state(node.clone(), path_permissions::check))
 }

@@ -13,6 +13,7 @@ mod backup;
 mod cluster_query;
 mod config;
 mod console;
+mod contexts;
 mod data_folder;
 mod disk_space;
 mod encryption;
@@ -25,12 +26,12 @@ mod folder_marks;
 mod full_disks;
 mod http;
 mod inspection;
+mod inspector;
 mod leader;
 mod member_list;
 mod membership;
 mod metrics;
 mod node;
-mod node_state;
 mod peer_queries;
 mod placement;
 mod policies;
@@ -48,6 +49,7 @@ mod webhooks;
 
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
+pub use cluster_query::peer::json_request;
 pub use config::{
     Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, PlainHttp,
     TopicSignatures,
@@ -71,6 +73,8 @@ pub use config::setup::Setup;
 pub use config::setup::SetupProgress;
 pub use config::setup::SetupStage;
 pub use config::setup::TopicDefinition;
+pub use inspection::recording::OwnRecording;
+pub use inspector::{Answer, Inspector};
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::Node;
 pub use readiness::FILE_IS_PENDING;

@@ -12,6 +12,7 @@ use zonemq_raft::{GroupMembers, LinkKeyError, Peers};
 use crate::config::Member;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::member_list::stored_addresses::{Trust, UNKNOWN, is_foreign};
+use crate::routing::router::Router;
 
 /// Members with their addresses. Clones share them.
 #[derive(Clone, Debug)]
@@ -22,13 +23,19 @@ pub(crate) struct MemberList {
     /// From the configuration, as a fallback if all peers have moved.
     configured: Arc<[Member]>,
     trust: watch::Sender<Trust>,
+    faults: Option<ActiveFaults>,
 }
 
 impl MemberList {
     /// The members until the replicated state has others.
-    pub(crate) fn new(members: &[Member], trust: Trust) -> MemberList {
+    pub(crate) fn new(
+        members: &[Member],
+        trust: Trust,
+        faults: Option<ActiveFaults>,
+    ) -> MemberList {
         MemberList {
             configured: members.into(),
+            faults,
             trust: watch::Sender::new(trust),
             members: watch::Sender::new(members.into()),
             leaving: watch::Sender::default(),
@@ -108,15 +115,10 @@ impl MemberList {
         all
     }
 
-    /// Updates the members from the replicated state, while Raft's membership is `served`.
-    pub(crate) fn update(
-        &self,
-        state: &Members,
-        served: &GroupMembers,
-        peers: &Peers,
-        faults: Option<&ActiveFaults>,
-    ) {
-        if let Err(error) = self.try_update(state, served, peers, faults) {
+    /// Updates the members and the links to them from the replicated state.
+    pub(crate) fn update(&self, state: &Members, router: &Router) {
+        let served = router.groups.cluster().members();
+        if let Err(error) = self.try_update(state, &served, &router.peers) {
             tracing::error!(%error, "the links to the members cannot be set up");
         }
     }
@@ -126,7 +128,6 @@ impl MemberList {
         state: &Members,
         served: &GroupMembers,
         peers: &Peers,
-        faults: Option<&ActiveFaults>,
     ) -> Result<(), LinkKeyError> {
         if !state.are_known() {
             return Ok(());
@@ -144,7 +145,7 @@ impl MemberList {
             addresses.extend(self.configured(member.id).map(|it| it.peer.clone()));
             addresses.retain(|address| *address != UNKNOWN.into());
             addresses.dedup();
-            if let Some(faults) = faults {
+            if let Some(faults) = &self.faults {
                 faults.locate(member.id, &addresses);
             }
             peers.know(member.id, addresses)?;
@@ -210,7 +211,7 @@ mod tests {
             peer: SocketAddr::from(([127, 0, 0, 1], 2)).into(),
         };
         // Node 4 replaces node 2.
-        let member_list = MemberList::new(&[1, 3, 4].map(member), Trust::Full);
+        let member_list = MemberList::new(&[1, 3, 4].map(member), Trust::Full, None);
         let served = |voters| GroupMembers {
             voters: vec![BTreeSet::from(voters)],
             learners: BTreeSet::new(),

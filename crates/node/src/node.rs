@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, LocalBoxFuture, Shared, join_all};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_admin::prediction;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -16,15 +16,12 @@ use zonemq_raft::{
     timing,
 };
 use zonemq_recording::Recorder;
-use zonemq_sqs::Defaults;
 use zonemq_wal::{Options, Wal};
 use zonemq_world::{AnyWorld, Clock, Random, World};
 
-use crate::access::authentication::Authenticator;
 use crate::admission::Admission;
 use crate::config::{ClientTls, NodeConfig, log_folder};
-use crate::console::aggregation;
-use crate::console::viewers::{ClusterViews, Detail};
+use crate::contexts::Contexts;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;
@@ -36,11 +33,8 @@ use crate::folder_marks::FolderMark;
 use crate::full_disks::coordination::exchange_reports;
 use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::{LocalhostListener, listen};
-use crate::http::origin_check::OriginCheck;
-use crate::http::request_body::RequestBodies;
 use crate::http::server;
 use crate::http::tls_acceptor::TlsDetector;
-use crate::inspection::queue_ranking::QueueReadings;
 use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::long_polling::Waiters;
@@ -55,7 +49,7 @@ use crate::member_list::stored_addresses::Trust;
 use crate::membership::rules_upgrade::RulesUpgrade;
 use crate::membership::{address_reset, reconciler};
 use crate::metrics::registry::Metrics;
-use crate::node_state::NodeState;
+use crate::peer_queries;
 use crate::placement::group_tasks::WAITING_EVENTS;
 use crate::placement::replicas::Replicas;
 use crate::placement::{group_tasks, planner};
@@ -67,13 +61,11 @@ use crate::routing::route::Absence;
 use crate::routing::router::Router;
 use crate::secrets::certificates::issue_own_certificate;
 use crate::secrets::cluster_secrets;
-use crate::sns_signatures::signer::Signer;
 use crate::spread::{readings, repair};
 use crate::startup::Startup;
-use crate::status::latest_diagnosis::LatestDiagnosis;
+use crate::status::context::StatusContext;
 use crate::status::survey;
 use crate::webhooks::workers;
-use crate::{backup, console, peer_queries};
 
 // The predictions do not depend on Raft's crate, but must assume its times.
 const _: () = {
@@ -95,7 +87,7 @@ pub struct Node {
     /// Writes down that the node was removed. Runs only when it is awaited.
     mark_removal: Shared<BoxFuture<'static, ()>>,
     keyring: Arc<Keyring>,
-    is_stopping: Arc<AtomicBool>,
+    status: Arc<StatusContext>,
     /// Tells the other nodes not to hand leadership to this one.
     leave: watch::Sender<bool>,
     stop: watch::Sender<bool>,
@@ -229,6 +221,7 @@ impl Node {
             me: config.id,
             peers,
             groups: groups.clone(),
+            reports,
             wants_queue_groups: config.queue_groups > 0,
             bootstrap_barrier,
             request_timeout: config.request_timeout,
@@ -236,36 +229,19 @@ impl Node {
             failures: Arc::default(),
             turn: Arc::default(),
         };
-        let state = Arc::new(NodeState {
-            body_sums: zonemq_sqs::SharedMd5::default(),
-            request_bodies: RequestBodies::default(),
-            origin_check: OriginCheck::new(&config),
-            authenticator: Authenticator::new(&config, keyring.clone()),
-            keyring: keyring.clone(),
-            defaults: defaults(&config),
-            setup_progress: watch::Sender::new(config.setup.progress.clone()),
-            world,
-            member_list: MemberList::new(&config.members, trust),
+        let member_list = MemberList::new(&config.members, trust, config.faults.clone());
+        let node = Arc::new(Contexts::new(
+            &world,
             config,
-            groups: groups.clone(),
-            reports,
-            is_stopping: Arc::default(),
-            recovery: watch::Sender::default(),
-            diagnosis: LatestDiagnosis::default(),
-            surveys: Semaphore::new(survey::MAX_AT_ONCE),
-            backups: Arc::new(Semaphore::new(backup::endpoints::MAX_AT_ONCE)),
-            router,
-            disk_monitor,
-            encryption,
+            &router,
+            &member_list,
+            &keyring,
             metrics,
-            recorder,
-            cluster_views: ClusterViews::default(),
-            queue_readings: QueueReadings::default(),
-            signer: Signer::default(),
-        });
-        background.spawn(peer_queries::serve(state.clone(), inspections));
-        watch(&state, settled, &mut background);
-        group_tasks::start(&state, &service, events, &mut background);
+        ));
+        let config = &node.api.config;
+        background.spawn(peer_queries::serve(node.clone(), inspections));
+        watch(&node, settled, &mut background);
+        group_tasks::start(&router, &service, events, &mut background);
         let (ended, replica_ended) = watch::channel(None);
         let stored = recovered.groups;
         background.spawn(
@@ -275,22 +251,22 @@ impl Node {
                 leaders,
                 ended,
             }
-            .run(state.clone()),
+            .run(node.placement.clone()),
         );
-        if let (ClientTls::Auto, Some(shown)) = (&state.config.tls, shown) {
-            background.spawn(issue_own_certificate(state.clone(), shown));
+        if let (ClientTls::Auto, Some(shown)) = (&config.tls, shown) {
+            background.spawn(issue_own_certificate(node.secrets.clone(), shown));
         }
-        let is_stopping = state.is_stopping.clone();
-        let mark_removal = mark_removal(state.world.clone(), state.config.data.clone());
-        let console = console::endpoints::routes(&state);
-        startup.finish(Endpoints::new(state, console));
+        let mark_removal = mark_removal(world, config.data.clone());
+        let console =
+            crate::console::endpoints::start(&crate::inspector::Inspector(node.inspection.clone()));
+        startup.finish(Endpoints::new(&node, console));
         Ok(Node {
             groups,
             wal,
             replica_ended,
             mark_removal: mark_removal.boxed().shared(),
             keyring,
-            is_stopping,
+            status: node.status.clone(),
             leave,
             stop,
             serving,
@@ -356,7 +332,7 @@ impl Node {
 
     /// Makes `/health` fail, so that load balancers choose other nodes. The node still serves all requests.
     pub fn announce_shutdown(&self) {
-        self.is_stopping.store(true, Ordering::Relaxed);
+        self.status.is_stopping.store(true, Ordering::Relaxed);
     }
 
     /// Hands over the groups that this node leads, lets running requests finish, and stops.
@@ -389,19 +365,18 @@ async fn mark_removal(world: AnyWorld, data: PathBuf) {
 }
 
 /// Starts background tasks that watch the cluster.
-fn watch(state: &Arc<NodeState>, settled: watch::Sender<bool>, background: &mut JoinSet<()>) {
-    background.spawn(rules_upgrade(&state.config, settled).run(state.clone()));
-    background.spawn(reconciler::run(state.clone()));
-    background.spawn(address_reset::run(state.clone()));
-    background.spawn(planner::run(state.clone()));
-    background.spawn(survey::run(state.clone()));
-    background.spawn(readings::run(state.clone()));
-    background.spawn(repair::run(state.clone()));
-    for detail in Detail::ALL {
-        background.spawn(aggregation::run(state.clone(), detail));
-    }
-    background.spawn(workers::run(state.clone()));
-    background.spawn(cluster_secrets::wrap_for_all_keys(state.clone()));
+fn watch(node: &Contexts, settled: watch::Sender<bool>, background: &mut JoinSet<()>) {
+    let (membership, router) = (&node.membership, &node.membership.router);
+    background.spawn(rules_upgrade(&membership.config, settled).run(membership.clone()));
+    background.spawn(reconciler::run(membership.clone()));
+    background.spawn(address_reset::run(membership.clone()));
+    background.spawn(planner::run(node.placement.clone()));
+    background.spawn(survey::run(node.status.clone()));
+    background.spawn(readings::run(router.clone()));
+    background.spawn(repair::run(router.clone()));
+
+    background.spawn(workers::run(node.webhooks.clone()));
+    background.spawn(cluster_secrets::wrap_for_all_keys(node.secrets.clone()));
 }
 
 fn replicas_of(groups: &Groups) -> Vec<Arc<Group>> {
@@ -443,18 +418,5 @@ fn rules_upgrade(config: &NodeConfig, settled: watch::Sender<bool>) -> RulesUpgr
         build: config.build.clone(),
         raise_after: config.raise_rules_after,
         settled,
-    }
-}
-
-fn defaults(config: &NodeConfig) -> Defaults {
-    Defaults {
-        account: config.account.clone(),
-        region: config.region.clone(),
-        public_url: config.public_url.clone(),
-        certificate_host: config.sns_certificate_host.clone(),
-        address: Some(config.api),
-        cooldown: config.cooldown,
-        reads_emulator_urls: config.setup.is_for_tests,
-        found_by_name: config.setup.found_by_name(),
     }
 }

@@ -10,12 +10,12 @@ use zonemq_raft::{ForwardedRequest, GroupId};
 use crate::admin::{access_keys, chosen_messages, reset};
 use crate::cluster_query::group_queries::{GROUP_QUERIES, GroupQuery, Replicas};
 use crate::cluster_query::{preview, queue_key};
+use crate::contexts::Contexts;
 use crate::event_catalog::{correlation, endpoints, topics};
 use crate::inspection::queue_report::QueueReport;
 use crate::inspection::{
     channel_messages, dead_letter_sources, message_trace, node_queries, overview, peek, queue_list,
 };
-use crate::node_state::NodeState;
 use crate::spread::{readings, repair};
 use crate::status::replicas::contents_in;
 
@@ -23,7 +23,7 @@ use crate::status::replicas::contents_in;
 const MAX_GROUP_QUERIES: usize = 32;
 
 /// Serves queries until `queries` closes. Those about this node are answered one after the other.
-pub(crate) async fn serve(node: Arc<NodeState>, mut queries: mpsc::Receiver<ForwardedRequest>) {
+pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<ForwardedRequest>) {
     let mut running = JoinSet::new();
     while let Some(ForwardedRequest {
         group,
@@ -37,7 +37,7 @@ pub(crate) async fn serve(node: Arc<NodeState>, mut queries: mpsc::Receiver<Forw
         let answering = async move {
             let answer = match group {
                 GROUP_QUERIES => of_groups(&node, &request).await,
-                _ => node_queries::answer_to_peer(&node, &request).await,
+                _ => node_queries::answer_to_peer(&node.inspection, &request).await,
             };
             if let Some(answer) = answer {
                 reply.send(answer.into()).await;
@@ -51,24 +51,27 @@ pub(crate) async fn serve(node: Arc<NodeState>, mut queries: mpsc::Receiver<Forw
     }
 }
 
-async fn of_groups(node: &NodeState, request: &[u8]) -> Option<String> {
+async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
     let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
-    let replica = |group| node.groups.get(GroupId(group))?.replica();
+    let (inspection, router) = (&node.inspection, &node.inspection.router);
+    let replica = |group| router.groups.get(GroupId(group))?.replica();
     let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
     let one = all.first()?.clone();
     match query {
         GroupQuery::Overview => json(&overview::queues_in(&all)),
-        GroupQuery::Queues(query) => json(&queue_list::part_in(node, all, &query).await),
+        GroupQuery::Queues(query) => json(&queue_list::part_in(inspection, all, &query).await),
         GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&all, &name)),
-        GroupQuery::Peek(queue, query) => json(&peek::peek_in(node, one, &queue, &query).await),
+        GroupQuery::Peek(queue, query) => {
+            json(&peek::peek_in(inspection, one, &queue, &query).await)
+        }
         GroupQuery::InChannels(queue, limit) => {
-            json(&channel_messages::waiting_in(node, all, &queue, limit).await)
+            json(&channel_messages::waiting_in(inspection, all, &queue, limit).await)
         }
         GroupQuery::MessageKeys(queue, ids) => {
-            json(&chosen_messages::keys_in(node, one, queue, ids).await)
+            json(&chosen_messages::keys_in(&node.admin, one, queue, ids).await)
         }
-        GroupQuery::Message(id) => json(&message_trace::message_in(node, all, id).await),
-        GroupQuery::Body(id) => json(&message_trace::body_in(node, all, id).await),
+        GroupQuery::Message(id) => json(&message_trace::message_in(inspection, all, id).await),
+        GroupQuery::Body(id) => json(&message_trace::body_in(inspection, all, id).await),
         GroupQuery::Topics => json(&topics::topics_in(&all)),
         GroupQuery::Recipients(message) => json(&topics::recipients_in(
             &one,
@@ -79,26 +82,26 @@ async fn of_groups(node: &NodeState, request: &[u8]) -> Option<String> {
             &serde_json::from_value(message).ok()?,
         )),
         GroupQuery::Contents => json(&contents_in(&all)),
-        GroupQuery::Report(queue) => json(&QueueReport::detailed(node, &queue).await),
+        GroupQuery::Report(queue) => json(&QueueReport::detailed(inspection, &queue).await),
         GroupQuery::PartitionReport(queue) => {
-            json(&QueueReport::detailed_in(node, &one, &queue).await)
+            json(&QueueReport::detailed_in(inspection, &one, &queue).await)
         }
         GroupQuery::QueuesOfHomes(homes, query) => {
-            json(&queue_list::part_for_homes(node, one, &homes, &query).await)
+            json(&queue_list::part_for_homes(inspection, one, &homes, &query).await)
         }
         GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
-        GroupQuery::Correlation(id) => json(&correlation::trace_in(node, all, id).await),
+        GroupQuery::Correlation(id) => json(&correlation::trace_in(&node.catalog, all, id).await),
         GroupQuery::Policy(question) => json(&access_keys::explain_in(
             &one,
             serde_json::from_value(question).ok()?,
         )),
         GroupQuery::Preview(queue, query) => {
-            json(&preview::preview_in(node, one, &queue, query).await)
+            json(&preview::preview_in(router, one, &queue, query).await)
         }
         GroupQuery::Partitions => json(&readings::read_in(&all)),
-        GroupQuery::SpreadQueues => json(&repair::known_in(node, one).await),
+        GroupQuery::SpreadQueues => json(&repair::known_in(router, one).await),
         GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
-        GroupQuery::Names => json(&reset::names_in(node, all).await),
+        GroupQuery::Names => json(&reset::names_in(router, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
     }
 }

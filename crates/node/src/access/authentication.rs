@@ -17,6 +17,7 @@ use zonemq_raft::{CopyState, Group, LogThrottle};
 use zonemq_signature::{Claim, Refusal, Scope, Signature, Signer, SigningKey};
 use zonemq_sns::is_asked as is_for_topics;
 use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
+use zonemq_world::AnyClock;
 
 use super::console_session::ConsoleSessions;
 use super::request_time::Now;
@@ -51,6 +52,8 @@ pub(crate) struct Authenticator {
     account: String,
     region: String,
     keyring: Arc<Keyring>,
+    clock: AnyClock,
+    cluster: Arc<Group>,
     /// Keys of recent callers.
     signing_keys: Mutex<SigningKeys>,
     logged: LogThrottle,
@@ -89,7 +92,12 @@ struct ValidKey {
 }
 
 impl Authenticator {
-    pub(crate) fn new(config: &NodeConfig, keyring: Arc<Keyring>) -> Authenticator {
+    pub(crate) fn new(
+        config: &NodeConfig,
+        keyring: Arc<Keyring>,
+        clock: AnyClock,
+        cluster: Arc<Group>,
+    ) -> Authenticator {
         let keys = &config.cluster_keys;
         Authenticator {
             console: ConsoleSessions::new(keys),
@@ -99,15 +107,22 @@ impl Authenticator {
             root: keys.iter().map(ClusterKey::root_key).collect(),
             account: config.account.clone(),
             keyring,
+            clock,
+            cluster,
             signing_keys: Mutex::default(),
             logged: LogThrottle::default(),
         }
     }
 
+    /// The current time for checking signatures.
+    pub(crate) fn now(&self) -> Now {
+        Now::of(&self.clock, &self.cluster)
+    }
+
     /// Whether unsigned requests are rejected.
-    pub(crate) fn requires_signatures(&self, group: &Group) -> bool {
+    pub(crate) fn requires_signatures(&self) -> bool {
         match self.mode {
-            Authentication::AsBootstrapped { asks } => group.read(|state: &State| {
+            Authentication::AsBootstrapped { asks } => self.cluster.read(|state: &State| {
                 state.access_keys().requires_signatures() || (asks && state.is_new())
             }),
             Authentication::Off | Authentication::Advise => false,
@@ -116,12 +131,11 @@ impl Authenticator {
     }
 
     /// Reads who claims to make this request, and when, before its body is read: a caller without a valid key would
-    /// send it in vain. `now` is called only if signatures are checked.
+    /// send it in vain.
     pub(crate) async fn caller_claim(
         &self,
         head: &Request<Bytes>,
         router: &Router,
-        now: impl FnOnce() -> Now,
     ) -> Result<CallerClaim, Denied> {
         let group = router.groups.cluster();
         if matches!(self.mode, Authentication::AsBootstrapped { .. })
@@ -131,12 +145,11 @@ impl Authenticator {
             // A node that has just joined does not know yet whether the cluster requires signatures.
             catch_up(group).await?;
         }
-        let checks_signatures =
-            self.mode == Authentication::Advise || self.requires_signatures(group);
+        let checks_signatures = self.mode == Authentication::Advise || self.requires_signatures();
         if !checks_signatures {
             return Ok(CallerClaim::Unchecked);
         }
-        match self.find_caller_claim(head, router, now()).await {
+        match self.find_caller_claim(head, router, self.now()).await {
             Ok(CallerClaim::Unsigned(_)) if self.mode == Authentication::Advise => {
                 self.log_rejection("It is not signed.");
                 Ok(CallerClaim::Unchecked)
@@ -284,14 +297,14 @@ impl Authenticator {
     }
 
     /// Signs a request to another node as the operator.
-    pub(crate) fn sign(&self, request: &mut Request<Bytes>, now: Now) {
+    pub(crate) fn sign(&self, request: &mut Request<Bytes>) {
         if let Some(key) = self.root.first() {
             let signature = Signature {
                 key,
                 region: &self.region,
                 service: "sqs",
             };
-            signature.add_to(request, now.for_signature());
+            signature.add_to(request, self.now().for_signature());
         }
     }
 
@@ -345,7 +358,7 @@ impl Authenticator {
     }
 
     /// Verifies the operator's signature on a request to one of the node's own paths.
-    pub(crate) fn check_operator(&self, request: &Request<Bytes>, now: Now) -> Result<(), String> {
+    pub(crate) fn check_operator(&self, request: &Request<Bytes>) -> Result<(), String> {
         let claim = Claim::read(request).map_err(|refusal| refusal.to_string())?;
         let claim = claim.ok_or("the request is not signed")?;
         let root = self.root.iter().find(|key| key.id == claim.access_key());
@@ -355,7 +368,7 @@ impl Authenticator {
         let key = claim.signing_key(root.secret.expose());
         let is_for_sqs = claim.service() == "sqs";
         let service = if is_for_sqs { "sqs" } else { OWN_SERVICE };
-        let (public_url, now) = (self.public_url.as_deref(), now.for_claim(&claim));
+        let (public_url, now) = (self.public_url.as_deref(), self.now().for_claim(&claim));
         let signer = claim.check(&key, request, public_url, service, now);
         signer.map(drop).map_err(|refusal| refusal.to_string())
     }

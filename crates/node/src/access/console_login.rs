@@ -9,12 +9,12 @@ use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use zonemq_queue::cluster::requester::Transport;
 
+use super::context::AccessContext;
 use super::local_request::is_this_machine;
-use crate::node_state::NodeState;
 
 /// `GET /console/enter?pass=…`
 pub(crate) async fn log_in(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AccessContext>>,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
     uri: Uri,
     headers: HeaderMap,
@@ -33,7 +33,7 @@ pub(crate) async fn log_in(
     let mut pairs = uri.query().unwrap_or_default().split('&');
     let pass = pairs.find_map(|pair| pair.strip_prefix("pass="));
     let console = &node.authenticator.console;
-    if let Some(cookie) = pass.and_then(|pass| console.open(pass, node.now())) {
+    if let Some(cookie) = pass.and_then(|pass| console.open(pass, node.authenticator.now())) {
         return ([(SET_COOKIE, cookie)], Redirect::to("/console")).into_response();
     }
     let sentence =

@@ -8,7 +8,7 @@ use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
-use crate::node_state::NodeState;
+use super::authentication::Authenticator;
 
 const MAX_BODY_BYTES: usize = 32 << 10;
 
@@ -16,12 +16,12 @@ const MAX_BODY_BYTES: usize = 32 << 10;
 /// request.
 pub(crate) struct OperatorRequest(pub(crate) Request<Bytes>);
 
-impl FromRequest<Arc<NodeState>> for OperatorRequest {
+impl<C: AsRef<Authenticator> + Send + Sync> FromRequest<Arc<C>> for OperatorRequest {
     type Rejection = Response;
 
     async fn from_request(
         request: Request<Body>,
-        node: &Arc<NodeState>,
+        context: &Arc<C>,
     ) -> Result<OperatorRequest, Response> {
         let (head, body) = request.into_parts();
         let body = to_bytes(body, MAX_BODY_BYTES).await.map_err(|_| {
@@ -31,7 +31,7 @@ impl FromRequest<Arc<NodeState>> for OperatorRequest {
             )
         })?;
         let request = Request::from_parts(head, body);
-        let checked = node.authenticator.check_operator(&request, node.now());
+        let checked = C::as_ref(context).check_operator(&request);
         checked.map_err(|why| error_response(StatusCode::FORBIDDEN, &why))?;
         Ok(OperatorRequest(request))
     }

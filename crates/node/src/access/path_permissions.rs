@@ -10,9 +10,9 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
+use super::context::AccessContext;
 use super::local_request::{check_direct, check_local};
 use crate::config::ClockCommand;
-use crate::node_state::NodeState;
 use crate::sns_signatures::key::PATH_PREFIX;
 
 /// Far more than any of these paths needs.
@@ -123,7 +123,7 @@ pub(crate) const PATHS: [(&str, Access); 59] = [
 
 /// Passes a request on to its handler if the caller is allowed to use the path.
 pub(crate) async fn check(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AccessContext>>,
     path: MatchedPath,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
     request: Request<Body>,
@@ -132,9 +132,7 @@ pub(crate) async fn check(
     let path = path.as_str();
     let known = PATHS.iter().find(|(known, _)| *known == path);
     let checked = match known.map(|(_, access)| *access) {
-        Some(Access::OperatorIfClientsSign)
-            if node.authenticator.requires_signatures(node.cluster()) =>
-        {
+        Some(Access::OperatorIfClientsSign) if node.authenticator.requires_signatures() => {
             require_signed(&node, request).await
         }
         Some(Access::OperatorOrLocal | Access::OperatorIfClientsSign)
@@ -152,12 +150,15 @@ pub(crate) async fn check(
 }
 
 /// Simulated clients run on no machine, and advance the clock.
-fn is_public(node: &NodeState, path: &str) -> bool {
+fn is_public(node: &AccessContext, path: &str) -> bool {
     path == ADVANCE && node.config.clock_command == ClockCommand::FromAnywhere
 }
 
 /// Accepts a request with the operator's signature.
-async fn check_signed(node: &NodeState, request: Request<Body>) -> Result<Request<Body>, String> {
+async fn check_signed(
+    node: &AccessContext,
+    request: Request<Body>,
+) -> Result<Request<Body>, String> {
     let (head, body) = request.into_parts();
     let head = Request::from_parts(head, Bytes::new());
     // Bodies of other callers are not read.
@@ -168,32 +169,37 @@ async fn check_signed(node: &NodeState, request: Request<Body>) -> Result<Reques
         Bytes::new()
     };
     let request = head.map(|_| body);
-    let checked = node.authenticator.check_operator(&request, node.now());
+    let checked = node.authenticator.check_operator(&request);
     checked.map(|()| request.map(Body::from))
 }
 
 /// The same, with a refusal that says what to do.
-async fn require_signed(node: &NodeState, request: Request<Body>) -> Result<Request<Body>, String> {
+async fn require_signed(
+    node: &AccessContext,
+    request: Request<Body>,
+) -> Result<Request<Body>, String> {
     let signed = check_signed(node, request).await;
     signed.map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"))
 }
 
 /// Accepts a request of the operator. If clients need not sign, a request from this machine counts as one.
 async fn check_operator_or_local(
-    node: &NodeState,
+    node: &AccessContext,
     caller: SocketAddr,
     request: Request<Body>,
 ) -> Result<Request<Body>, String> {
     let (method, uri, headers) = (request.method(), request.uri(), request.headers());
     let console = &node.authenticator.console;
-    if console.is_call(headers, node.now()) || console.is_read(method, headers, node.now()) {
+    if console.is_call(headers, node.authenticator.now())
+        || console.is_read(method, headers, node.authenticator.now())
+    {
         return Ok(request);
     }
     let ip = caller.ip().to_canonical();
     if node.origin_check.allows_operator(ip, uri, headers) && check_direct(headers).is_ok() {
         return Ok(request);
     }
-    if node.authenticator.requires_signatures(node.cluster()) {
+    if node.authenticator.requires_signatures() {
         return require_signed(node, request).await;
     }
     match check_local(caller, uri, headers) {

@@ -25,10 +25,10 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
+use super::context::AdminContext;
 use crate::access::operator_request::{OperatorRequest, error_response};
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 use crate::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::secrets::cluster_secrets::ensure_key;
 
@@ -93,7 +93,7 @@ impl PolicyQuestion {
     }
 }
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
     Router::new()
         .route(KEYS, any(answer))
         .route(POLICY, post(explain))
@@ -102,7 +102,7 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
 
 /// `POST /admin/policy`: whether a caller may perform an action on a queue, and which statement decides it.
 async fn explain(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Response {
     let question: PolicyQuestion = match serde_json::from_slice(request.body()) {
@@ -112,7 +112,9 @@ async fn explain(
     let route = node.groups.route_to_queue(&question.queue());
     let query = GroupQuery::Policy(serde_json::json!(question));
     match query
-        .ask(&node, route, |it| ready(explain_in(&it, question.clone())))
+        .ask(&node.router, route, |it| {
+            ready(explain_in(&it, question.clone()))
+        })
         .await
     {
         Ok(Some(explanation)) => format!("{explanation}\n").into_response(),
@@ -147,7 +149,7 @@ pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> O
 }
 
 async fn answer(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Response {
     match *request.method() {
@@ -160,8 +162,8 @@ async fn answer(
     }
 }
 
-fn list(node: &NodeState) -> Vec<KeyInfo> {
-    node.cluster().read(|state| {
+fn list(node: &AdminContext) -> Vec<KeyInfo> {
+    node.groups.cluster().read(|state| {
         let keys = state.access_keys().iter().map(|(id, key)| KeyInfo {
             id: id.to_owned(),
             user: key.user.clone(),
@@ -177,7 +179,7 @@ fn list(node: &NodeState) -> Vec<KeyInfo> {
     })
 }
 
-async fn change(node: &NodeState, body: &Bytes) -> Response {
+async fn change(node: &AdminContext, body: &Bytes) -> Response {
     let change_request: KeyChange = match serde_json::from_slice(body) {
         Ok(change_request) => change_request,
         Err(error) => return error_response(StatusCode::BAD_REQUEST, &error.to_string()),
@@ -218,8 +220,9 @@ async fn change(node: &NodeState, body: &Bytes) -> Response {
                 return response;
             }
             let random = node.world.random();
-            ensure_key(node).await;
-            let Some(sealed_secret) = node.keyring.reencrypt(&id, &sealed_secret, random) else {
+            ensure_key(&node.secrets).await;
+            let Some(sealed_secret) = node.secrets.keyring.reencrypt(&id, &sealed_secret, random)
+            else {
                 return error_response(
                     StatusCode::BAD_REQUEST,
                     "its secret is not encrypted with the cluster key",
@@ -255,7 +258,7 @@ async fn change(node: &NodeState, body: &Bytes) -> Response {
 }
 
 /// Stores a change, and waits until the queue groups know it.
-async fn execute(node: &NodeState, command: AccessKeyCommand) -> Response {
+async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Response {
     let revokes = matches!(
         command,
         AccessKeyCommand::Delete { .. }
@@ -288,7 +291,7 @@ async fn execute(node: &NodeState, command: AccessKeyCommand) -> Response {
 }
 
 /// Rejects an invalid policy.
-async fn check_policy(node: &NodeState, policy: &str) -> Result<(), Response> {
+async fn check_policy(node: &AdminContext, policy: &str) -> Result<(), Response> {
     if policy.len() > MAX_POLICY_BYTES {
         let why = format!("the policy is longer than {MAX_POLICY_BYTES} bytes");
         return Err(error_response(StatusCode::BAD_REQUEST, &why));

@@ -15,12 +15,12 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_world::World;
 
+use super::context::AdminContext;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::left_out::LeftOut;
 use crate::cluster_query::queue_key::{CATCH_UP_TIMEOUT, queue_named};
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// The limit of a request.
 const MAX_MESSAGES: usize = 100;
@@ -79,7 +79,7 @@ impl Doubt {
 
 /// `POST /admin/queues/{name}/return` with `{"messages": ["ID", …]}`.
 pub(crate) async fn return_messages(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     Path(name): Path<String>,
     uri: Uri,
     Json(chosen): Json<Chosen>,
@@ -103,7 +103,7 @@ pub(crate) async fn return_messages(
 
 /// `POST /admin/queues/{name}/delete` with `{"messages": ["ID", …]}`.
 pub(crate) async fn delete_messages(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     Path(name): Path<String>,
     uri: Uri,
     Json(chosen): Json<Chosen>,
@@ -129,7 +129,7 @@ impl Chosen {
     /// Searches the available partitions of the queue. `verb` says what is to be done, for a refusal.
     async fn find(
         &self,
-        node: &NodeState,
+        node: &AdminContext,
         name: &str,
         uri: &Uri,
         verb: &str,
@@ -140,11 +140,16 @@ impl Chosen {
         }
         let ids = self.messages.iter().map(|id| message_id(id));
         let ids = ids.collect::<Result<BTreeSet<_>, _>>()?;
-        let queue = queue_named(node, name, uri).await?;
+        let queue = queue_named(&node.router, &node.config, name, uri).await?;
         let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
         let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
         let routes = node.groups.routes_to_partitions(&queue);
-        let parts = join_all(routes.iter().map(|route| question.ask(node, route, &here))).await;
+        let parts = join_all(
+            routes
+                .iter()
+                .map(|route| question.ask(&node.router, route, &here)),
+        )
+        .await;
         let (mut messages, mut left_out) = (Vec::new(), LeftOut::none_of(routes.len()));
         for (route, part) in routes.iter().zip(parts) {
             match part {
@@ -174,8 +179,8 @@ impl Chosen {
     }
 }
 
-fn rules(node: &NodeState) -> RulesVersion {
-    node.cluster().read(|state| state.cluster().rules)
+fn rules(node: &AdminContext) -> RulesVersion {
+    node.groups.cluster().read(|state| state.cluster().rules)
 }
 
 fn needs_upgrade(instead: &str) -> Refusal {
@@ -185,7 +190,7 @@ fn needs_upgrade(instead: &str) -> Refusal {
     )
 }
 
-async fn execute(node: &NodeState, command: Command) -> Result<Outcome, Refusal> {
+async fn execute(node: &AdminContext, command: Command) -> Result<Outcome, Refusal> {
     match node.router.execute(command, None).await {
         Ok(reply) => reply.map_err(|refusal| (StatusCode::CONFLICT, format!("{refusal}\n"))),
         Err(unavailable) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{unavailable}\n"))),
@@ -201,7 +206,7 @@ fn unexpected(outcome: &Outcome) -> Refusal {
 
 /// The places of those messages that the queue holds.
 pub(crate) async fn keys_in(
-    node: &NodeState,
+    node: &AdminContext,
     replica: Arc<LeaderService>,
     queue: QueueKey,
     ids: BTreeSet<MessageId>,

@@ -1,27 +1,27 @@
 //! `/admin/clock/advance`: advances the clock of the queues, so that a test of 14 days of retention takes a second.
 
-use std::sync::Arc;
-
+use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, post};
-use axum::{Json, Router};
 use serde::Deserialize;
 use zonemq_queue::command::{Command, Outcome};
 
 use crate::access::path_permissions::ADVANCE;
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 /// The clock cannot be set back, and advancing it may expire all messages: only test nodes allow it.
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
-    let path = match node.config.clock_command {
+pub(crate) fn routes(command: ClockCommand, router: &Router) -> axum::Router {
+    let path = match command {
         ClockCommand::FromHere | ClockCommand::FromAnywhere => post(advance),
         ClockCommand::Refused => any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF)),
     };
-    Router::new().route(ADVANCE, path).with_state(node.clone())
+    axum::Router::new()
+        .route(ADVANCE, path)
+        .with_state(router.clone())
 }
 
 /// How far to advance the clock.
@@ -33,15 +33,14 @@ struct Advance {
 
 /// `POST` with `{"millis": 60000}`. Responds with `{"now_millis": ...}`.
 async fn advance(
-    State(node): State<Arc<NodeState>>,
+    State(router): State<Router>,
     Json(Advance { millis }): Json<Advance>,
 ) -> Response {
     let advanced = async {
-        let reply = node
-            .router
+        let reply = router
             .execute(Command::AdvanceClock { millis }, None)
             .await?;
-        node.router.spread_cluster_changes().await.map(|()| reply)
+        router.spread_cluster_changes().await.map(|()| reply)
     };
     match advanced.await {
         Ok(Ok(Outcome::ClockAdvanced(now))) => {

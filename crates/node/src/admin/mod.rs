@@ -3,6 +3,7 @@
 pub(crate) mod access_keys;
 pub(crate) mod chosen_messages;
 pub(crate) mod clock;
+pub(crate) mod context;
 pub(crate) mod recovery;
 pub(crate) mod reset;
 pub(crate) mod scale;

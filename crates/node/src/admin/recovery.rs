@@ -16,15 +16,15 @@ use zonemq_admin::diagnosis::{
 };
 use zonemq_raft::RecoveryError;
 
+use super::context::AdminContext;
 use crate::membership::destroyed;
-use crate::node_state::NodeState;
 use crate::status::survey;
 
 const RECOVER: &str = "/admin/recover";
 /// Tells programs that no data is lost: this node has all data (`complete`), or a leader sends it (`being-filled`).
 const NOTHING_LOST: &str = "zonemq-nothing-lost";
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
     Router::new()
         .route("/admin/diagnosis", get(diagnosis))
         .route("/admin/recovery", post(recover_cluster))
@@ -33,17 +33,17 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
 }
 
 /// `GET /admin/diagnosis`, with the names of the queues that are unavailable.
-async fn diagnosis(State(node): State<Arc<NodeState>>) -> Json<Diagnosis> {
-    Json(diagnose(&survey::ask_all(&node).await))
+async fn diagnosis(State(node): State<Arc<AdminContext>>) -> Json<Diagnosis> {
+    Json(diagnose(&survey::ask_all(&node.status).await))
 }
 
 /// `POST /admin/recovery`: returns what is to be done, and on request does as much of it as is possible now. The caller
 /// repeats the request until all groups serve.
 async fn recover_cluster(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     Json(request): Json<RecoveryRequest>,
 ) -> Response {
-    let mut plan = match plan_recovery(&survey::ask_all(&node).await, &request) {
+    let mut plan = match plan_recovery(&survey::ask_all(&node.status).await, &request) {
         Ok(plan) => plan,
         Err(refused) => return (StatusCode::CONFLICT, format!("{refused}\n")).into_response(),
     };
@@ -58,7 +58,7 @@ async fn recover_cluster(
 }
 
 /// The cluster's own group comes first: only its leader knows all nodes, and so all replicas of the other groups.
-async fn execute(node: &NodeState, plan: &RecoveryPlan) -> Vec<String> {
+async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
     let has_leader = plan
         .diagnosis
         .groups
@@ -81,7 +81,7 @@ async fn execute(node: &NodeState, plan: &RecoveryPlan) -> Vec<String> {
     );
     let removal = async {
         if has_leader && !plan.removed.is_empty() {
-            destroyed::remove(node, &plan.removed).await
+            destroyed::remove(&node.router, &plan.removed).await
         } else {
             Ok(())
         }
@@ -103,10 +103,10 @@ struct Recovery {
 
 /// `POST /admin/recover` with `{"from": 1}`: this node, which lacks data, continues with the data of node 1.
 async fn recover(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     Json(Recovery { from }): Json<Recovery>,
 ) -> Response {
-    let mut results = vec![node.cluster().recover_from(from).await];
+    let mut results = vec![node.groups.cluster().recover_from(from).await];
     // If the cluster's own group refuses, the operator has named the wrong node.
     if results
         .iter()
@@ -117,7 +117,9 @@ async fn recover(
         results.extend(join_all(replicas.iter().map(|it| it.group.recover_from(from))).await);
     }
     if results.iter().any(Result::is_ok) {
-        node.recovery.send_replace(Some((Instant::now(), from)));
+        node.placement
+            .recovery
+            .send_replace(Some((Instant::now(), from)));
     }
     // The gravest result counts.
     let gravest = results.into_iter().max_by_key(|result| match result {

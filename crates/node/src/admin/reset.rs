@@ -13,18 +13,17 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
 
+use crate::api::context::ApiContext;
 use crate::api::queue_file;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas};
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::http::url_query::text_in;
-use crate::node_state::NodeState;
-use crate::readiness;
 
 const RESET: &str = "/admin/reset";
 
 /// Only test nodes allow it, as they allow to advance the clock.
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
     let path = match node.config.clock_command {
         ClockCommand::FromHere | ClockCommand::FromAnywhere => post(reset),
         ClockCommand::Refused => any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF)),
@@ -33,14 +32,14 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
 }
 
 /// `POST`. Responds with the numbers of deleted queues and topics.
-async fn reset(State(node): State<Arc<NodeState>>, uri: Uri, headers: HeaderMap) -> Response {
+async fn reset(State(node): State<Arc<ApiContext>>, uri: Uri, headers: HeaderMap) -> Response {
     // Browsers add this header to requests of a page, and any page could send such a request.
     if headers.contains_key(ORIGIN) {
         let sentence = "only programs can delete all queues and topics, not web pages\n";
         return (StatusCode::FORBIDDEN, sentence).into_response();
     }
     let resetting = async {
-        readiness::until_file_applied(&node).await?;
+        node.readiness.until_file_applied().await?;
         let deleted = delete_all(&node).await?;
         if let Some(chaos) = node.config.chaos() {
             chaos.reset();
@@ -60,7 +59,7 @@ async fn reset(State(node): State<Arc<NodeState>>, uri: Uri, headers: HeaderMap)
     }
 }
 
-async fn delete_all(node: &NodeState) -> Result<(usize, usize), String> {
+async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
     let execute = async |command| {
         let reply = node.router.execute(command, None).await;
         reply
@@ -69,7 +68,7 @@ async fn delete_all(node: &NodeState) -> Result<(usize, usize), String> {
     };
     let (mut queues, mut topics) = (Vec::<QueueKey>::new(), Vec::<TopicKey>::new());
     for part in GroupQuery::Names
-        .ask_all(node, |replicas| names_in(node, replicas))
+        .ask_all(&node.router, |replicas| names_in(&node.router, replicas))
         .await
     {
         let (its_queues, its_topics) = part.map_err(|unanswered| unanswered.to_string())??;
@@ -88,12 +87,12 @@ async fn delete_all(node: &NodeState) -> Result<(usize, usize), String> {
 
 /// The queues and topics of some groups, including all that were created before this call.
 pub(crate) async fn names_in(
-    node: &NodeState,
+    router: &crate::routing::router::Router,
     replicas: Replicas,
 ) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
     let (mut queues, mut topics) = (Vec::new(), Vec::new());
     for replica in replicas {
-        let current = node.router.until_current(&replica).await;
+        let current = router.until_current(&replica).await;
         current.map_err(|unavailable| unavailable.to_string())?;
         replica.group.read(|state| {
             queues.extend(

@@ -17,9 +17,9 @@ use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 use zonemq_queue::spread::Spreading;
 
+use super::context::AdminContext;
 use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::queue_key::queue_named;
-use crate::node_state::NodeState;
 use crate::placement::planner;
 use crate::routing::router::Unavailable;
 
@@ -35,7 +35,7 @@ struct ScaleRequest {
     spread_queues: Option<Spreading>,
 }
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
     Router::new()
         .route("/admin/scale", post(scale))
         .route("/admin/queues/{name}/spread", post(spread))
@@ -58,7 +58,7 @@ fn accepted(result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
 }
 
 /// Brings this node up to date, and checks that all nodes know spread queues.
-async fn prepare(node: &NodeState) -> Result<(), Refusal> {
+async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
     // In a new cluster, this waits until the rules are settled.
     node.router
         .rules_support(RulesVersion::supports_spread_queues)
@@ -66,6 +66,7 @@ async fn prepare(node: &NodeState) -> Result<(), Refusal> {
     let current = node.router.until_current(node.groups.of_cluster()).await;
     current.map_err(|why| refusal(StatusCode::SERVICE_UNAVAILABLE, why))?;
     if node
+        .groups
         .cluster()
         .read(|state| state.cluster().rules.supports_spread_queues())
     {
@@ -77,7 +78,7 @@ async fn prepare(node: &NodeState) -> Result<(), Refusal> {
 
 /// `POST /admin/scale`. It can be repeated.
 async fn scale(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<Scale>, Refusal> {
     let asked: ScaleRequest = serde_json::from_slice(request.body())
@@ -90,7 +91,7 @@ async fn scale(
         return Err(refusal(StatusCode::BAD_REQUEST, why));
     }
     prepare(&node).await?;
-    let members = node.cluster().read(|state| state.members().clone());
+    let members = node.groups.cluster().read(|state| state.members().clone());
     match (members.placement().len(), asked.queue_groups) {
         _ if !members.are_known() => {
             return Err(refusal(
@@ -99,8 +100,12 @@ async fn scale(
             ));
         }
         (0, count) => {
-            let command =
-                planner::founding(&node, &members, count.unwrap_or(DEFAULT_QUEUE_GROUPS)).await;
+            let command = planner::founding(
+                &node.placement,
+                &members,
+                count.unwrap_or(DEFAULT_QUEUE_GROUPS),
+            )
+            .await;
             let command = command.map_err(|why| refusal(StatusCode::CONFLICT, why))?;
             accepted(node.router.execute(command, None).await)?;
         }
@@ -129,12 +134,13 @@ async fn scale(
 
 /// `POST /admin/queues/{name}/spread`, with `?region=REGION&account=ACCOUNT` if there are several queues of this name.
 async fn spread(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<AdminContext>>,
     Path(name): Path<String>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<SpreadQueue>, Refusal> {
     if !node.groups.is_sharded()
         || !node
+            .groups
             .cluster()
             .read(|it| it.cluster().rules.supports_spread_queues())
     {
@@ -144,7 +150,7 @@ async fn spread(
         let why = "the cluster has no queue groups: `zonemq scale` turns them on";
         return Err(refusal(StatusCode::CONFLICT, why));
     }
-    let queue = queue_named(&node, &name, request.uri()).await?;
+    let queue = queue_named(&node.router, &node.config, &name, request.uri()).await?;
     let command = Command::Group(Box::new(GroupCommand::Spread(queue.clone())));
     let home = node.groups.route_to_queue(&queue);
     accepted(node.router.execute_single_group(home, &command, None).await)?;

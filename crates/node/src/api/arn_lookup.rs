@@ -7,17 +7,16 @@ use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedriveAllowPol
 use zonemq_queue::topics::command::{SubscriptionChange, TopicCommand};
 use zonemq_queue::topics::endpoint::Endpoint;
 
-use crate::node_state::NodeState;
+use super::context::ApiContext;
 use crate::routing::router::Unavailable;
 
 /// Whether the node's file stands for queues of this name. Where callers must sign, names are as strict as in AWS.
-pub(super) fn is_found_by_name(node: &NodeState, queue: &QueueKey) -> bool {
-    node.defaults.found_by_name.contains(&queue.name)
-        && !node.authenticator.requires_signatures(node.cluster())
+pub(super) fn is_found_by_name(node: &ApiContext, queue: &QueueKey) -> bool {
+    node.defaults.found_by_name.contains(&queue.name) && !node.authenticator.requires_signatures()
 }
 
 /// Replaces the ARNs in a command by those of the queues that they mean.
-pub(super) async fn resolve(node: &NodeState, command: &mut Command) -> Result<(), Unavailable> {
+pub(super) async fn resolve(node: &ApiContext, command: &mut Command) -> Result<(), Unavailable> {
     let (owner, queues) = named_by_arn(command);
     // Only the file's account cannot have a queue of its own with such a name.
     let owner = owner.filter(|account| **account != node.defaults.account);

@@ -12,8 +12,8 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::QueueNames;
 
 use super::arn_lookup;
+use super::context::ApiContext;
 use super::service_call::{self, Call};
-use crate::node_state::NodeState;
 
 /// A call that had no effect, and whose queue may not exist.
 pub(crate) struct Missed {
@@ -31,7 +31,7 @@ impl Missed {
 
 /// Executes a call, and encodes its reply, unless its queue may be missing.
 pub(crate) async fn answer(
-    node: &NodeState,
+    node: &ApiContext,
     caller: IpAddr,
     mut call: Call,
     by: Option<Box<Requester>>,
@@ -110,7 +110,7 @@ pub(crate) async fn answer(
                 }
                 (Ok(Outcome::Notified(messages)), call) => {
                     // Boxed, so that the future of a send stays small.
-                    call.sign(Box::pin(node.sign_received(messages)).await);
+                    call.sign(Box::pin(node.signer.sign_received(messages)).await);
                 }
                 _ => {}
             }

@@ -13,15 +13,14 @@ use zonemq_recording::{EventKind, micros};
 use zonemq_sqs::{Denial, Identity, OutcomeCode, transport};
 use zonemq_world::{Clock, Random, World};
 
+use super::context::ApiContext;
 use super::execution;
 use super::queue_lookup::{self, KeptRequest};
 use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
 use crate::http::cors::{allow_origin, preflight};
 use crate::http::request_body::discard;
-use crate::node_state::NodeState;
 use crate::policies::condition_keys::with_headers;
-use crate::readiness;
 
 /// Operation label of requests that name no known operation.
 const UNKNOWN: &str = "unknown";
@@ -36,7 +35,7 @@ struct Decoded {
 
 /// Handles a request to any path that is not the node's own.
 pub(crate) async fn handle(
-    node: &NodeState,
+    node: &ApiContext,
     caller: IpAddr,
     request: Request<Incoming>,
 ) -> Response<Bytes> {
@@ -99,7 +98,7 @@ pub(crate) async fn handle(
 /// Decodes a request and identifies its caller. The headers are dropped here: thousands of receivers may wait, and do
 /// not need them.
 async fn read(
-    node: &NodeState,
+    node: &ApiContext,
     caller: IpAddr,
     request: Request<Incoming>,
 ) -> Result<Decoded, Failure> {
@@ -123,7 +122,7 @@ async fn read(
 
 /// Reads the body into the request, unless its caller is rejected before.
 async fn identify(
-    node: &NodeState,
+    node: &ApiContext,
     caller: IpAddr,
     request: &mut Request<Bytes>,
     body: Incoming,
@@ -131,9 +130,7 @@ async fn identify(
     let caller_claim = match rejection(node, caller, request) {
         None => {
             let authenticator = &node.authenticator;
-            authenticator
-                .caller_claim(request, &node.router, || node.now())
-                .await
+            authenticator.caller_claim(request, &node.router).await
         }
         Some(why) => Err(Denied {
             denial: Denial::Access,
@@ -159,7 +156,7 @@ async fn identify(
 }
 
 /// Why requests of this kind are rejected, whoever makes them.
-fn rejection(node: &NodeState, caller: IpAddr, request: &Request<Bytes>) -> Option<String> {
+fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Option<String> {
     let error = node.origin_check.check(request.uri(), request.headers());
     let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
     let why = error.map_err(|error| error.to_string());
@@ -169,14 +166,14 @@ fn rejection(node: &NodeState, caller: IpAddr, request: &Request<Bytes>) -> Opti
 
 /// Executes a request once the queues of the node's file exist.
 async fn answer(
-    node: &NodeState,
+    node: &ApiContext,
     caller: IpAddr,
     Decoded { call, by, kept }: Decoded,
     request_id: &str,
 ) -> Response<Bytes> {
     // The rare paths are boxed, so that the future of a send stays small.
-    if readiness::is_file_pending(node)
-        && let Err(why) = Box::pin(readiness::until_file_applied(node)).await
+    if node.readiness.is_file_pending()
+        && let Err(why) = Box::pin(node.readiness.until_file_applied()).await
     {
         return call.unavailable(why, request_id);
     }

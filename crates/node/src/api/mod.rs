@@ -2,6 +2,7 @@
 
 mod arn_lookup;
 pub(crate) mod chaos;
+pub(crate) mod context;
 pub(crate) mod execution;
 pub(crate) mod handler;
 pub(crate) mod queue_file;

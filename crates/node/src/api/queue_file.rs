@@ -14,10 +14,10 @@ use zonemq_queue::ids::TopicKey;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 use zonemq_sqs::{Defaults, Identity, OutcomeCode};
 
+use super::context::ApiContext;
 use super::{execution, service_call};
 use crate::access::authentication::verified_caller;
 use crate::config::setup::{Attributes, QueueDefinition, TopicDefinition, is_fifo};
-use crate::node_state::NodeState;
 
 const RETENTION: &str = "MessageRetentionPeriod";
 
@@ -57,7 +57,7 @@ impl Refusal {
 }
 
 /// Applies the node's file, if it has one. If that could delete messages, nothing changes.
-pub(crate) async fn file(node: &NodeState) -> Result<(), ApplyError> {
+pub(crate) async fn file(node: &ApiContext) -> Result<(), ApplyError> {
     let Some(file) = &node.config.setup.file else {
         return Ok(());
     };
@@ -92,7 +92,7 @@ pub(crate) async fn file(node: &NodeState) -> Result<(), ApplyError> {
 
 /// Creates a queue that a request has named, with the dead-letter queue of the template if it can have that one.
 pub(crate) async fn create_on_demand(
-    node: &NodeState,
+    node: &ApiContext,
     name: &str,
     template: &QueueDefinition,
 ) -> Result<(), ApplyError> {
@@ -125,7 +125,7 @@ fn check_retention(name: &str, stored: &Value, wanted: &Attributes) -> Result<()
 }
 
 /// `None` if the queue does not exist.
-async fn attributes_of(node: &NodeState, name: &str) -> Result<Option<Value>, Refusal> {
+async fn attributes_of(node: &ApiContext, name: &str) -> Result<Option<Value>, Refusal> {
     let input = json!({ "QueueUrl": name, "AttributeNames": ["All"] });
     match sqs(node, "GetQueueAttributes", &input).await {
         Ok(mut output) => Ok(Some(output["Attributes"].take())),
@@ -135,7 +135,7 @@ async fn attributes_of(node: &NodeState, name: &str) -> Result<Option<Value>, Re
 }
 
 async fn create_queue(
-    node: &NodeState,
+    node: &ApiContext,
     name: &str,
     queue: &QueueDefinition,
 ) -> Result<(), Refusal> {
@@ -144,7 +144,7 @@ async fn create_queue(
 }
 
 async fn update_queue(
-    node: &NodeState,
+    node: &ApiContext,
     name: &str,
     queue: &QueueDefinition,
     stored: &Value,
@@ -167,7 +167,7 @@ async fn update_queue(
 }
 
 async fn set_dead_letters(
-    node: &NodeState,
+    node: &ApiContext,
     name: &str,
     queue: &QueueDefinition,
 ) -> Result<(), Refusal> {
@@ -181,7 +181,7 @@ async fn set_dead_letters(
 }
 
 async fn apply_topic(
-    node: &NodeState,
+    node: &ApiContext,
     name: &str,
     topic: &TopicDefinition,
 ) -> Result<(), ApplyError> {
@@ -207,7 +207,7 @@ async fn apply_topic(
 }
 
 async fn subscribe(
-    node: &NodeState,
+    node: &ApiContext,
     topic: &str,
     queue: &str,
     attributes: &Attributes,
@@ -232,7 +232,7 @@ async fn subscribe(
 /// SNS sets one attribute at a time. A filter policy and its scope must fit each other after each step, so an attribute
 /// that is refused is tried again after the others.
 async fn set_each(
-    node: &NodeState,
+    node: &ApiContext,
     action: &str,
     resource: (&str, &str),
     attributes: &Attributes,
@@ -250,7 +250,7 @@ async fn set_each(
     Ok(())
 }
 
-async fn sqs(node: &NodeState, operation: &str, input: &Value) -> Result<Value, Refusal> {
+async fn sqs(node: &ApiContext, operation: &str, input: &Value) -> Result<Value, Refusal> {
     let request = Request::post("/")
         .header(CONTENT_TYPE, "application/x-amz-json-1.0")
         .header("x-amz-target", format!("AmazonSQS.{operation}"));
@@ -259,7 +259,7 @@ async fn sqs(node: &NodeState, operation: &str, input: &Value) -> Result<Value, 
 }
 
 async fn sns(
-    node: &NodeState,
+    node: &ApiContext,
     action: &str,
     parameters: &[(&str, &str)],
     attributes: &Attributes,
@@ -282,7 +282,7 @@ async fn sns(
 
 /// Executes a request as the operator, and returns the body of the response.
 async fn call(
-    node: &NodeState,
+    node: &ApiContext,
     request: request::Builder,
     body: String,
 ) -> Result<String, Refusal> {
@@ -294,7 +294,7 @@ async fn call(
         reads_emulator_urls: false,
         ..node.defaults.clone()
     };
-    let identity = if node.authenticator.requires_signatures(node.cluster()) {
+    let identity = if node.authenticator.requires_signatures() {
         Identity::Signed {
             account: defaults.account.clone(),
             access_key: "queue-file".to_owned(),

@@ -21,13 +21,13 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_sqs::Identity;
 
+use super::context::ApiContext;
 use super::execution::{self, Missed};
 use super::service_call::Call;
 use super::{arn_lookup, queue_file};
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete};
 use crate::cluster_query::queue_key::named_in;
 use crate::config::setup::Definitions;
-use crate::node_state::NodeState;
 use crate::routing::router::Unavailable;
 
 /// An error does not wait longer for the advice in it.
@@ -40,7 +40,7 @@ pub(super) struct KeptRequest {
 }
 
 impl KeptRequest {
-    fn decode_for(&self, node: &NodeState, queue: &QueueKey) -> Result<Call, zonemq_sqs::Failure> {
+    fn decode_for(&self, node: &ApiContext, queue: &QueueKey) -> Result<Call, zonemq_sqs::Failure> {
         let call =
             zonemq_sqs::decode_for(&self.request, &node.defaults, &self.identity, Some(queue));
         call.map(|call| Call::Queues(Box::new(call)))
@@ -48,7 +48,7 @@ impl KeptRequest {
 }
 
 /// Whether a call may mean another queue than the one that it names.
-pub(super) fn may_be_needed(node: &NodeState, call: &Call) -> bool {
+pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
     let Call::Queues(call) = call else {
         return false;
     };
@@ -67,7 +67,7 @@ pub(super) fn may_be_needed(node: &NodeState, call: &Call) -> bool {
 
 /// Executes a call for the queue that it means.
 pub(super) async fn answer(
-    node: &NodeState,
+    node: &ApiContext,
     caller: IpAddr,
     mut call: Call,
     by: Option<Box<Requester>>,
@@ -128,7 +128,7 @@ pub(super) async fn answer(
 
 /// The queue to try instead of one that was not found. The error says why that cannot be known at the moment.
 pub(crate) async fn meant(
-    node: &NodeState,
+    node: &ApiContext,
     named: &QueueKey,
     is_region_open: bool,
 ) -> Result<Option<QueueKey>, String> {
@@ -149,8 +149,12 @@ pub(crate) async fn meant(
 }
 
 /// The error for a missing queue. It says where a queue of that name exists, unless callers must prove who they are.
-pub(super) async fn explain(node: &NodeState, missed: Missed, request_id: &str) -> Response<Bytes> {
-    if node.authenticator.requires_signatures(node.cluster()) {
+pub(super) async fn explain(
+    node: &ApiContext,
+    missed: Missed,
+    request_id: &str,
+) -> Response<Bytes> {
+    if node.authenticator.requires_signatures() {
         return missed.into_response(request_id);
     }
     let parts = timeout(ADVICE_TIMEOUT, queues_named(node, &missed.queue.name)).await;
@@ -164,20 +168,19 @@ pub(super) async fn explain(node: &NodeState, missed: Missed, request_id: &str) 
 }
 
 /// The node's file, if it is one of ElasticMQ. Where callers must sign, names are as strict as in AWS.
-fn elasticmq_file(node: &NodeState) -> Option<&Definitions> {
+fn elasticmq_file(node: &ApiContext) -> Option<&Definitions> {
     let file = node.config.setup.file.as_ref()?;
-    (file.is_of_elasticmq && !node.authenticator.requires_signatures(node.cluster()))
-        .then_some(file)
+    (file.is_of_elasticmq && !node.authenticator.requires_signatures()).then_some(file)
 }
 
-async fn queues_named(node: &NodeState, name: &str) -> Vec<Result<Vec<QueueKey>, Unanswered>> {
+async fn queues_named(node: &ApiContext, name: &str) -> Vec<Result<Vec<QueueKey>, Unanswered>> {
     let query = GroupQuery::QueuesNamed(name.to_owned());
-    let asked = query.ask_all(node, |replicas| ready(named_in(&replicas, name)));
+    let asked = query.ask_all(&node.router, |replicas| ready(named_in(&replicas, name)));
     asked.await
 }
 
 /// A page of the caller's own queues and those of the file, which are in another region.
-async fn list_with_file(node: &NodeState, list: &Command) -> Result<Reply, Unavailable> {
+async fn list_with_file(node: &ApiContext, list: &Command) -> Result<Reply, Unavailable> {
     let (mut of_file, mut page_size) = (list.clone(), 0);
     if let Command::ListQueues { region, limit, .. } = &mut of_file {
         region.clone_from(&node.defaults.region);

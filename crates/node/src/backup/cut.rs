@@ -14,7 +14,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::state::State;
 use zonemq_raft::backup::{BackupSource, Captured};
 
-use crate::node_state::NodeState;
+use super::context::BackupContext;
 use crate::routing::route::Route;
 
 /// Elections take less, even several in a row.
@@ -31,7 +31,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub(super) type Cut = Vec<(BackupSource, Captured)>;
 
 /// Returns why not, if a group does not serve for some time.
-pub(super) async fn take(node: &NodeState) -> Result<Cut, String> {
+pub(super) async fn take(node: &BackupContext) -> Result<Cut, String> {
     let until = Instant::now() + TIMEOUT;
     loop {
         match attempt(node).await {
@@ -42,7 +42,7 @@ pub(super) async fn take(node: &NodeState) -> Result<Cut, String> {
     }
 }
 
-async fn attempt(node: &NodeState) -> Result<Cut, String> {
+async fn attempt(node: &BackupContext) -> Result<Cut, String> {
     let routes = node
         .groups
         .directory()
@@ -74,7 +74,7 @@ async fn attempt(node: &NodeState) -> Result<Cut, String> {
     Err("messages keep moving between the groups".to_owned())
 }
 
-fn source_of(node: &NodeState, route: &Route) -> Result<BackupSource, String> {
+fn source_of(node: &BackupContext, route: &Route) -> Result<BackupSource, String> {
     let leader = route.leader().filter(|_| node.groups.serves(route));
     let leader =
         leader.ok_or("it has no leader with a majority: `zonemq status` shows what to do")?;
@@ -84,6 +84,7 @@ fn source_of(node: &NodeState, route: &Route) -> Result<BackupSource, String> {
     }
     let build = |state: &State| state.cluster().nodes.get(&leader).map(|it| it.build.knows);
     if node
+        .groups
         .cluster()
         .read(build)
         .is_some_and(|knows| !knows.supports_backup_files())

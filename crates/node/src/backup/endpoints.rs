@@ -20,9 +20,9 @@ use zonemq_queue::command::Command;
 use zonemq_raft::backup::{BackupHeader, BackupWriter};
 use zonemq_world::{Clock, World};
 
+use super::context::BackupContext;
 use super::cut::{self, Cut};
 use crate::access::operator_request::error_response;
-use crate::node_state::NodeState;
 
 /// The path that responds to a POST request with a backup file.
 pub const BACKUP_PATH: &str = "/admin/backup";
@@ -33,7 +33,7 @@ pub(crate) const MAX_AT_ONCE: usize = 2;
 /// No space is freed during a backup, so it ends if a leader or the caller makes no progress for this long.
 const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<BackupContext>) -> Router {
     Router::new()
         .route(BACKUP_PATH, post(backup))
         .route(RESUME_WEBHOOKS_PATH, post(resume_webhooks))
@@ -41,7 +41,7 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
 }
 
 /// A failure after the beginning of the response is the last record of the file.
-async fn backup(State(node): State<Arc<NodeState>>) -> Response {
+async fn backup(State(node): State<Arc<BackupContext>>) -> Response {
     let Ok(turn) = node.backups.clone().try_acquire_owned() else {
         let why =
             format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
@@ -86,7 +86,7 @@ async fn backup(State(node): State<Arc<NodeState>>) -> Response {
         .into_response()
 }
 
-fn header_of(node: &NodeState, cut: &Cut) -> BackupHeader {
+fn header_of(node: &BackupContext, cut: &Cut) -> BackupHeader {
     let (config, captured) = (&node.config, || cut.iter().map(|(_, it)| it));
     let missing = node.keyring.missing_key(config.last_key.as_ref());
     let mut key_fingerprints = node.keyring.fingerprints();
@@ -135,7 +135,7 @@ async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Resul
     Ok(())
 }
 
-async fn resume_webhooks(State(node): State<Arc<NodeState>>) -> Response {
+async fn resume_webhooks(State(node): State<Arc<BackupContext>>) -> Response {
     let command = Command::AccessKey(Box::new(AccessKeyCommand::resume_webhooks()));
     match node.router.execute(command, None).await {
         Ok(Ok(_)) => StatusCode::NO_CONTENT.into_response(),

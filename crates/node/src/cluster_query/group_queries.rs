@@ -16,8 +16,8 @@ use zonemq_raft::GroupId;
 use super::queue_query::{PeekQuery, PreviewQuery, QueueQuery};
 use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 use crate::routing::route::Route;
+use crate::routing::router::Router;
 
 /// Queries are sent to this group id, which no group has.
 pub(crate) const GROUP_QUERIES: GroupId = GroupId(u32::MAX);
@@ -97,14 +97,14 @@ impl GroupQuery {
     /// The answer for one group. `here` gives it if this node is the one to ask.
     pub(crate) async fn ask<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
-        node: &NodeState,
+        router: &Router,
         route: &Route,
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Result<T, Unanswered> {
         match route.replica() {
             Some(replica) => Ok(here(replica).await),
             None => {
-                self.ask_node(node, self.holder(node, route), &[route])
+                self.ask_node(router, self.holder(router, route), &[route])
                     .await
             }
         }
@@ -113,15 +113,15 @@ impl GroupQuery {
     /// The answer of a queue group that stands in for these homes: it has a partition of all their spread queues.
     pub(crate) async fn ask_stand_in<T: DeserializeOwned, F: Future<Output = Option<T>>>(
         &self,
-        node: &NodeState,
+        router: &Router,
         homes: &[u32],
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Option<T> {
-        let others = node.groups.queue_groups().iter();
+        let others = router.groups.queue_groups().iter();
         let mut others: Vec<&Route> = others.filter(|it| !homes.contains(&it.id.0)).collect();
-        others.sort_by_cached_key(|it| (!node.groups.serves(it), it.replica().is_none()));
+        others.sort_by_cached_key(|it| (!router.groups.serves(it), it.replica().is_none()));
         for route in others.into_iter().take(MAX_STAND_INS) {
-            if let Ok(Some(answer)) = self.ask(node, route, &here).await {
+            if let Ok(Some(answer)) = self.ask(router, route, &here).await {
                 return Some(answer);
             }
         }
@@ -131,13 +131,13 @@ impl GroupQuery {
     /// The answers that together cover all groups with queues, one of each node that was asked.
     pub(crate) async fn ask_all<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
-        node: &NodeState,
+        router: &Router,
         here: impl Fn(Replicas) -> F,
     ) -> Vec<Result<T, Unanswered>> {
         let mut by_holder: BTreeMap<Option<u64>, Vec<&Route>> = BTreeMap::new();
-        for route in node.groups.routes_to_queues() {
+        for route in router.groups.routes_to_queues() {
             by_holder
-                .entry(self.holder(node, route))
+                .entry(self.holder(router, route))
                 .or_default()
                 .push(route);
         }
@@ -145,8 +145,8 @@ impl GroupQuery {
         for (holder, routes) in by_holder {
             let here = &here;
             asked.push(async move {
-                let other = holder.filter(|holder| *holder != node.config.id);
-                let unanswered = match self.ask_node(node, other, &routes).await {
+                let other = holder.filter(|holder| *holder != router.me);
+                let unanswered = match self.ask_node(router, other, &routes).await {
                     Ok(answer) => return Ok(answer),
                     Err(unanswered) => unanswered,
                 };
@@ -158,19 +158,19 @@ impl GroupQuery {
     }
 
     /// The node to ask about a group.
-    fn holder(&self, node: &NodeState, route: &Route) -> Option<u64> {
+    fn holder(&self, router: &Router, route: &Route) -> Option<u64> {
         let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
         let leader = route.leader().filter(|_| has_leader);
-        let here = route.replica().map(|_| node.config.id);
+        let here = route.replica().map(|_| router.me);
         let any_voter = || {
-            let (report, running) = (route.last_report()?, node.reports.disks());
+            let (report, running) = (route.last_report()?, router.reports.disks());
             report
                 .members
                 .all_voters()
                 .into_iter()
                 .find(|it| running.contains_key(it))
         };
-        let asks_leader = self.is_for_leaders() && node.groups.is_sharded();
+        let asks_leader = self.is_for_leaders() && router.groups.is_sharded();
         if asks_leader {
             leader.or(here)
         } else {
@@ -181,17 +181,14 @@ impl GroupQuery {
 
     async fn ask_node<T: DeserializeOwned>(
         &self,
-        node: &NodeState,
+        router: &Router,
         holder: Option<u64>,
         routes: &[&Route],
     ) -> Result<T, Unanswered> {
         let groups: Vec<u32> = routes.iter().map(|route| route.id.0).collect();
         let answer = async {
             let (holder, request) = (holder?, serde_json::to_vec(&(&groups, self)).ok()?);
-            let asked = node
-                .router
-                .peers
-                .inspect(holder, GROUP_QUERIES, request.into());
+            let asked = router.peers.inspect(holder, GROUP_QUERIES, request.into());
             serde_json::from_slice(&timeout(self.timeout(), asked).await.ok()?.ok()?).ok()
         };
         let answer = answer.await;

@@ -7,7 +7,7 @@ use zonemq_admin::diagnosis::partitions_unavailable;
 use zonemq_queue::ids::QueueKey;
 
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
+use crate::routing::groups::Groups;
 
 /// The partitions that were left out of a result.
 #[derive(Debug)]
@@ -36,13 +36,11 @@ impl fmt::Display for LeftOut {
 }
 
 /// Whether any replica on this node knows that the queue is spread.
-pub(crate) fn is_spread(node: &NodeState, queue: &QueueKey) -> bool {
-    node.groups
-        .replicas()
-        .any(|it| it.spread_of(queue).is_some())
+pub(crate) fn is_spread(groups: &Groups, queue: &QueueKey) -> bool {
+    groups.replicas().any(|it| it.spread_of(queue).is_some())
 }
 
 /// Whether a replica cannot speak for its partition of a spread queue, because it may know only a part of it.
-pub(crate) fn lacks_partition(node: &NodeState, replica: &LeaderService, queue: &QueueKey) -> bool {
-    !replica.has_applied_its_log() && is_spread(node, queue)
+pub(crate) fn lacks_partition(groups: &Groups, replica: &LeaderService, queue: &QueueKey) -> bool {
+    !replica.has_applied_its_log() && is_spread(groups, queue)
 }

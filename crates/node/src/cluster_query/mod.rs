@@ -1,4 +1,4 @@
-//! Read-only queries to other nodes, about their state and their queue groups. `console/peer_queries.rs` answers them.
+//! Read-only queries to other nodes, about their state and their queue groups. `peer_queries.rs` answers them.
 
 pub(crate) mod group_queries;
 pub(crate) mod inspection;

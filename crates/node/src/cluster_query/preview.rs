@@ -9,7 +9,7 @@ use zonemq_queue::state::inspect::MessageState;
 use super::group_queries::GroupQuery;
 use super::queue_query::PreviewQuery;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 const MAX_MESSAGES: usize = 10_000;
 /// A preview ends after so much content. As JSON, it must fit into one frame between nodes.
@@ -20,15 +20,15 @@ pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
 
 /// The oldest messages, including all that were sent before this call. `None` if the queue does not exist.
 pub(crate) async fn preview(
-    node: &NodeState,
+    router: &Router,
     queue: &QueueKey,
     query: PreviewQuery,
 ) -> Result<Option<Preview>, String> {
     let (question, mut all) = (GroupQuery::Preview(queue.clone(), query), None::<Vec<_>>);
-    let routes = node.groups.routes_to_partitions(queue);
+    let routes = router.groups.routes_to_partitions(queue);
     for route in &routes {
-        let asked = question.ask(node, route, |replica| {
-            preview_in(node, replica, queue, query)
+        let asked = question.ask(router, route, |replica| {
+            preview_in(router, replica, queue, query)
         });
         if let Some((messages, states)) =
             asked.await.map_err(|unanswered| unanswered.to_string())??
@@ -47,12 +47,12 @@ pub(crate) async fn preview(
 
 /// The same from a replica on this node.
 pub(crate) async fn preview_in(
-    node: &NodeState,
+    router: &Router,
     replica: Arc<LeaderService>,
     queue: &QueueKey,
     query: PreviewQuery,
 ) -> Result<Option<Preview>, String> {
-    let current = node.router.until_current(&replica).await;
+    let current = router.until_current(&replica).await;
     current.map_err(|unavailable| unavailable.to_string())?;
     let group = &replica.group;
     let now = group.time().now();
@@ -74,7 +74,7 @@ pub(crate) async fn preview_in(
         state,
     ) in stored
     {
-        let content = node.content_of(group, message.content).await;
+        let content = replica.content_of(message.content).await;
         let content =
             content.map_err(|why| format!("message {} cannot be read: {why}", message.id))?;
         bytes += content.size_bytes();

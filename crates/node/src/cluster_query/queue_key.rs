@@ -12,9 +12,10 @@ use zonemq_queue::state::State;
 
 use super::group_queries::{GroupQuery, complete};
 use super::left_out::{is_spread, lacks_partition};
+use crate::config::NodeConfig;
 use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 /// Without a leader, a node answers from its own replicas after this time.
 pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -22,42 +23,43 @@ pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The queue with this name. If there are several, it is the one of the default account and region, or the one that the
 /// request names.
 pub(crate) async fn queue_named(
-    node: &NodeState,
+    router: &Router,
+    config: &NodeConfig,
     name: &str,
     uri: &Uri,
 ) -> Result<QueueKey, (StatusCode, String)> {
     let refused = |sentence| Err((StatusCode::NOT_FOUND, sentence));
     let (account, region) = (text_in(uri, "account"), text_in(uri, "region"));
     let preferred = QueueKey {
-        account: account.as_ref().unwrap_or(&node.defaults.account).clone(),
-        region: region.as_ref().unwrap_or(&node.defaults.region).clone(),
+        account: account.as_ref().unwrap_or(&config.account).clone(),
+        region: region.as_ref().unwrap_or(&config.region).clone(),
         name: name.to_owned(),
     };
     let (route, question) = (
-        node.groups.route_to_queue(&preferred),
+        router.groups.route_to_queue(&preferred),
         GroupQuery::QueuesNamed(name.to_owned()),
     );
     let has_it = |state: &State| state.statistics_of(&preferred).is_some();
     let exists = match route.replica() {
         Some(replica) => {
             (replica.group.read(has_it) && !preferred.is_outbox())
-                || lacks_partition(node, &replica, &preferred)
+                || lacks_partition(&router.groups, &replica, &preferred)
         }
         None => question
-            .ask(node, route, |it| ready(named_in(&[it], name)))
+            .ask(router, route, |it| ready(named_in(&[it], name)))
             .await
             .is_ok_and(|all| all.contains(&preferred)),
     };
     // The other partitions of a spread queue work while its home is down.
-    if exists || (!node.groups.serves(route) && is_spread(node, &preferred)) {
+    if exists || (!router.groups.serves(route) && is_spread(&router.groups, &preferred)) {
         return Ok(preferred);
     }
     // A follower may not have applied a `CreateQueue` that the leader has just acknowledged.
-    let replicas = node.groups.with_queues();
-    let current = join_all(replicas.iter().map(|it| node.router.until_current(it)));
+    let replicas = router.groups.with_queues();
+    let current = join_all(replicas.iter().map(|it| router.until_current(it)));
     let _ = timeout(CATCH_UP_TIMEOUT, current).await;
     let parts = question
-        .ask_all(node, |replicas| ready(named_in(&replicas, name)))
+        .ask_all(router, |replicas| ready(named_in(&replicas, name)))
         .await;
     if parts
         .iter()
@@ -70,7 +72,7 @@ pub(crate) async fn queue_named(
     let is_home_silent = parts
         .iter()
         .any(|it| it.as_ref().is_err_and(|it| it.0.contains(&route.id.0)));
-    if is_home_silent && is_spread(node, &preferred) {
+    if is_home_silent && is_spread(&router.groups, &preferred) {
         return Ok(preferred);
     }
     let mut found = complete(parts)?.concat();

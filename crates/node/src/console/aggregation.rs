@@ -11,11 +11,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_admin::diagnosis::diagnose;
 
-use super::viewers::Detail;
-use crate::cluster_query::inspection::Inspection;
+use super::viewers::{ClusterViews, Detail, PublishedView};
 use crate::config::Member;
-use crate::inspection::node_queries;
-use crate::node_state::NodeState;
+use crate::inspector::{Answer, Inspector};
 
 /// Pause between two rounds of queries. Each round may produce a view.
 const PAUSE: Duration = Duration::from_millis(80);
@@ -25,9 +23,6 @@ const ROUND_TIMEOUT: Duration = Duration::from_millis(60);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// After a quiet time, views that cost this much together are not delayed.
 const BURST: Duration = Duration::from_secs(2);
-
-/// The response of a node as JSON, or the reason why there is none.
-type Answer = Result<String, String>;
 
 /// The latest response of each node, and its round.
 #[derive(Debug, Default)]
@@ -93,22 +88,22 @@ pub(super) fn nodes_json<'a>(
 }
 
 /// Aggregates a view while it has viewers. Runs until it is dropped.
-pub(crate) async fn run(node: Arc<NodeState>, detail: Detail) {
-    let view = node.cluster_views.of(detail);
+pub(crate) async fn run(node: Inspector, views: Arc<ClusterViews>, detail: Detail) {
+    let view = views.of(detail);
     let mut viewers = view.viewers.subscribe();
-    // The sender lives in the node.
+    // The sender lives in the view.
     while viewers.wait_for(|viewers| *viewers > 0).await.is_ok() {
         let responses = Arc::new(Responses::default());
         let rounds = watch::Sender::new(0);
         let mut asking = JoinSet::new();
-        let members = node.member_list.current();
+        let members = node.members();
         for member in members.iter().cloned() {
             let (node, responses, rounds) = (node.clone(), responses.clone(), rounds.subscribe());
             asking.spawn(query_each_round(node, member, detail, responses, rounds));
         }
         tokio::select! {
-            () = publish(&node, detail, &members, &responses, &rounds) => {}
-            () = node.member_list.changed_from(&members) => continue,
+            () = publish(&node, view, detail, &members, &responses, &rounds) => {}
+            () = node.members_changed_from(&members) => continue,
             _ = viewers.wait_for(|viewers| *viewers == 0) => {}
         }
         view.publish(Bytes::new());
@@ -117,25 +112,24 @@ pub(crate) async fn run(node: Arc<NodeState>, detail: Detail) {
 
 /// Queries one node in each round. A slow node skips rounds without delaying the others.
 async fn query_each_round(
-    node: Arc<NodeState>,
+    node: Inspector,
     member: Member,
     detail: Detail,
     responses: Arc<Responses>,
     mut rounds: watch::Receiver<u64>,
 ) {
-    let inspection = Inspection::Overview {
-        entries: detail.entries(),
-        without_queues: detail != Detail::Queues,
-    };
     while rounds.changed().await.is_ok() {
         let round = *rounds.borrow_and_update();
-        let answer = node_queries::query_node(&node, &member, &inspection).await;
+        let answer = node
+            .overview(&member, detail.entries(), detail != Detail::Queues)
+            .await;
         responses.record(member.id, round, answer);
     }
 }
 
 async fn publish(
-    node: &NodeState,
+    node: &Inspector,
+    to: &PublishedView,
     detail: Detail,
     members: &[Member],
     responses: &Responses,
@@ -151,12 +145,12 @@ async fn publish(
         if let Some(nodes) = responses.nodes(members)
             && (nodes != published || shown_at.elapsed() >= MAX_PAUSE)
         {
-            let view = responses.view(node.config.id, &nodes);
+            let view = responses.view(node.config().id, &nodes);
             published = nodes;
             shown_at = Instant::now();
             let earliest = at.checked_sub(BURST).unwrap_or(at);
             paid_until = paid_until.max(earliest) + detail.cost(view.len()).min(MAX_PAUSE);
-            node.cluster_views.of(detail).publish(view);
+            to.publish(view);
         }
         sleep_until(paid_until.max(at + PAUSE)).await;
     }

@@ -1,21 +1,14 @@
 //! `/console/messages/{id}`: the state of one message on all nodes, with its timeline.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Serialize;
 use serde_json::Value;
-use zonemq_queue::ids::MessageId;
 
-use crate::cluster_query::group_queries::GroupQuery;
-use crate::cluster_query::inspection::Inspection;
 use crate::http::url_query::message_id;
 use crate::inspection::message_timeline::TimelineEvent;
-use crate::inspection::message_trace::message_in;
-use crate::inspection::node_queries;
-use crate::node_state::NodeState;
+use crate::inspector::Inspector;
 
 /// The state of a message on all nodes, and its life.
 #[derive(Debug, Serialize)]
@@ -40,18 +33,15 @@ struct NodeTrace {
 
 /// `GET /console/messages/{id}`
 pub(super) async fn everywhere(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
     Path(id): Path<String>,
 ) -> Result<Json<Traces>, (StatusCode, String)> {
     let id = message_id(&id)?;
-    let inspection = Inspection::Message { id: id.to_string() };
+
     let mut asked = Vec::new();
-    for member in node.member_list.current().iter().cloned() {
-        let (node, inspection) = (node.clone(), inspection.clone());
-        let asking = {
-            let member = member.clone();
-            tokio::spawn(async move { node_queries::query_node(&node, &member, &inspection).await })
-        };
+    for member in node.members().iter().cloned() {
+        let (node, its) = (node.clone(), member.clone());
+        let asking = tokio::spawn(async move { node.trace(&its, id).await });
         asked.push((member, asking));
     }
     let mut nodes = Vec::new();
@@ -76,7 +66,7 @@ pub(super) async fn everywhere(
         nodes,
         life,
         life_since_millis,
-        message: with_content(&node, id).await,
+        message: node.message(id).await,
     }))
 }
 
@@ -106,14 +96,6 @@ fn merged_timeline(nodes: &[NodeTrace]) -> (Vec<TimelineEvent>, Option<u64>) {
     life.sort_by_key(|event| event.at_millis);
     let since = traces().filter_map(|trace| trace["life_since_millis"].as_u64());
     (life, since.max())
-}
-
-async fn with_content(node: &NodeState, id: MessageId) -> Option<Value> {
-    let question = GroupQuery::Message(id);
-    let parts = question
-        .ask_all(node, |replicas| message_in(node, replicas, id))
-        .await;
-    parts.into_iter().flatten().flatten().next()
 }
 
 #[cfg(test)]

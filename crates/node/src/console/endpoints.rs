@@ -6,21 +6,38 @@ use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 
+use super::viewers::{ClusterViews, Detail};
 use super::{
-    cluster_trace, event_stream, fault_broadcast, groups, lessons, page, prediction, recording,
-    sqs_proxy,
+    aggregation, cluster_trace, event_stream, fault_broadcast, groups, lessons, page, prediction,
+    recording, sqs_proxy,
 };
-use crate::access::console_login;
-use crate::node_state::NodeState;
+use crate::inspector::Inspector;
 
 const FAULTS: &str = "/console/faults";
 const FAULT: &str = "/console/faults/{number}";
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+/// The endpoints of a node's console. Also starts the tasks behind them, which end when the node shuts down.
+pub(crate) fn start(node: &Inspector) -> Router {
+    let views = Arc::new(ClusterViews::default());
+    for detail in Detail::ALL {
+        let (mut stopping, aggregating) = (
+            node.stopping(),
+            aggregation::run(node.clone(), views.clone(), detail),
+        );
+        tokio::spawn(async move {
+            tokio::select! {
+                () = aggregating => {}
+                _ = stopping.wait_for(|stopping| *stopping) => {}
+            }
+        });
+    }
     let at_most = DefaultBodyLimit::max(sqs_proxy::MAX_CALL_BYTES);
     Router::new()
         .route("/console/recording", get(recording::everywhere))
-        .route("/console/events", get(event_stream::events))
+        .route(
+            "/console/events",
+            get(event_stream::events).with_state((node.clone(), views)),
+        )
         .route("/console/groups", get(groups::all))
         .route("/console/groups/{group}", get(groups::one))
         .route("/console/messages/{id}", get(cluster_trace::everywhere))
@@ -39,7 +56,6 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
             post(sqs_proxy::forward).layer(at_most),
         )
         .route("/console", get(page::page))
-        .route("/console/enter", get(console_login::log_in))
         .route("/console/{part}", get(page::part))
         .with_state(node.clone())
 }

@@ -15,27 +15,30 @@ use hyper::body::Frame;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use super::viewers::{Detail, MAX_VIEWERS, Viewer};
+use super::viewers::{ClusterViews, Detail, MAX_VIEWERS, Viewer};
 use crate::http::url_query::text_in;
-use crate::node_state::NodeState;
+use crate::inspector::Inspector;
 
 /// A viewer that reads nothing for this long is disconnected. Viewers get the current view only, never missed ones.
 const SEND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `GET /console/events?detail=nodes`, `stage`, `log` or `queues`, which is the default.
-pub(super) async fn events(State(node): State<Arc<NodeState>>, uri: Uri) -> Response {
+pub(super) async fn events(
+    State((node, views)): State<(Inspector, Arc<ClusterViews>)>,
+    uri: Uri,
+) -> Response {
     let detail = text_in(&uri, "detail");
     let detail = detail.map_or(Some(Detail::Queues), |name| Detail::named(&name));
     let Some(detail) = detail else {
         let sentence = "detail is one of nodes, stage, log and queues\n";
         return (StatusCode::BAD_REQUEST, sentence).into_response();
     };
-    let Some(viewer) = node.cluster_views.of(detail).add_viewer() else {
+    let Some(viewer) = views.of(detail).add_viewer() else {
         let sentence = format!("the limit of {MAX_VIEWERS} open consoles is reached: close one\n");
         return (StatusCode::SERVICE_UNAVAILABLE, sentence).into_response();
     };
     let (views, taken) = mpsc::channel(1);
-    tokio::spawn(stream_views(viewer, views, node.router.stopping.clone()));
+    tokio::spawn(stream_views(viewer, views, node.stopping()));
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream"),
         (header::CACHE_CONTROL, "no-store"),

@@ -3,7 +3,6 @@
 //! A page can reach only the node that served it. So this node forwards the change to `/admin/faults` of all others.
 //! Available only if fault injection is enabled.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -14,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_faults::Fault;
 
-use crate::cluster_query::peer::send_as_operator;
+use crate::cluster_query::peer::json_request;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
-use crate::node_state::NodeState;
+use crate::inspector::Inspector;
 
 /// A paused node does not respond. A fault that it missed ends by itself, or is removed later.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -51,8 +50,8 @@ struct Numbered {
 pub(super) type Rejection = (StatusCode, &'static str);
 
 /// Whether pages may change anything here.
-pub(super) fn check_enabled(node: &NodeState) -> Result<(), Rejection> {
-    if node.config.faults.is_some() {
+pub(super) fn check_enabled(node: &Inspector) -> Result<(), Rejection> {
+    if node.config().faults.is_some() {
         Ok(())
     } else {
         Err((StatusCode::FORBIDDEN, FAULTS_ARE_OFF))
@@ -61,7 +60,7 @@ pub(super) fn check_enabled(node: &NodeState) -> Result<(), Rejection> {
 
 /// `POST /console/faults` with a fault. Its number is assigned here.
 pub(super) async fn post(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
     Json(mut fault): Json<Fault>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
@@ -81,7 +80,7 @@ pub(super) async fn post(
 
 /// `POST /console/faults/{number}`: extends a fault for this long from now.
 pub(super) async fn renew(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
     Path(number): Path<u64>,
     renewal: Bytes,
 ) -> Result<Json<BroadcastResult>, Rejection> {
@@ -93,7 +92,7 @@ pub(super) async fn renew(
 
 /// `DELETE /console/faults/{number}`
 pub(super) async fn undo(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
     Path(number): Path<u64>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
@@ -104,7 +103,7 @@ pub(super) async fn undo(
 
 /// `DELETE /console/faults`: removes all faults.
 pub(super) async fn heal(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
     let responses = broadcast(&node, &Method::DELETE, ALL, &Bytes::new()).await;
@@ -114,17 +113,17 @@ pub(super) async fn heal(
 type Answer = Result<(StatusCode, Bytes), String>;
 
 async fn broadcast(
-    node: &Arc<NodeState>,
+    node: &Inspector,
     method: &Method,
     path: &str,
     body: &Bytes,
 ) -> Vec<(u64, Answer)> {
     let mut responses = Vec::new();
-    for member in node.member_list.current().iter() {
+    for member in node.members().iter() {
         let (node, api, method) = (node.clone(), member.api.clone(), method.clone());
         let (path, body) = (path.to_owned(), body.clone());
         let response = tokio::spawn(async move {
-            let asked = send_as_operator(&node, &api, method, &path, body);
+            let asked = node.send_as_operator(&api, json_request(&api, method, &path, body)?);
             let late = || Err("it does not answer".to_owned());
             timeout(RESPONSE_TIMEOUT, asked)
                 .await

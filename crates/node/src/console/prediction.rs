@@ -1,7 +1,6 @@
 //! `POST /console/outlook`: predicts the impact of faults on a cluster. Changes nothing.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
@@ -10,8 +9,7 @@ use serde::Serialize;
 use zonemq_admin::prediction::{ClusterView, Prediction, describe_groups, predict};
 use zonemq_admin::responses::QueueGroupStatus;
 
-use crate::node_state::NodeState;
-use crate::status::queue_groups::queue_groups;
+use crate::inspector::Inspector;
 
 /// As many as a page shows.
 const MAX_NODES: usize = 9;
@@ -29,7 +27,7 @@ pub(super) struct Outlook {
 
 /// Returns the prediction for the cluster in the request.
 pub(super) async fn outlook(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
     Json(view): Json<ClusterView>,
 ) -> Result<Json<Outlook>, (StatusCode, String)> {
     if view.nodes.len() > MAX_NODES || view.effects.len() > MAX_EFFECTS {
@@ -38,9 +36,10 @@ pub(super) async fn outlook(
         );
         return Err((StatusCode::BAD_REQUEST, sentence));
     }
-    let timeout = node.config.request_timeout;
+    let timeout = node.config().request_timeout;
     let mut prediction = predict(&view, &[], timeout, None);
-    let groups: Vec<_> = queue_groups(&node)
+    let groups: Vec<_> = node
+        .queue_groups()
         .iter()
         .map(QueueGroupStatus::view)
         .collect();

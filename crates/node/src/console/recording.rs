@@ -1,25 +1,20 @@
 //! `/console/recording`: what all nodes did during the last minute, on one time scale.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use zonemq_raft::timing;
 use zonemq_recording::{ClockOffset, Node, NodeBuffer, Recording, merge, micros};
-use zonemq_world::{Clock, World};
+use zonemq_world::Clock;
 
-use crate::cluster_query::inspection::Inspection;
-use crate::cluster_query::peer::query_peer;
 use crate::config::Member;
 use crate::http::url_query::number_in;
-use crate::inspection::recording::{kept_millis, recorded_here};
-use crate::node_state::NodeState;
-use crate::status::queue_groups::members_of;
+use crate::inspection::recording::kept_millis;
+use crate::inspector::Inspector;
 
 /// `GET /console/recording?millis=N`, with `&group=N` for a queue group.
 pub(super) async fn everywhere(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
     uri: Uri,
 ) -> Result<Json<Recording>, (StatusCode, String)> {
     let millis = number_in(&uri, "millis", kept_millis())?.min(kept_millis());
@@ -27,7 +22,7 @@ pub(super) async fn everywhere(
     let start = end.saturating_sub(millis.saturating_mul(1000));
     let mut asked = Vec::new();
     let group = number_in(&uri, "group", 0)?;
-    for member in members_of(&node, group)? {
+    for member in node.members_of(group)? {
         let node = node.clone();
         asked.push(tokio::spawn(async move {
             buffer_of(&node, member, group, millis).await
@@ -48,21 +43,13 @@ pub(super) async fn everywhere(
     }))
 }
 
-fn now(node: &NodeState) -> u64 {
-    micros(node.world.clock().elapsed())
+fn now(node: &Inspector) -> u64 {
+    micros(node.elapsed())
 }
 
-async fn buffer_of(node: &NodeState, member: Member, group: u32, millis: u64) -> NodeBuffer {
+async fn buffer_of(node: &Inspector, member: Member, group: u32, millis: u64) -> NodeBuffer {
     let asked = now(node);
-    let own = if member.id == node.config.id {
-        Some(recorded_here(node, group, millis).await)
-    } else {
-        // A node that runs an earlier release records nothing.
-        let answer = query_peer(node, &member, &Inspection::Recording { millis, group }).await;
-        answer
-            .ok()
-            .and_then(|json| serde_json::from_str(&json).ok())
-    };
+    let own = node.recording(&member, group, millis).await;
     let answered = now(node);
     let (recorded, commands) = own
         .filter(|own| own.group == group)

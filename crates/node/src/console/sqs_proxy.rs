@@ -5,7 +5,6 @@
 //! affect these calls as well. Available only if fault injection is enabled, like everything with which a page can
 //! change the cluster.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -14,15 +13,13 @@ use axum::http::header::{CONTENT_TYPE, HOST, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderName, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use http_body_util::Full;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
 
 use super::fault_broadcast::check_enabled;
 use crate::config::Member;
-use crate::http::client::send_request;
-use crate::node_state::NodeState;
+use crate::inspector::Inspector;
 
 /// Far more than a lesson sends; other clients call the nodes directly.
 pub(super) const MAX_CALL_BYTES: usize = 64 << 10;
@@ -66,7 +63,7 @@ impl IntoResponse for ProxyError {
 
 /// `POST /console/nodes/{id}`: returns the response of that node.
 pub(super) async fn forward(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Inspector>,
     Path(id): Path<u64>,
     Json(call): Json<Call>,
 ) -> Response {
@@ -86,19 +83,18 @@ pub(super) async fn forward(
 }
 
 async fn forward_call(
-    node: &NodeState,
+    node: &Inspector,
     id: u64,
     call: Call,
 ) -> Result<(StatusCode, Bytes), ProxyError> {
-    let members = node.member_list.current();
+    let members = node.members();
     let member = local_member(&members, id)?;
-    let mut request = request(member, call)?;
-    node.authenticator.sign(&mut request, node.now());
-    let request = request.map(Full::new);
+    let request = request(member, call)?;
+
     let no_answer = |why: String| ProxyError::NoAnswer { id, why };
     timeout(
         RESPONSE_TIMEOUT,
-        send_request(&node.world, &member.api, request),
+        node.send_as_operator(&member.api, request),
     )
     .await
     .map_err(|_| no_answer(format!("timeout after {} s", RESPONSE_TIMEOUT.as_secs())))?

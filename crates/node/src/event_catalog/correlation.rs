@@ -11,8 +11,8 @@ use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
 use zonemq_world::World;
 
+use super::context::CatalogContext;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
-use crate::node_state::NodeState;
 
 /// Log entries that are searched.
 const ENTRIES: u64 = 50_000;
@@ -73,11 +73,11 @@ fn belongs_to(correlation_id: &str, content: &Content) -> bool {
 }
 
 pub(super) async fn trace(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<CatalogContext>>,
     Path(correlation_id): Path<String>,
 ) -> Result<Json<CorrelationTrace>, (StatusCode, String)> {
     let question = GroupQuery::Correlation(correlation_id.clone());
-    let parts = question.ask_all(&node, |replicas| {
+    let parts = question.ask_all(&node.router, |replicas| {
         trace_in(&node, replicas, correlation_id.clone())
     });
     let parts = complete(parts.await)?;
@@ -125,7 +125,7 @@ impl CorrelationTrace {
 
 /// The events in the logs of some groups.
 pub(crate) async fn trace_in(
-    node: &NodeState,
+    node: &CatalogContext,
     replicas: Replicas,
     correlation_id: String,
 ) -> Result<CorrelationTrace, String> {
@@ -138,7 +138,7 @@ pub(crate) async fn trace_in(
 
 /// Adds the events in the log of one group.
 async fn add_events(
-    node: &NodeState,
+    node: &CatalogContext,
     group: &Group,
     trace: &mut CorrelationTrace,
 ) -> Result<(), String> {

@@ -13,16 +13,16 @@ use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::topics::command::TopicDetails;
 
 use super::asyncapi::{System, document};
+use super::context::CatalogContext;
 use super::{correlation, topics};
 use crate::cluster_query::group_queries::{GroupQuery, complete};
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 const EVENTS: &str = "/admin/events";
 const RECIPIENTS: &str = "/admin/topics/recipients";
 const CORRELATION: &str = "/admin/correlations/{id}";
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<CatalogContext>) -> Router {
     Router::new()
         .route(EVENTS, get(events))
         .route(RECIPIENTS, post(topics::recipients))
@@ -31,8 +31,10 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
 }
 
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
-async fn events(State(node): State<Arc<NodeState>>) -> Result<Json<Value>, (StatusCode, String)> {
-    let parts = GroupQuery::Catalog.ask_all(&node, |replicas| ready(catalog_in(&replicas)));
+async fn events(
+    State(node): State<Arc<CatalogContext>>,
+) -> Result<Json<Value>, (StatusCode, String)> {
+    let parts = GroupQuery::Catalog.ask_all(&node.router, |replicas| ready(catalog_in(&replicas)));
     let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
     let (mut topics, mut queues) = (topics.concat(), queues.concat());
     topics.sort_by(|one, other| one.key.cmp(&other.key));

@@ -2,6 +2,7 @@
 //! Read-only.
 
 mod asyncapi;
+pub(crate) mod context;
 pub(crate) mod correlation;
 pub(crate) mod endpoints;
 pub(crate) mod topics;

@@ -19,10 +19,10 @@ use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope};
 use zonemq_sns::without_password;
 use zonemq_sqs::shared::arn_of_topic;
 
+use super::context::CatalogContext;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
-use crate::node_state::NodeState;
 
 /// More than a person looks through.
 const MAX_TOPICS: usize = 500;
@@ -219,18 +219,18 @@ pub(super) struct Recipients {
 
 /// `POST /admin/topics/recipients`: which subscriptions would receive a message. Nothing is published.
 pub(super) async fn recipients(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<CatalogContext>>,
     Json(event): Json<TestMessage>,
 ) -> Result<Json<Recipients>, (StatusCode, String)> {
     let route = node.groups.route_to_topic(&event.topic.key());
     let question = GroupQuery::Recipients(json!(event));
-    let found = question.ask(&node, route, |it| ready(recipients_in(&it, &event)));
+    let found = question.ask(&node.router, route, |it| ready(recipients_in(&it, &event)));
     let missing = || (StatusCode::NOT_FOUND, "there is no such topic\n".to_owned());
     let recipients = found.await?.ok_or_else(missing)?;
     // A node of an earlier release does not answer this.
     let question = GroupQuery::Omissions(json!(event));
     let omissions = question
-        .ask(&node, route, |it| ready(omissions_in(&it, &event)))
+        .ask(&node.router, route, |it| ready(omissions_in(&it, &event)))
         .await;
     Ok(Json(Recipients {
         recipients,

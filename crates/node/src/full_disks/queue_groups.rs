@@ -10,22 +10,27 @@ use super::coordination::HAND_OVER_PAUSE;
 use crate::disk_space::decision::{Decision, FreeSpace, decide, pausable_followers};
 use crate::disk_space::monitor::CHECK_PAUSES;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 /// Runs until it is dropped, and sleeps while no disk is full. Followers decide as well, since a new leader sends
 /// entries as soon as it is elected.
-pub(crate) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
-    let (me, group) = (node.config.id, &service.group);
-    let mut is_any_full = node.disk_monitor.is_any_full.subscribe();
+pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
+    let (me, group) = (router.me, &service.group);
+    let mut is_any_full = router
+        .groups
+        .of_cluster()
+        .disk_monitor
+        .is_any_full
+        .subscribe();
     let mut handed_over: Option<Instant> = None;
     loop {
         let goes_on = *is_any_full.borrow_and_update();
         let members = group.members();
-        let disks = node.reports.disks().into_iter();
+        let disks = router.reports.disks().into_iter();
         let free_space: BTreeMap<u64, FreeSpace> = disks.map(|(id, it)| (id, it.into())).collect();
         let durable = group.durable_indexes().into_iter().collect();
         let paused = pausable_followers(me, &members, &free_space, &durable);
-        node.router.peers.pause_entries_to(&paused, group.id());
+        router.peers.pause_entries_to(&paused, group.id());
         let decision = decide(me, &members, &free_space);
         if let Decision::HandOver(able) = &decision
             && group.led_term().is_some()

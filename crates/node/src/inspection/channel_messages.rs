@@ -9,9 +9,9 @@ use zonemq_queue::time::Millis;
 use zonemq_raft::timing::millis;
 use zonemq_world::World;
 
+use super::context::InspectionContext;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas};
 use crate::leader::arrivals::LONGEST_WAIT;
-use crate::node_state::NodeState;
 
 /// Longer bodies are truncated.
 const BODY_CHARS: usize = 1_000;
@@ -30,7 +30,7 @@ pub(crate) struct ChannelMessage {
 
 /// Those that have waited longest, in all groups that answer.
 pub(super) async fn of_queue(
-    node: &NodeState,
+    node: &InspectionContext,
     queue: &QueueKey,
     limit: usize,
 ) -> Vec<ChannelMessage> {
@@ -38,7 +38,9 @@ pub(super) async fn of_queue(
         return Vec::new();
     }
     let question = GroupQuery::InChannels(queue.clone(), limit);
-    let parts = question.ask_all(node, |replicas| waiting_in(node, replicas, queue, limit));
+    let parts = question.ask_all(&node.router, |replicas| {
+        waiting_in(node, replicas, queue, limit)
+    });
     let mut all: Vec<ChannelMessage> = parts.await.into_iter().flatten().flatten().collect();
     all.sort_by_key(|message| std::cmp::Reverse(message.waited_millis));
     all.truncate(limit);
@@ -47,13 +49,14 @@ pub(super) async fn of_queue(
 
 /// Up to `limit` of each of these groups.
 pub(crate) async fn waiting_in(
-    node: &NodeState,
+    node: &InspectionContext,
     replicas: Replicas,
     queue: &QueueKey,
     limit: usize,
 ) -> Vec<ChannelMessage> {
     let mut all = Vec::new();
-    for group in replicas.iter().map(|replica| &replica.group) {
+    for replica in &replicas {
+        let group = &replica.group;
         if group.read(State::messages_in_channels) == 0 {
             continue;
         }
@@ -61,7 +64,7 @@ pub(crate) async fn waiting_in(
         let (state, queue, now) = (group.read(Clone::clone), queue.clone(), group.time().now());
         let search = move || overdue(&state, &queue, now).take(limit).collect::<Vec<_>>();
         for (mut message, place) in node.world.compute(search).await.unwrap_or_default() {
-            let content = node.content_of(group, place).await.ok();
+            let content = replica.content_of(place).await.ok();
             message.body = content.map(|it| {
                 String::from_utf8_lossy(&it.body)
                     .chars()

@@ -8,10 +8,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 
+use super::context::InspectionContext;
 use super::queue_ranking::SourcesByQueue;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// Dead letters of more queues than this are not attributed.
 pub(super) const MAX_SOURCES: usize = 10;
@@ -25,7 +25,7 @@ pub(super) type Links = Vec<(QueueKey, Vec<QueueKey>)>;
 
 /// The sources that are in another group than their dead-letter queue. Those of a group that does not answer are left
 /// out.
-pub(super) async fn in_other_groups(node: &NodeState) -> Arc<SourcesByQueue> {
+pub(super) async fn in_other_groups(node: &InspectionContext) -> Arc<SourcesByQueue> {
     if !node.groups.is_sharded() {
         return Arc::default();
     }
@@ -38,7 +38,8 @@ pub(super) async fn in_other_groups(node: &NodeState) -> Arc<SourcesByQueue> {
     {
         return Arc::clone(sources);
     }
-    let parts = GroupQuery::DeadLetterSources.ask_all(node, |replicas| ready(links_in(&replicas)));
+    let parts =
+        GroupQuery::DeadLetterSources.ask_all(&node.router, |replicas| ready(links_in(&replicas)));
     let mut all = SourcesByQueue::new();
     for (queue, sources) in parts.await.into_iter().flatten().flatten() {
         all.entry(queue).or_default().extend(sources);

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use axum::Router;
 use axum::routing::get;
 
+use super::context::InspectionContext;
 use super::{message_trace, overview, peek, queue_endpoints, raft_log, recording, topics};
-use crate::node_state::NodeState;
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
     Router::new()
         .route("/admin/overview", get(overview::overview))
         .route("/admin/log", get(raft_log::log))

@@ -16,12 +16,12 @@ use zonemq_queue::time::Millis;
 use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
+use super::context::InspectionContext;
 use super::message_timeline::{TimelineEvent, timeline_of};
 use super::shown_message::{PeekedMessage, ShownMessage};
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// A channel may deliver a published message repeatedly, and queues hold only the first content.
 const MAX_DELIVERIES: usize = 8;
@@ -64,7 +64,7 @@ struct EntryPosition {
 
 /// `GET /admin/messages/{id}`
 pub(super) async fn here(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     Path(id): Path<String>,
 ) -> Result<Json<Trace>, (StatusCode, String)> {
     Ok(Json(trace_of(&node, message_id(&id)?).await))
@@ -72,7 +72,7 @@ pub(super) async fn here(
 
 /// The queue that holds a message, with its group.
 async fn find(
-    node: &NodeState,
+    node: &InspectionContext,
     replicas: Replicas,
     id: MessageId,
 ) -> Option<(Arc<LeaderService>, QueueKey, InspectedMessage)> {
@@ -88,7 +88,7 @@ async fn find(
 
 /// The message with its content as JSON, if a queue of these groups holds it.
 pub(crate) async fn message_in(
-    node: &NodeState,
+    node: &InspectionContext,
     replicas: Replicas,
     id: MessageId,
 ) -> Option<Value> {
@@ -96,18 +96,18 @@ pub(crate) async fn message_in(
     let group = &replica.group;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
-    let content = node.content_of(group, message.content).await;
+    let content = replica.content_of(message.content).await;
     Some(json!(PeekedMessage::with(now, &message, content)))
 }
 
 /// Its whole body, or why that cannot be read.
 pub(crate) async fn body_in(
-    node: &NodeState,
+    node: &InspectionContext,
     replicas: Replicas,
     id: MessageId,
 ) -> Option<Result<String, String>> {
     let (replica, _, message) = find(node, replicas, id).await?;
-    let content = node.content_of(&replica.group, message.content).await;
+    let content = replica.content_of(message.content).await;
     Some(content.map(|content| String::from_utf8_lossy(&content.body).into_owned()))
 }
 
@@ -120,7 +120,7 @@ struct Elsewhere {
     on_its_way_to: Vec<String>,
 }
 
-async fn elsewhere(node: &NodeState, id: MessageId) -> Elsewhere {
+async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
     let mut found = Elsewhere::default();
     for service in node.groups.with_queues() {
         let group = &service.group;
@@ -168,7 +168,7 @@ async fn elsewhere(node: &NodeState, id: MessageId) -> Elsewhere {
 }
 
 /// The state of the message on this node. Indexes are those of its group.
-pub(super) async fn trace_of(node: &NodeState, id: MessageId) -> Trace {
+pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     let found = find(node, node.groups.with_queues(), id).await;
     let Elsewhere {
         entry,
@@ -214,7 +214,10 @@ pub(super) async fn trace_of(node: &NodeState, id: MessageId) -> Trace {
 }
 
 /// What happened to a message while this node led its groups, and since when that is known.
-fn timeline_in_all_groups(node: &NodeState, id: MessageId) -> (Vec<TimelineEvent>, Option<Millis>) {
+fn timeline_in_all_groups(
+    node: &InspectionContext,
+    id: MessageId,
+) -> (Vec<TimelineEvent>, Option<Millis>) {
     let (mut life, mut since) = (Vec::new(), None);
     for replica in node.groups.with_queues() {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
@@ -229,14 +232,14 @@ fn timeline_in_all_groups(node: &NodeState, id: MessageId) -> (Vec<TimelineEvent
 
 /// `GET /admin/messages/{id}/body`: the whole body, as a file.
 pub(super) async fn body(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     Path(id): Path<String>,
 ) -> Result<Response, (StatusCode, String)> {
     let id = message_id(&id)?;
     let missing = |why| (StatusCode::NOT_FOUND, format!("{why}\n"));
     let question = GroupQuery::Body(id);
     let mut parts = question
-        .ask_all(&node, |replicas| body_in(&node, replicas, id))
+        .ask_all(&node.router, |replicas| body_in(&node, replicas, id))
         .await;
     let Some(body) = parts.iter_mut().flatten().find_map(Option::take) else {
         complete(parts)?;

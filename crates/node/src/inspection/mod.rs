@@ -4,6 +4,7 @@
 
 pub(crate) mod backlog;
 pub(crate) mod channel_messages;
+pub(crate) mod context;
 pub(crate) mod dead_letter_sources;
 pub(crate) mod endpoints;
 pub(crate) mod message_timeline;

@@ -4,6 +4,7 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use zonemq_raft::MAX_RECENT_ENTRIES;
 
+use super::context::InspectionContext;
 use super::message_trace::trace_of;
 use super::overview::overview_of;
 use super::queue_list::{curves_here, page_of, part_in};
@@ -11,20 +12,18 @@ use super::queue_report::QueueReport;
 use super::raft_log::log_of_group;
 use super::recording::recorded_here;
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
-use crate::cluster_query::peer::query_peer;
 use crate::config::Member;
 use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::http::url_query::{message_id, text_in};
-use crate::node_state::NodeState;
 use crate::status::node_status::status_with_replicas;
 use crate::status::replicas::QueueNames;
 
 /// The answer to a query that has come over the link.
-pub(crate) async fn answer_to_peer(node: &NodeState, request: &[u8]) -> Option<String> {
+pub(crate) async fn answer_to_peer(node: &InspectionContext, request: &[u8]) -> Option<String> {
     answer(node, &serde_json::from_slice(request).ok()?).await
 }
 
-async fn answer(node: &NodeState, query: &Inspection) -> Option<String> {
+async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> {
     match query {
         Inspection::Overview {
             entries,
@@ -32,7 +31,8 @@ async fn answer(node: &NodeState, query: &Inspection) -> Option<String> {
         } => {
             // To keep overviews small, only the leader of the cluster's own group lists the queues, or every node if
             // there is no leader.
-            let has_queues = !without_queues && node.cluster().status().hears_leader != Some(true);
+            let has_queues =
+                !without_queues && node.groups.cluster().status().hears_leader != Some(true);
             let entries = (*entries).min(MAX_RECENT_ENTRIES);
             let overview = overview_of(node, entries, has_queues).await;
             serde_json::to_string(&overview).ok()
@@ -45,7 +45,7 @@ async fn answer(node: &NodeState, query: &Inspection) -> Option<String> {
             serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())], None)).ok()
         }
         Inspection::Status => {
-            serde_json::to_string(&status_with_replicas(node, QueueNames::Shown)).ok()
+            serde_json::to_string(&status_with_replicas(&node.status, QueueNames::Shown)).ok()
         }
         Inspection::Recording { millis, group } => {
             serde_json::to_string(&recorded_here(node, *group, *millis).await).ok()
@@ -68,7 +68,7 @@ async fn answer(node: &NodeState, query: &Inspection) -> Option<String> {
 
 /// The response of the leader, or of this node if there is none or if the request asks for it.
 pub(super) async fn answer_of_leader(
-    node: &NodeState,
+    node: &InspectionContext,
     leader: Option<u64>,
     uri: &Uri,
     query: &Inspection,
@@ -93,7 +93,7 @@ pub(super) async fn answer_of_leader(
 
 /// The response of a node as one line of JSON, or the reason why there is none.
 pub(crate) async fn query_node(
-    node: &NodeState,
+    node: &InspectionContext,
     member: &Member,
     query: &Inspection,
 ) -> Result<String, String> {
@@ -101,5 +101,5 @@ pub(crate) async fn query_node(
         let answer = answer(node, query).await;
         return answer.ok_or_else(|| "no data available".to_owned());
     }
-    query_peer(node, member, query).await
+    node.peer_client.query_peer(member, query).await
 }

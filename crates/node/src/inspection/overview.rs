@@ -12,13 +12,13 @@ use zonemq_admin::responses::Status;
 use zonemq_faults::Fault;
 use zonemq_queue::ids::QueueKey;
 
+use super::context::InspectionContext;
 use super::raft_log::{Log, log_of};
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::message_counts::Counts;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 use crate::status::node_status::status_with_replicas;
 use crate::status::replicas::QueueNames;
 
@@ -76,7 +76,7 @@ struct QueueOverview {
 
 /// `GET /admin/overview`, with the last entries of the log for `?log=N`, and without queues for `?queues=none`.
 pub(super) async fn overview(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Json<Overview>, (StatusCode, String)> {
     let entries = number_in(&uri, "log", 0)?;
@@ -85,13 +85,21 @@ pub(super) async fn overview(
 }
 
 /// The state of this node, with this many log entries. Without its queues, the size does not depend on their number.
-pub(super) async fn overview_of(node: &NodeState, entries: u64, has_queues: bool) -> Overview {
+pub(super) async fn overview_of(
+    node: &InspectionContext,
+    entries: u64,
+    has_queues: bool,
+) -> Overview {
     let log = match entries {
         0 => None,
-        entries if has_queues => Some(log_of(node, node.cluster(), entries).await),
-        entries => Some(log_of(node, node.cluster(), entries).await.shortened()),
+        entries if has_queues => Some(log_of(node, node.groups.cluster(), entries).await),
+        entries => Some(
+            log_of(node, node.groups.cluster(), entries)
+                .await
+                .shortened(),
+        ),
     };
-    let group = node.cluster();
+    let group = node.groups.cluster();
     let durable_indexes = group.durable_indexes().into_iter();
     let (queues, more_queues) = if has_queues {
         queues(node).await
@@ -110,15 +118,15 @@ pub(super) async fn overview_of(node: &NodeState, entries: u64, has_queues: bool
         more_queues,
         faults_enabled: faults.is_some(),
         faults: faults.as_ref().map_or_else(Vec::new, ActiveFaults::active),
-        status: status_with_replicas(node, QueueNames::Shown),
+        status: status_with_replicas(&node.status, QueueNames::Shown),
         log,
     }
 }
 
 /// The first queues of all groups, and whether there are more. Those of a group that does not answer are left out.
-async fn queues(node: &NodeState) -> (Vec<QueueOverview>, bool) {
+async fn queues(node: &InspectionContext) -> (Vec<QueueOverview>, bool) {
     let parts = GroupQuery::Overview
-        .ask_all(node, |replicas| ready(queues_in(&replicas)))
+        .ask_all(&node.router, |replicas| ready(queues_in(&replicas)))
         .await;
     let is_complete = parts.iter().all(Result::is_ok);
     let mut all: Vec<OverviewEntry> = parts.into_iter().flatten().flatten().collect();

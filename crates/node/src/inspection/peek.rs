@@ -13,6 +13,7 @@ use zonemq_queue::message::{AttributeContent, Content};
 use zonemq_queue::state::inspect::InspectedMessage;
 
 use super::channel_messages;
+use super::context::InspectionContext;
 use super::shown_message::PeekedMessage;
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
 use crate::cluster_query::left_out::{LeftOut, lacks_partition};
@@ -20,7 +21,6 @@ use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::PeekQuery;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 const MESSAGES: usize = 20;
 const MAX_MESSAGES: usize = 100;
@@ -72,7 +72,7 @@ impl Search {
 /// name, `&search=TEXT` for those that contain a text, and `&after=N` to continue. Without these two, the response
 /// also has the messages `in_channels`.
 pub(super) async fn peek(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Json<Value>, (StatusCode, String)> {
@@ -85,7 +85,7 @@ pub(super) async fn peek(
         },
         search: search.map(|text| text.to_lowercase()),
     };
-    let queue = queue_named(&node, &name, &uri).await?;
+    let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let missing = || {
         (
             StatusCode::NOT_FOUND,
@@ -102,7 +102,7 @@ pub(super) async fn peek(
 /// Peeks at one partition after the other: their keys rise in that order. Those that cannot be read are skipped, and named
 /// in the response. `None` if the queue does not exist.
 async fn peek_all(
-    node: &NodeState,
+    node: &InspectionContext,
     queue: &QueueKey,
     query: &PeekQuery,
 ) -> Result<Option<Value>, Unanswered> {
@@ -115,7 +115,9 @@ async fn peek_all(
     let mut left_out = LeftOut::none_of(routes.len());
     for route in routes.split_off(first.unwrap_or(0)) {
         let question = GroupQuery::Peek(queue.clone(), rest.clone());
-        let part = question.ask(node, route, |replica| peek_in(node, replica, queue, &rest));
+        let part = question.ask(&node.router, route, |replica| {
+            peek_in(node, replica, queue, &rest)
+        });
         let is_current = || {
             node.groups.serves(route) && route.replica().is_none_or(|it| it.has_applied_its_log())
         };
@@ -159,12 +161,12 @@ async fn peek_all(
 
 /// The response as JSON; `None` if the queue does not exist, or this replica does not know its partition yet.
 pub(crate) async fn peek_in(
-    node: &NodeState,
+    node: &InspectionContext,
     replica: Arc<LeaderService>,
     queue: &QueueKey,
     query: &PeekQuery,
 ) -> Option<Value> {
-    if lacks_partition(node, &replica, queue) {
+    if lacks_partition(&node.groups, &replica, queue) {
         return None;
     }
     let (group, limit, mut last) = (&replica.group, query.limit, query.after);
@@ -183,7 +185,7 @@ pub(crate) async fn peek_in(
         for message in seen {
             (searched, last) = (searched + 1, Some(message.key));
             let mut content = if body_bytes_shown < BODIES_BYTES || search.is_some() {
-                node.content_of(group, message.content).await
+                replica.content_of(message.content).await
             } else {
                 Err("not included: the response has reached its size limit".to_owned())
             };

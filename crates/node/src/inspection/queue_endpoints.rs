@@ -8,6 +8,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
+use super::context::InspectionContext;
 use super::node_queries::{answer_of_leader, query_node};
 use super::queue_list::{curves_here, page_of, part_for_homes, part_in};
 use super::queue_report::QueueReport;
@@ -19,7 +20,6 @@ use crate::cluster_query::queue_query::QueueQuery;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::queue_history::{Curves, Window};
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 const INTERVALS: usize = 60;
 const MAX_INTERVALS: usize = 720;
@@ -37,12 +37,12 @@ struct QueueCurves {
 
 /// `GET /admin/queues?show=attention&search=TEXT&offset=0&limit=50`
 pub(super) async fn list(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
     let query = QueueQuery::of(&uri)?;
     if !node.groups.is_sharded() {
-        let leader = node.cluster().status().leader;
+        let leader = node.groups.cluster().status().leader;
         return answer_of_leader(&node, leader, &uri, &Inspection::Queues(query)).await;
     }
     if query.offset > MAX_MERGED_OFFSET {
@@ -57,7 +57,7 @@ pub(super) async fn list(
         ..query.clone()
     };
     let question = GroupQuery::Queues(first.clone());
-    let parts = question.ask_all(&node, |replicas| part_in(&node, replicas, &first));
+    let parts = question.ask_all(&node.router, |replicas| part_in(&node, replicas, &first));
     let parts = parts.await;
     let homes = parts.iter().flat_map(|part| match part {
         Ok(part) => &part.starting,
@@ -71,7 +71,7 @@ pub(super) async fn list(
         });
         let question = GroupQuery::QueuesOfHomes(homes.clone(), first.clone());
         let here = |replica| part_for_homes(&node, replica, &homes, &first);
-        parts.extend(question.ask_stand_in(&node, &homes, here).await);
+        parts.extend(question.ask_stand_in(&node.router, &homes, here).await);
     }
     let mut page = page_of(node.config.id, parts, query.offset, query.limit);
     page.incomplete = incomplete;
@@ -80,11 +80,11 @@ pub(super) async fn list(
 
 /// `GET /admin/queues/{name}`, with `&region=REGION&account=ACCOUNT` if there are several queues of this name.
 pub(super) async fn one(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
-    let queue = queue_named(&node, &name, &uri).await?;
+    let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
     let answer = answer_of_leader(
         &node,
@@ -99,18 +99,18 @@ pub(super) async fn one(
     // Without a leader, any replica knows that the queue exists.
     let here = async |_| QueueReport::detailed(&node, &queue).await;
     let report = GroupQuery::Report(queue.clone())
-        .ask(&node, route, here)
+        .ask(&node.router, route, here)
         .await;
     let is_home_down = report.is_err() || !node.groups.serves(route);
     match report {
         Ok(Some(report)) => Ok(Json(report).into_response()),
-        _ if is_home_down && is_spread(&node, &queue) => {
+        _ if is_home_down && is_spread(&node.groups, &queue) => {
             let (node, queue, homes) = (&*node, &queue, [route.id.0]);
             let here = |replica: Arc<LeaderService>| async move {
                 QueueReport::detailed_in(node, &replica, queue).await
             };
             let question = GroupQuery::PartitionReport(queue.clone());
-            let report = question.ask_stand_in(node, &homes, here).await;
+            let report = question.ask_stand_in(&node.router, &homes, here).await;
             Ok(Json(report.ok_or_else(|| Unanswered(homes.into()))?).into_response())
         }
         Ok(None) => answer,
@@ -120,11 +120,11 @@ pub(super) async fn one(
 
 /// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes.
 pub(super) async fn history(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
-    let queue = queue_named(&node, &name, &uri).await?;
+    let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
     // Without a replica, this node has recorded nothing of the queue.
     let service = route

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 
 use super::backlog::Condition;
+use super::context::InspectionContext;
 use super::dead_letter_sources;
 use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
@@ -18,7 +19,6 @@ use crate::cluster_query::queue_query::{QueueQuery, Show};
 use crate::leader::queue_history::{Curves, QueueReading, Window};
 use crate::leader::queue_readings::{read_all_queues, read_queue};
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// All queues are read at most this often, however many consoles there are.
 const READ_PAUSE: Duration = Duration::from_secs(1);
@@ -93,7 +93,7 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQ
 }
 
 /// All queues of clients on this node, in the order in which they are listed.
-fn all_queues(node: &NodeState, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
+fn all_queues(node: &InspectionContext, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
     let latest = node.queue_readings.ranked.lock();
     let mut latest = latest.unwrap_or_else(PoisonError::into_inner);
     if let Some((at, all)) = &*latest
@@ -117,7 +117,11 @@ fn all_queues(node: &NodeState, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> 
 }
 
 /// The queues of some groups that a query asks for, as this node sees them.
-pub(crate) async fn part_in(node: &NodeState, replicas: Replicas, query: &QueueQuery) -> PagePart {
+pub(crate) async fn part_in(
+    node: &InspectionContext,
+    replicas: Replicas,
+    query: &QueueQuery,
+) -> PagePart {
     let elsewhere = dead_letter_sources::in_other_groups(node).await;
     let (here, directory) = (all_queues(node, &elsewhere), node.groups.directory());
     let all = here.iter().filter_map(|queue| {
@@ -130,7 +134,7 @@ pub(crate) async fn part_in(node: &NodeState, replicas: Replicas, query: &QueueQ
     let starting = replicas.iter().filter(|it| !it.has_applied_its_log());
     let starting: Vec<u32> = starting.map(|it| it.group.id().0).collect();
     let all = all.filter(|(queue, replica)| {
-        !(starting.contains(&replica.group.id().0) && is_spread(node, &queue.reading.key))
+        !(starting.contains(&replica.group.id().0) && is_spread(&node.groups, &queue.reading.key))
     });
     let part = part_of(node, &all.collect::<Vec<_>>(), query, &elsewhere);
     PagePart { starting, ..part }
@@ -138,7 +142,7 @@ pub(crate) async fn part_in(node: &NodeState, replicas: Replicas, query: &QueueQ
 
 /// The spread queues of homes that cannot list them, according to their partitions in this replica.
 pub(crate) async fn part_for_homes(
-    node: &NodeState,
+    node: &InspectionContext,
     replica: Arc<LeaderService>,
     homes: &[u32],
     query: &QueueQuery,
@@ -160,7 +164,7 @@ pub(crate) async fn part_for_homes(
 
 /// Those of these queues that a query asks for, each read from its replica.
 fn part_of(
-    node: &NodeState,
+    node: &InspectionContext,
     all: &[(&Ranked, &Arc<LeaderService>)],
     query: &QueueQuery,
     elsewhere: &SourcesByQueue,
@@ -199,7 +203,11 @@ fn part_of(
 }
 
 /// What the replicas on this node have recorded of a queue. `None` if none of them holds a partition of it.
-pub(super) fn curves_here(node: &NodeState, queue: &QueueKey, window: Window) -> Option<Curves> {
+pub(super) fn curves_here(
+    node: &InspectionContext,
+    queue: &QueueKey,
+    window: Window,
+) -> Option<Curves> {
     let routes = node.groups.routes_to_partitions(queue).into_iter();
     let each =
         routes.filter_map(|route| Some(route.replica()?.queue_history.curves(queue, window)));

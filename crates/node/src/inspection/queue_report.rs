@@ -7,6 +7,7 @@ use zonemq_queue::state::inspect::{DeadLetterLinks, MessageState};
 use zonemq_raft::Group;
 
 use super::backlog::{Backlog, Condition, Reason, duration};
+use super::context::InspectionContext;
 use super::dead_letter_sources;
 use super::dead_letter_sources::MAX_SOURCES;
 use super::queue_ranking::SourcesByQueue;
@@ -14,7 +15,6 @@ use crate::cluster_query::left_out::lacks_partition;
 use crate::leader::queue_history::{QueueReading, Rates};
 use crate::leader::queue_readings::read_queue;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// Messages among which locked groups are searched.
 const MAX_LOCKED: usize = 1_000;
@@ -172,18 +172,21 @@ impl QueueReport {
     }
 
     /// The current state of one queue, with the names of locked message groups.
-    pub(crate) async fn detailed(node: &NodeState, queue: &QueueKey) -> Option<QueueReport> {
+    pub(crate) async fn detailed(
+        node: &InspectionContext,
+        queue: &QueueKey,
+    ) -> Option<QueueReport> {
         let replica = node.groups.route_to_queue(queue).replica()?;
         QueueReport::detailed_in(node, &replica, queue).await
     }
 
     /// The same according to this partition.
     pub(crate) async fn detailed_in(
-        node: &NodeState,
+        node: &InspectionContext,
         replica: &LeaderService,
         queue: &QueueKey,
     ) -> Option<QueueReport> {
-        if lacks_partition(node, replica, queue) {
+        if lacks_partition(&node.groups, replica, queue) {
             return None;
         }
         let elsewhere = dead_letter_sources::in_other_groups(node).await;

@@ -8,8 +8,8 @@ use axum::http::{StatusCode, Uri};
 use serde::Serialize;
 use zonemq_raft::{EntrySummary, Group, GroupId, MAX_RECENT_ENTRIES};
 
+use super::context::InspectionContext;
 use crate::http::url_query::number_in;
-use crate::node_state::NodeState;
 
 const ENTRIES: u64 = 20;
 
@@ -56,7 +56,7 @@ impl Log {
 
 /// `GET /admin/log?last=N`, with `&group=N` for a queue group.
 pub(super) async fn log(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Json<Log>, (StatusCode, String)> {
     let last = number_in(&uri, "last", ENTRIES)?;
@@ -74,12 +74,16 @@ pub(super) async fn log(
 }
 
 /// `None` if this node has no replica of the group.
-pub(super) async fn log_of_group(node: &NodeState, group: u32, entries: u64) -> Option<Log> {
+pub(super) async fn log_of_group(
+    node: &InspectionContext,
+    group: u32,
+    entries: u64,
+) -> Option<Log> {
     let replica = node.groups.get(GroupId(group))?.replica()?;
     Some(log_of(node, &replica.group, entries.min(MAX_RECENT_ENTRIES)).await)
 }
 
-pub(super) async fn log_of(node: &NodeState, group: &Group, entries: u64) -> Log {
+pub(super) async fn log_of(node: &InspectionContext, group: &Group, entries: u64) -> Log {
     let (entries, problem) = match group.last_entries(entries).await {
         Ok(entries) => (entries, None),
         Err(error) => (Vec::new(), Some(error.to_string())),

@@ -10,18 +10,20 @@ use serde::{Deserialize, Serialize};
 use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES};
 use zonemq_recording::{EntryCommand, KEPT, Recorded};
 
+use super::context::InspectionContext;
 use crate::http::url_query::number_in;
-use crate::node_state::NodeState;
 use crate::routing::route::Route;
 
+/// What one node has recorded.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct OwnRecording {
+pub struct OwnRecording {
     /// Earlier releases always answer for the cluster's own group.
     #[serde(default)]
-    pub(crate) group: u32,
-    pub(crate) recorded: Recorded,
+    pub group: u32,
+    /// Its events.
+    pub recorded: Recorded,
     /// The last entries of its log.
-    pub(crate) commands: Vec<EntryCommand>,
+    pub commands: Vec<EntryCommand>,
 }
 
 pub(crate) fn kept_millis() -> u64 {
@@ -29,7 +31,11 @@ pub(crate) fn kept_millis() -> u64 {
 }
 
 /// What this node has recorded during the last time.
-pub(crate) async fn recorded_here(node: &NodeState, group: u32, millis: u64) -> OwnRecording {
+pub(crate) async fn recorded_here(
+    node: &InspectionContext,
+    group: u32,
+    millis: u64,
+) -> OwnRecording {
     let entries = match node.groups.get(GroupId(group)).and_then(Route::replica) {
         Some(replica) => replica
             .group
@@ -51,7 +57,7 @@ pub(crate) async fn recorded_here(node: &NodeState, group: u32, millis: u64) -> 
 
 /// `GET /admin/recording?millis=N`, with `&group=N` for a queue group.
 pub(crate) async fn here(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Json<OwnRecording>, (StatusCode, String)> {
     let millis = number_in(&uri, "millis", kept_millis())?;

@@ -8,25 +8,26 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
+use super::context::InspectionContext;
 use super::node_queries::answer_of_leader;
 use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
 use crate::cluster_query::inspection::Inspection;
 use crate::event_catalog::topics::{topics_in, topics_of};
-use crate::node_state::NodeState;
 
 /// `GET /admin/topics`
 pub(super) async fn topics(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Response, (StatusCode, String)> {
     if node.groups.is_sharded() {
-        let parts = GroupQuery::Topics.ask_all(&node, |replicas| ready(topics_in(&replicas)));
+        let parts =
+            GroupQuery::Topics.ask_all(&node.router, |replicas| ready(topics_in(&replicas)));
         let (parts, incomplete) = complete_unless_partial(parts.await, &uri)?;
         return Ok(Json(topics_of(&parts, incomplete)).into_response());
     }
     answer_of_leader(
         &node,
-        node.cluster().status().leader,
+        node.groups.cluster().status().leader,
         &uri,
         &Inspection::Topics,
     )

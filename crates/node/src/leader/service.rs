@@ -10,6 +10,7 @@ use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
+use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::TopicError;
 use zonemq_raft::{Group, Leadership, ProposeError};
@@ -199,6 +200,14 @@ impl LeaderService {
         };
         let (waiters, time) = (self.waiters.clone(), self.group.time().clone());
         waiters.run(time, events, count).await;
+    }
+
+    /// The decrypted content of a message, or why it cannot be read.
+    pub(crate) async fn content_of(&self, location: ContentLocation) -> Result<Content, String> {
+        let mut content = self.group.content_at(location).await?;
+        let decrypted = self.encryption.decrypt(&mut content);
+        decrypted.map_err(|why| format!("it is encrypted: {why}"))?;
+        Ok(content)
     }
 
     /// Rejects commands that policies do not allow, as far as this node knows them.

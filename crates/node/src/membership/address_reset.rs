@@ -9,20 +9,20 @@ use zonemq_queue::cluster::members::{MemberCommand, NodeAddresses};
 use zonemq_queue::command::Command;
 use zonemq_world::{Disk, World};
 
+use super::context::MembershipContext;
 use crate::folder_marks::FolderMark;
 use crate::member_list::addresses_of;
 use crate::member_list::stored_addresses::{UNKNOWN, agrees, is_foreign};
-use crate::node_state::NodeState;
 
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Ends the distrust, if there is any.
-pub(crate) async fn run(node: Arc<NodeState>) {
+pub(crate) async fn run(node: Arc<MembershipContext>) {
     node.member_list.until_distrusted().await;
     tracing::info!(
         "the data may be a copy: only the nodes in --member are called, until it has a leader"
     );
-    let (disk, data, group) = (node.world.disk(), &node.config.data, node.cluster());
+    let (disk, data, group) = (node.world.disk(), &node.config.data, node.groups.cluster());
     if let Err(error) = FolderMark::Copied.set(disk, data).await {
         tracing::warn!(%error, "the data folder cannot be marked as a copy");
     }
@@ -30,7 +30,8 @@ pub(crate) async fn run(node: Arc<NodeState>) {
         sleep(PAUSE).await;
     }
     node.member_list.trust();
-    node.update_members(&group.read(|state| state.members().clone()));
+    node.member_list
+        .update(&group.read(|state| state.members().clone()), &node.router);
     // A restart must not pass through the old addresses again.
     let applied = group.applied_index();
     while group.status().snapshot_index < applied {
@@ -42,15 +43,15 @@ pub(crate) async fn run(node: Arc<NodeState>) {
 }
 
 /// Replaces the addresses of the original. Returns `None` if the cluster does not serve.
-async fn reset(node: &NodeState) -> Option<()> {
+async fn reset(node: &MembershipContext) -> Option<()> {
     let (me, configured) = (node.config.own()?, &node.config.members);
     node.router
         .until_current(node.groups.of_cluster())
         .await
         .ok()?;
-    let members = node.cluster().read(|state| state.members().clone());
+    let members = node.groups.cluster().read(|state| state.members().clone());
     // Another leader has kept them up to date, or has replaced them.
-    if node.cluster().led_term().is_none() && !is_foreign(configured, &members) {
+    if node.groups.cluster().led_term().is_none() && !is_foreign(configured, &members) {
         return Some(());
     }
     let record = |node_id, addresses| async move {

@@ -8,13 +8,16 @@ use zonemq_queue::cluster::members::{MemberCommand, NodeRole};
 use zonemq_queue::command::Command;
 
 use super::plan::{MemberStatus, without_destroyed};
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 /// Records the members without these nodes, or returns why that is not possible yet.
-pub(crate) async fn remove(node: &NodeState, destroyed: &BTreeSet<u64>) -> Result<(), String> {
-    let current = node.router.until_current(node.groups.of_cluster()).await;
+pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result<(), String> {
+    let current = router.until_current(router.groups.of_cluster()).await;
     current.map_err(|error| error.to_string())?;
-    let members = node.cluster().read(|state| state.members().clone());
+    let members = router
+        .groups
+        .cluster()
+        .read(|state| state.members().clone());
     let voters = members
         .nodes()
         .values()
@@ -22,7 +25,7 @@ pub(crate) async fn remove(node: &NodeState, destroyed: &BTreeSet<u64>) -> Resul
     if voters.count() >= SAFE_COPIES {
         // The member list will no longer show how many copies the operator wants.
         execute(
-            node,
+            router,
             Command::AccessKey(Box::new(AccessKeyCommand::note_replication())),
         )
         .await?;
@@ -38,11 +41,11 @@ pub(crate) async fn remove(node: &NodeState, destroyed: &BTreeSet<u64>) -> Resul
         revision: members.revision(),
         wanted,
     };
-    execute(node, Command::Member(Box::new(change))).await
+    execute(router, Command::Member(Box::new(change))).await
 }
 
-async fn execute(node: &NodeState, command: Command) -> Result<(), String> {
-    let reply = node.router.execute(command, None).await;
+async fn execute(router: &Router, command: Command) -> Result<(), String> {
+    let reply = router.execute(command, None).await;
     reply
         .map_err(|error| error.to_string())?
         .map(drop)

@@ -17,12 +17,11 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_raft::CopyState;
 use zonemq_world::Address;
 
+use super::context::MembershipContext;
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::{OperatorRequest, error_response};
 use crate::cluster_query::inspection::Inspection;
-use crate::cluster_query::peer::{query_peer, responds};
 use crate::config::Member;
-use crate::node_state::NodeState;
 use crate::routing::route::Route;
 use crate::status::node_status::status_of;
 use crate::status::survey;
@@ -80,19 +79,19 @@ struct MemberInfo {
     is_needed_by_queue_groups: bool,
 }
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<MembershipContext>) -> Router {
     Router::new()
         .route(MEMBERS, get(list).post(change))
         .with_state(node.clone())
 }
 
 async fn list(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<MembershipContext>>,
     OperatorRequest(_): OperatorRequest,
 ) -> Json<Vec<MemberInfo>> {
     let seen = query_members(&node).await;
-    let members = node.cluster().members();
-    let desired = node.cluster().read(|state| state.members().clone());
+    let members = node.groups.cluster().members();
+    let desired = node.groups.cluster().read(|state| state.members().clone());
     let queue_groups = |id: u64| {
         let reports = node
             .groups
@@ -139,7 +138,7 @@ async fn list(
         } else {
             "learner"
         }),
-        answers: node.cluster().answers(id),
+        answers: node.groups.cluster().answers(id),
         applied_index: None,
         last_log_index,
         copy: None,
@@ -150,10 +149,10 @@ async fn list(
 }
 
 /// Queries the progress of all members at once.
-async fn query_members(node: &Arc<NodeState>) -> Vec<(Member, NodeRole, Option<Status>)> {
-    let known = node.cluster().read(|state| state.members().clone());
+async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, Option<Status>)> {
+    let known = node.groups.cluster().read(|state| state.members().clone());
     // Includes nodes that have just joined.
-    node.update_members(&known);
+    node.member_list.update(&known, &node.router);
     let mut asking = JoinSet::new();
     for member in node.member_list.current().iter().cloned() {
         let wanted = known.nodes().get(&member.id);
@@ -161,10 +160,13 @@ async fn query_members(node: &Arc<NodeState>) -> Vec<(Member, NodeRole, Option<S
         let node = node.clone();
         asking.spawn(async move {
             let status = if member.id == node.config.id {
-                Some(status_of(&node))
+                Some(status_of(&node.status))
             } else {
                 // An overview contains the status.
-                let answer = query_peer(&node, &member, &Inspection::NODE_STATE).await;
+                let answer = node
+                    .peer_client
+                    .query_peer(&member, &Inspection::NODE_STATE)
+                    .await;
                 answer
                     .ok()
                     .and_then(|json| serde_json::from_str(&json).ok())
@@ -180,7 +182,7 @@ async fn query_members(node: &Arc<NodeState>) -> Vec<(Member, NodeRole, Option<S
 }
 
 async fn change(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<MembershipContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Response {
     let change_request: ChangeRequest = match serde_json::from_slice(request.body()) {
@@ -195,13 +197,14 @@ async fn change(
     }
     // Waits for an election to end.
     let is_served = node
+        .groups
         .cluster()
         .wait_for(|now| now.has_working_leader() && now.copy == CopyState::Complete);
     if timeout(node.config.request_timeout, is_served)
         .await
         .is_err()
     {
-        let why = if node.cluster().status().hears_leader == Some(true) {
+        let why = if node.groups.cluster().status().hears_leader == Some(true) {
             "this node is still receiving its data, and does not know all members yet: send the request to another node"
         } else {
             "this node hears no majority, which every change needs. If the data of the missing nodes is lost for \
@@ -211,8 +214,9 @@ async fn change(
     }
     // In a new cluster this takes only a moment.
     let bootstrap_barrier = &node.router.bootstrap_barrier;
-    bootstrap_barrier.wait(node.cluster()).await;
+    bootstrap_barrier.wait(node.groups.cluster()).await;
     if !node
+        .groups
         .cluster()
         .read(|state| state.cluster().rules.supports_members())
     {
@@ -231,7 +235,7 @@ async fn change(
     };
     if node.groups.is_sharded() && !matches!(change, Change::Undrain(_)) {
         // The change would never end, and might remove the last node that has the data of a group.
-        let diagnosis = diagnose(&survey::ask_all(&node).await);
+        let diagnosis = diagnose(&survey::ask_all(&node.status).await);
         if let Some((group, step)) = diagnosis
             .outages()
             .next()
@@ -249,7 +253,7 @@ async fn change(
 }
 
 /// Returns the other members to a member that has lost its disk.
-async fn rejoin(node: &Arc<NodeState>, id: u64, zone: &str) -> Response {
+async fn rejoin(node: &Arc<MembershipContext>, id: u64, zone: &str) -> Response {
     let seen = query_members(node).await;
     let Some((known, _, status)) = seen.iter().find(|(member, ..)| member.id == id) else {
         let why = format!("n{id} is no node of this cluster: without --id, this one gets a new id");
@@ -266,7 +270,7 @@ async fn rejoin(node: &Arc<NodeState>, id: u64, zone: &str) -> Response {
     join_response(node, id)
 }
 
-async fn join(node: &Arc<NodeState>, new_node: NewNode) -> Response {
+async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Response {
     let NewNode {
         disk,
         zone,
@@ -309,26 +313,26 @@ async fn join(node: &Arc<NodeState>, new_node: NewNode) -> Response {
         Err(response) => return response,
     };
     // Wait until its entry is applied, so that nodes that join at the same time learn about each other.
-    let is_known = node.cluster().wait_for(|_| {
-        let group = node.cluster();
+    let is_known = node.groups.cluster().wait_for(|_| {
+        let group = node.groups.cluster();
         group.read(|state| state.members().nodes().contains_key(&id))
     });
     // If this takes too long, the response contains the members known by now.
     let _ = timeout(node.config.request_timeout, is_known).await;
-    let members = node.cluster().read(|state| state.members().clone());
-    node.update_members(&members);
+    let members = node.groups.cluster().read(|state| state.members().clone());
+    node.member_list.update(&members, &node.router);
     join_response(node, id)
 }
 
 /// A running member with an address of the new node. A member that is down may have moved.
 async fn address_conflict(
-    node: &NodeState,
+    node: &MembershipContext,
     disk: u128,
     addresses: &NodeAddresses,
 ) -> Option<(u64, Address)> {
     let own = [&addresses.api, &addresses.peer].map(|address| address.parse::<Address>().ok());
     let is_same_disk = |id: &u64| {
-        node.cluster().read(|state| {
+        node.groups.cluster().read(|state| {
             let known = state.members().nodes().get(id);
             known.is_some_and(|known| known.disk == Some(disk))
         })
@@ -337,7 +341,10 @@ async fn address_conflict(
         let mut in_use = [&member.api, &member.peer].into_iter();
         if let Some(address) = in_use.find(|at| own.contains(&Some((*at).clone())))
             && !is_same_disk(&member.id)
-            && responds(node, member, &Inspection::NODE_STATE).await
+            && node
+                .peer_client
+                .responds(member, &Inspection::NODE_STATE)
+                .await
         {
             return Some((member.id, address.clone()));
         }
@@ -345,7 +352,7 @@ async fn address_conflict(
     None
 }
 
-fn join_response(node: &NodeState, id: u64) -> Response {
+fn join_response(node: &MembershipContext, id: u64) -> Response {
     let known = node.member_list.including_leaving();
     let others = known.iter().filter(|member| member.id != id);
     let joined = Joined {
@@ -364,8 +371,14 @@ fn join_response(node: &NodeState, id: u64) -> Response {
 }
 
 /// Plans a change, and records the desired members.
-async fn apply_change(node: &Arc<NodeState>, change: Change) -> Result<AcceptedChange, Response> {
-    let revision = node.cluster().read(|state| state.members().revision());
+async fn apply_change(
+    node: &Arc<MembershipContext>,
+    change: Change,
+) -> Result<AcceptedChange, Response> {
+    let revision = node
+        .groups
+        .cluster()
+        .read(|state| state.members().revision());
     let seen = query_members(node).await.into_iter();
     let seen: Vec<MemberStatus> = seen
         .map(|(member, wanted, status)| MemberStatus {
@@ -397,7 +410,7 @@ async fn apply_change(node: &Arc<NodeState>, change: Change) -> Result<AcceptedC
     })
 }
 
-async fn execute(node: &NodeState, command: MemberCommand) -> Result<Outcome, Response> {
+async fn execute(node: &MembershipContext, command: MemberCommand) -> Result<Outcome, Response> {
     let command = Command::Member(Box::new(command));
     match node.router.execute(command, None).await {
         Ok(Ok(outcome)) => Ok(outcome),

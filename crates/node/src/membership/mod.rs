@@ -5,6 +5,7 @@
 
 pub(crate) mod address_reset;
 pub(crate) mod catch_up;
+pub(crate) mod context;
 pub(crate) mod destroyed;
 pub(crate) mod endpoints;
 pub(crate) mod plan;

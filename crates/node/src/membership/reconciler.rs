@@ -12,10 +12,10 @@ use zonemq_queue::command::Command;
 use zonemq_raft::{GroupMembers, Role, Step, WantedMembers};
 
 use super::catch_up::CatchUp;
+use super::context::MembershipContext;
 use super::plan::{Change, MemberStatus, Plan, plan};
 use super::unresponsive::Unresponsive;
 use crate::member_list::addresses_of;
-use crate::node_state::NodeState;
 
 /// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
@@ -31,7 +31,7 @@ enum Round {
 }
 
 /// Runs until the node stops.
-pub(crate) async fn run(node: Arc<NodeState>) {
+pub(crate) async fn run(node: Arc<MembershipContext>) {
     let [shortest, longest] = PAUSES;
     let mut pause = shortest;
     let mut reconciler = Reconciler::default();
@@ -57,18 +57,19 @@ struct Reconciler {
 }
 
 impl Reconciler {
-    async fn run_round(&mut self, node: &NodeState) -> Round {
-        let status = node.cluster().status();
+    async fn run_round(&mut self, node: &MembershipContext) -> Round {
+        let status = node.groups.cluster().status();
         if status.role == Role::Learner && status.hears_leader != Some(true) {
             // A learner does not campaign. It may have moved, or been removed.
-            node.router.peers.greet(node.cluster().id()).await;
+            node.router.peers.greet(node.groups.cluster().id()).await;
         }
         let (members, rules) = node
+            .groups
             .cluster()
             .read(|state| (state.members().clone(), state.cluster().rules));
-        let latest = Some((members.revision(), node.cluster().members()));
+        let latest = Some((members.revision(), node.groups.cluster().members()));
         if self.applied != latest {
-            node.update_members(&members);
+            node.member_list.update(&members, &node.router);
             self.applied = latest;
         }
         if !rules.supports_members() {
@@ -77,7 +78,7 @@ impl Reconciler {
         let me = node.config.id;
         // The node stays until the others do not rely on it any more. If it leads, it removes itself from the voters.
         if members.have_removed(me)
-            && !node.cluster().may_lead()
+            && !node.groups.cluster().may_lead()
             && !node.groups.may_need(me, &members)
         {
             node.router.peers.note_removal();
@@ -99,7 +100,7 @@ impl Reconciler {
         }
         let votes =
             |id: &u64| matches!(members.nodes().get(id), Some(it) if it.wanted == NodeRole::Voter);
-        let silent: Vec<u64> = node.cluster().silent().filter(votes).collect();
+        let silent: Vec<u64> = node.groups.cluster().silent().filter(votes).collect();
         for node in self.unresponsive.record(Instant::now(), &silent) {
             tracing::warn!("n{node} does not answer: `zonemq status` shows what to do");
         }
@@ -110,7 +111,7 @@ impl Reconciler {
     }
 
     /// Gives votes to new nodes if this makes the cluster safer.
-    async fn grow(&self, node: &NodeState, members: &Members) -> Round {
+    async fn grow(&self, node: &MembershipContext, members: &Members) -> Round {
         if self.logged_step != Some(Step::Settled) {
             return Round::Idle;
         }
@@ -138,8 +139,8 @@ impl Reconciler {
         Round::Changed
     }
 
-    async fn take_next_step(&mut self, node: &NodeState, desired: &Members) -> Round {
-        let (group, wanted) = (node.cluster(), &desired_members(desired));
+    async fn take_next_step(&mut self, node: &MembershipContext, desired: &Members) -> Round {
+        let (group, wanted) = (node.groups.cluster(), &desired_members(desired));
         let now = Instant::now();
         let length = group.status().last_log_index;
         self.catch_up.record(now, length, &group.durable_indexes());
@@ -178,7 +179,7 @@ impl Reconciler {
 }
 
 /// Records the current address of this node, if it has changed.
-fn changed_address(node: &NodeState, members: &Members) -> Option<MemberCommand> {
+fn changed_address(node: &MembershipContext, members: &Members) -> Option<MemberCommand> {
     let addresses = addresses_of(node.config.own()?);
     let known = members.nodes().get(&node.config.id)?;
     // In copied data, the addresses of the other nodes must be erased first.

@@ -15,8 +15,8 @@ use zonemq_queue::time::Millis;
 use zonemq_raft::Role;
 use zonemq_world::World;
 
+use super::context::MembershipContext;
 use crate::member_list::initial_members;
-use crate::node_state::NodeState;
 
 /// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
@@ -31,7 +31,7 @@ pub(crate) struct RulesUpgrade {
 
 impl RulesUpgrade {
     /// Runs until the node stops.
-    pub(crate) async fn run(self, node: Arc<NodeState>) {
+    pub(crate) async fn run(self, node: Arc<MembershipContext>) {
         let [shortest, longest] = PAUSES;
         let mut pause = shortest;
         let mut last = None;
@@ -52,8 +52,8 @@ impl RulesUpgrade {
     }
 
     /// The next command, if any.
-    fn next(&self, node: &NodeState) -> Option<Command> {
-        let group = node.cluster();
+    fn next(&self, node: &MembershipContext) -> Option<Command> {
+        let group = node.groups.cluster();
         let now = group.time().now();
         let (cluster, is_new, are_known, cluster_id) = group.read(|state| {
             let are_known = state.members().are_known();

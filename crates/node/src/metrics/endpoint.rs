@@ -9,12 +9,25 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use zonemq_policy::Subnet;
-use zonemq_world::World;
+use zonemq_world::{AnyWorld, World};
 
 use super::named_queues::NamedQueues;
+use super::registry::Metrics;
 use super::scrapes::ScrapeError;
-use crate::node_state::NodeState;
+use crate::config::NodeConfig;
+use crate::routing::groups::Groups;
+use crate::status::context::StatusContext;
 use crate::status::survey;
+
+/// The parts of the node that the endpoint uses.
+#[derive(Debug)]
+pub(crate) struct MetricsContext {
+    pub(crate) world: AnyWorld,
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) status: Arc<StatusContext>,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -38,7 +51,7 @@ fn check_caller(
 
 /// `GET /metrics`, in Prometheus' text format. `?queue=NAME` requests the series of a queue.
 pub(crate) async fn metrics(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<MetricsContext>>,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
 ) -> Response {
@@ -59,8 +72,12 @@ pub(crate) async fn metrics(
 }
 
 /// All metrics in Prometheus' text format.
-async fn text(node: Arc<NodeState>, named: NamedQueues) -> Result<Bytes, ScrapeError> {
-    let diagnosis = node.diagnosis.get(2 * survey::RESPONSE_TIMEOUT).await;
+async fn text(node: Arc<MetricsContext>, named: NamedQueues) -> Result<Bytes, ScrapeError> {
+    let diagnosis = node
+        .status
+        .diagnosis
+        .get(2 * survey::RESPONSE_TIMEOUT)
+        .await;
     let its = node.clone();
     let make = move |named: &NamedQueues| {
         let faults = its.config.faults.as_ref();

@@ -7,22 +7,22 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
+use super::context::PlacementContext;
 use crate::disk_space::monitor::check_pause;
-use crate::node_state::NodeState;
 use crate::routing::reports::REPORTS;
 
 /// News that comes together is reported together.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(5);
 
 /// Runs until the node stops.
-pub(super) async fn run(node: Arc<NodeState>) {
+pub(super) async fn run(node: Arc<PlacementContext>) {
     let (mut news, mut placed) = (node.groups.news.subscribe(), node.groups.placed.subscribe());
     loop {
         news.mark_unchanged();
         placed.mark_unchanged();
-        let encoded = node.reports.encoded();
-        node.reports.hear(&encoded, false);
-        let mut others = node.member_list.replicas(&node.cluster().members());
+        let encoded = node.router.reports.encoded();
+        node.router.reports.hear(&encoded, false);
+        let mut others = node.member_list.replicas(&node.groups.cluster().members());
         others.remove(&node.config.id);
         let send_to_all = async {
             join_all(
@@ -45,8 +45,8 @@ pub(super) async fn run(node: Arc<NodeState>) {
     }
 }
 
-async fn send_report(node: &NodeState, other: u64, report: Bytes) {
+async fn send_report(node: &PlacementContext, other: u64, report: Bytes) {
     if let Ok(answer) = node.router.peers.forward(other, REPORTS, report).await {
-        node.reports.hear(&answer, true);
+        node.router.reports.hear(&answer, true);
     }
 }

@@ -8,8 +8,8 @@ use zonemq_queue::command::Event;
 
 use crate::leader::service::LeaderService;
 use crate::leader::{expirations, message_moves, queue_readings};
-use crate::node_state::NodeState;
 use crate::routing::channel_delivery;
+use crate::routing::router::Router;
 use crate::spread::busy_queues;
 
 /// Applied entries whose events may wait to be handled.
@@ -17,12 +17,12 @@ pub(crate) const WAITING_EVENTS: usize = 1024;
 
 /// `events` are those of the entries that the replica applies.
 pub(crate) fn start(
-    node: &Arc<NodeState>,
+    router: &Router,
     service: &Arc<LeaderService>,
     events: mpsc::Receiver<Vec<Event>>,
     tasks: &mut JoinSet<()>,
 ) {
-    let (me, group, session) = (node.config.id, &service.group, &service.session);
+    let (me, group, session) = (router.me, &service.group, &service.session);
     tasks.spawn(service.clone().wake_receivers(me, events));
     tasks.spawn(queue_readings::keep_history(me, service.clone()));
     let started = service.move_task_started.clone();
@@ -33,6 +33,6 @@ pub(crate) fn start(
         started,
     ));
     tasks.spawn(expirations::run(me, service.clone()));
-    tasks.spawn(channel_delivery::run(node.clone(), service.clone()));
-    tasks.spawn(busy_queues::run(node.clone(), service.clone()));
+    tasks.spawn(channel_delivery::run(router.clone(), service.clone()));
+    tasks.spawn(busy_queues::run(router.clone(), service.clone()));
 }

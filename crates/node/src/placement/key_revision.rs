@@ -7,15 +7,15 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use zonemq_queue::channels::GroupCommand;
 
+use super::context::PlacementContext;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 use crate::status::survey;
 
 /// The pause between two checks, and the time in which the cluster's own group must answer.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Runs until the group ends.
-pub(super) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
+pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>) {
     let lead = || async {
         loop {
             sleep(PAUSE).await;
@@ -26,16 +26,16 @@ pub(super) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
 }
 
 /// What fails here is tried again by the next check.
-async fn check(node: &NodeState, service: &LeaderService) {
+async fn check(node: &PlacementContext, service: &LeaderService) {
     if !service.waits_for_cluster() {
         return;
     }
-    let (required, _) = service.revisions(node.cluster());
+    let (required, _) = service.revisions(node.groups.cluster());
     let current = node.router.until_current(node.groups.of_cluster());
     if !matches!(timeout(PAUSE, current).await, Ok(Ok(()))) {
         return hand_over(node, service).await;
     }
-    let (_, known) = service.revisions(node.cluster());
+    let (_, known) = service.revisions(node.groups.cluster());
     if known.keys < required.keys {
         tracing::warn!(
             group = service.group.id().0,
@@ -49,8 +49,8 @@ async fn check(node: &NodeState, service: &LeaderService) {
 }
 
 /// Lets a node lead that knows more.
-async fn hand_over(node: &NodeState, service: &LeaderService) {
-    let (statuses, group) = (survey::ask_all(node).await, &service.group);
+async fn hand_over(node: &PlacementContext, service: &LeaderService) {
+    let (statuses, group) = (survey::ask_all(&node.status).await, &service.group);
     let can_serve = |id| {
         let status = statuses.iter().filter(|status| status.id == id);
         let mut replicas = status.flat_map(|status| status.replicas.iter().flatten());

@@ -4,6 +4,7 @@
 //! there (`moves`), and reports to all nodes (`reports`, `exchange`). Each node starts and gives up its replicas
 //! accordingly (`replicas`). In a cluster without queue groups, only the planner runs.
 
+pub(crate) mod context;
 mod exchange;
 pub(crate) mod group_tasks;
 mod key_revision;

@@ -13,8 +13,8 @@ use zonemq_raft::{Group, Step, WantedMembers};
 use super::plan::next_voters;
 use crate::leader::service::LeaderService;
 use crate::membership::catch_up::CatchUp;
-use crate::node_state::NodeState;
 use crate::routing::reports::wanted_voters;
+use crate::routing::router::Router;
 
 /// The pause between two checks while something is to be done.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -22,35 +22,35 @@ const PAUSE: Duration = Duration::from_millis(250);
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(30);
 
 /// Runs until the group ends.
-pub(super) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
+pub(super) async fn run(router: Router, service: Arc<LeaderService>) {
     let mover = Mover {
-        node: &node,
+        router: &router,
         group: &service.group,
         handed_over: Mutex::default(),
     };
-    service.while_leading(node.config.id, || mover.lead()).await;
+    service.while_leading(router.me, || mover.lead()).await;
 }
 
 struct Mover<'m> {
-    node: &'m NodeState,
+    router: &'m Router,
     group: &'m Group,
     handed_over: Mutex<Option<Instant>>,
 }
 
 impl Mover<'_> {
     async fn lead(&self) {
-        let (node, group) = (self.node, self.group);
-        let mut placed = node.groups.placed.subscribe();
+        let (router, group) = (self.router, self.group);
+        let mut placed = router.groups.placed.subscribe();
         let mut catch_up = CatchUp::default();
         loop {
             let members = placed.borrow_and_update().clone();
             let mut durable = group.durable_indexes();
-            durable.retain(|(id, _)| node.reports.is_ready_to_lead(*id, group.id()));
+            durable.retain(|(id, _)| router.reports.is_ready_to_lead(*id, group.id()));
             catch_up.record(Instant::now(), group.status().last_log_index, &durable);
             let keeps_up = |id| catch_up.has_kept_up(Instant::now(), id);
             let first = wanted_voters(&members, group.id()).first().copied();
             match first.map(|first| (first, self.next_step(&members, keeps_up))) {
-                Some((first, Step::Settled)) if first != node.config.id => {
+                Some((first, Step::Settled)) if first != router.me => {
                     if keeps_up(first) && self.may_hand_over() {
                         group.hand_over_to(|id| id == first).await;
                     }
@@ -69,7 +69,7 @@ impl Mover<'_> {
     }
 
     fn next_step(&self, members: &Members, keeps_up: impl Fn(u64) -> bool) -> Step {
-        let (me, now) = (self.node.config.id, self.group.members());
+        let (me, now) = (self.router.me, self.group.members());
         let placed: BTreeSet<u64> = wanted_voters(members, self.group.id())
             .iter()
             .copied()
@@ -94,14 +94,19 @@ impl Mover<'_> {
     /// Takes a step that follows from this revision of the placement, unless there is a later one: this node's copy of
     /// the cluster's own group may be old.
     async fn take(&self, step: Step, revision: u64) {
-        let (node, id) = (self.node, self.group.id().0);
+        let (router, id) = (self.router, self.group.id().0);
         if !matches!(step, Step::EndJoint(_)) {
-            let is_current = node
-                .router
-                .until_current(node.groups.of_cluster())
+            let is_current = router
+                .until_current(router.groups.of_cluster())
                 .await
                 .is_ok();
-            if !is_current || node.cluster().read(|state| state.members().revision()) != revision {
+            if !is_current
+                || router
+                    .groups
+                    .cluster()
+                    .read(|state| state.members().revision())
+                    != revision
+            {
                 return;
             }
         }
@@ -109,7 +114,7 @@ impl Mover<'_> {
         if let Err(error) = self.group.take_step(step).await {
             tracing::warn!(group = id, %error, "a move of a queue group failed, and will be retried");
         }
-        node.groups.news.send_replace(());
+        router.groups.news.send_replace(());
     }
 
     fn may_hand_over(&self) -> bool {

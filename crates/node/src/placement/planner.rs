@@ -12,11 +12,10 @@ use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole, Placement
 use zonemq_queue::command::Command;
 use zonemq_raft::LogThrottle;
 
+use super::context::PlacementContext;
 use super::plan::{Candidate, plan};
 use crate::cluster_query::inspection::Inspection;
-use crate::cluster_query::peer::responds;
 use crate::membership::plan::voters_for_zones;
-use crate::node_state::NodeState;
 
 /// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
@@ -24,11 +23,11 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)
 const BOOTSTRAP_PAUSE: Duration = Duration::from_millis(50);
 
 /// Runs until the node stops.
-pub(crate) async fn run(node: Arc<NodeState>) {
+pub(crate) async fn run(node: Arc<PlacementContext>) {
     let [shortest, longest] = PAUSES;
     let (mut pause, warnings) = (shortest, LogThrottle::default());
     loop {
-        let members = node.cluster().read(|state| state.members().clone());
+        let members = node.groups.cluster().read(|state| state.members().clone());
         if publish(&node, &members) {
             pause = shortest;
         }
@@ -47,7 +46,7 @@ pub(crate) async fn run(node: Arc<NodeState>) {
 }
 
 /// Passes a new placement on to the other parts. Returns whether there is one.
-fn publish(node: &NodeState, members: &Members) -> bool {
+fn publish(node: &PlacementContext, members: &Members) -> bool {
     let (groups, wanted) = (members.placement().len(), node.config.queue_groups as usize);
     let before = node.groups.placed.borrow().revision();
     // A recovery can bring back a revision.
@@ -61,14 +60,19 @@ fn publish(node: &NodeState, members: &Members) -> bool {
         );
     }
     // A leader may add any of them at once.
-    node.update_members(members);
+    node.member_list.update(members, &node.router);
     node.groups.placed.send_replace(Arc::new(members.clone()));
     true
 }
 
 /// The next command for the cluster's own group, if any.
-async fn next(node: &NodeState, members: &Members, warnings: &LogThrottle) -> Option<Command> {
+async fn next(
+    node: &PlacementContext,
+    members: &Members,
+    warnings: &LogThrottle,
+) -> Option<Command> {
     let (rules, spreading) = node
+        .groups
         .cluster()
         .read(|state| (state.cluster().rules, state.spreading()));
     if let Some(wanted) = node.config.spreading
@@ -92,7 +96,7 @@ async fn next(node: &NodeState, members: &Members, warnings: &LogThrottle) -> Op
             .await
             .inspect_err(warn)
             .ok();
-    } else if node.cluster().led_term().is_none() || !members.are_known() {
+    } else if node.groups.cluster().led_term().is_none() || !members.are_known() {
         return None;
     } else if members.is_bootstrapping() {
         let mut groups = node.groups.queue_groups().iter();
@@ -103,8 +107,8 @@ async fn next(node: &NodeState, members: &Members, warnings: &LogThrottle) -> Op
         return None;
     } else {
         // The last report of a node that has just failed is still valid.
-        let responds = |id| id == node.config.id || node.cluster().answers(id);
-        let is_ready = |id| responds(id) && node.reports.is_ready_for_replicas(id);
+        let responds = |id| id == node.config.id || node.groups.cluster().answers(id);
+        let is_ready = |id| responds(id) && node.router.reports.is_ready_for_replicas(id);
         let placement = placed(members.placement(), members, is_ready);
         (placement != *members.placement()).then_some(placement)?
     };
@@ -121,12 +125,14 @@ fn place(members: &Members, placement: Placement) -> Command {
 
 /// The command with which so many queue groups are bootstrapped, or why not all nodes can take part.
 pub(crate) async fn founding(
-    node: &NodeState,
+    node: &PlacementContext,
     members: &Members,
     groups: u32,
 ) -> Result<Command, String> {
     let all = node.member_list.current();
-    let asked = all.iter().map(|it| responds(node, it, &Inspection::Status));
+    let asked = all
+        .iter()
+        .map(|it| node.peer_client.responds(it, &Inspection::Status));
     let answers = join_all(asked).await;
     if let Some((silent, _)) = all.iter().zip(answers).find(|(_, responds)| !responds) {
         return Err(format!(

@@ -7,14 +7,14 @@ use std::time::Duration;
 use tokio::time::sleep;
 use zonemq_raft::{Group, RecoveryError};
 
-use crate::node_state::NodeState;
+use super::context::PlacementContext;
 
 /// Long enough for the operator to recover the other nodes as well.
 const DECISION_TTL: Duration = Duration::from_mins(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Recovers a replica once for each decision. Runs until it is dropped.
-pub(super) async fn follow_decisions(node: Arc<NodeState>, group: Arc<Group>) {
+pub(super) async fn follow_decisions(node: Arc<PlacementContext>, group: Arc<Group>) {
     let mut decisions = node.recovery.subscribe();
     loop {
         let decision = *decisions.borrow_and_update();

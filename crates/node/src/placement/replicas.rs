@@ -14,10 +14,10 @@ use zonemq_queue::ids;
 use zonemq_raft::{Group, GroupError, GroupId, Host, Leadership, StopReason, is_replica};
 use zonemq_wal::RecoveredGroup;
 
+use super::context::PlacementContext;
 use super::group_tasks::WAITING_EVENTS;
 use super::{exchange, group_tasks, key_revision, moves, recovery};
 use crate::full_disks::queue_groups as disk_space;
-use crate::node_state::NodeState;
 use crate::routing::reports::wanted_voters;
 use crate::routing::route::{Absence, Route};
 
@@ -37,7 +37,7 @@ pub(crate) struct Replicas {
 
 impl Replicas {
     /// Runs until the node stops. Stored replicas start at once, even if the cluster's own group has no leader.
-    pub(crate) async fn run(mut self, node: Arc<NodeState>) {
+    pub(crate) async fn run(mut self, node: Arc<PlacementContext>) {
         let mut placed = node.groups.placed.subscribe();
         let mut leaders = (1..).map(GroupId).zip(self.leaders).peekable();
         let is_stored = |(id, _): &(GroupId, _)| self.stored.contains_key(id);
@@ -73,7 +73,7 @@ impl Replicas {
 
 /// Looks after one queue group on this node.
 struct ReplicaSupervisor {
-    node: Arc<NodeState>,
+    node: Arc<PlacementContext>,
     host: Arc<Host>,
     id: GroupId,
     leader: watch::Sender<Leadership>,
@@ -106,10 +106,10 @@ impl ReplicaSupervisor {
             .for_queue_group(group.clone(), route.session.clone());
         let service = Arc::new(service);
         let mut running = JoinSet::new();
-        group_tasks::start(node, &service, applied, &mut running);
-        running.spawn(moves::run(node.clone(), service.clone()));
+        group_tasks::start(&node.router, &service, applied, &mut running);
+        running.spawn(moves::run(node.router.clone(), service.clone()));
         running.spawn(key_revision::run(node.clone(), service.clone()));
-        running.spawn(disk_space::run(node.clone(), service.clone()));
+        running.spawn(disk_space::run(node.router.clone(), service.clone()));
         running.spawn(recovery::follow_decisions(node.clone(), group.clone()));
         node.groups.set_replica(route, Some(service));
         let committed = tokio::select! {
@@ -161,7 +161,10 @@ impl ReplicaSupervisor {
         let mut config = node.config.of_group(self.id);
         (config.bootstrap, config.voters) = match self.initial_voters().await {
             Some(voters) => (true, voters.into_iter().collect()),
-            None => (false, node.member_list.replicas(&node.cluster().members())),
+            None => (
+                false,
+                node.member_list.replicas(&node.groups.cluster().members()),
+            ),
         };
         let group = Box::pin(Group::start(&node.world, &self.host, config, log, events)).await;
         group.map_err(|error| match error {
@@ -180,7 +183,7 @@ impl ReplicaSupervisor {
                 members.is_bootstrapping() && voters.first() == Some(&node.config.id);
             is_bootstrap_node.then(|| voters.to_vec())
         };
-        let voters = || node.cluster().read(|state| voters(state.members()));
+        let voters = || node.groups.cluster().read(|state| voters(state.members()));
         voters()?;
         while node
             .router

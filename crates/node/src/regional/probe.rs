@@ -13,8 +13,9 @@ use zonemq_world::World;
 
 use crate::encryption::keyring::nonce;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
-use crate::node_state::NodeState;
 use crate::secrets::certificates::issue_for_router;
+use crate::secrets::context::SecretsContext;
+use crate::status::context::StatusContext;
 use crate::status::health;
 use crate::tls::certificate::Certificate;
 
@@ -53,18 +54,23 @@ impl SealedCertificate {
     }
 }
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(status: &Arc<StatusContext>, secrets: &Arc<SecretsContext>) -> Router {
     Router::new()
-        .route(REPORT_PATH, get(report))
-        .route(CERTIFICATE_PATH, get(certificate))
-        .with_state(node.clone())
+        .route(REPORT_PATH, get(report).with_state(status.clone()))
+        .route(
+            CERTIFICATE_PATH,
+            get(certificate).with_state(secrets.clone()),
+        )
 }
 
 /// A router is a client, so faults between the node and its clients apply.
-async fn report(State(node): State<Arc<NodeState>>) -> Json<Report> {
+async fn report(State(node): State<Arc<StatusContext>>) -> Json<Report> {
     let faults = node.config.faults.as_ref();
     apply_request_faults(faults).await;
-    let (status, members) = (node.cluster().status(), node.cluster().members());
+    let (status, members) = (
+        node.groups.cluster().status(),
+        node.groups.cluster().members(),
+    );
     let answers = |id: &u64| node.router.peers.answers_pings(*id, PING_TIMEOUT);
     let mut reached = members.all_voters();
     reached.retain(|id| *id == node.config.id || answers(id));
@@ -81,7 +87,7 @@ async fn report(State(node): State<Arc<NodeState>>) -> Json<Report> {
     Json(report)
 }
 
-async fn certificate(State(node): State<Arc<NodeState>>) -> Response {
+async fn certificate(State(node): State<Arc<SecretsContext>>) -> Response {
     let pem = match issue_for_router(&node).await {
         Ok(pem) => pem,
         Err(refusal) => return refusal.into_response(),

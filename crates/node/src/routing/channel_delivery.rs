@@ -20,7 +20,6 @@ use zonemq_raft::ProposeError;
 use super::router::{Router, Unavailable};
 use crate::leader::arrivals::LONGEST_WAIT;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// The pause after a failed delivery.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
@@ -45,9 +44,9 @@ enum Stalled {
 }
 
 /// Serves the channels from one group once the cluster has queue groups, until the group ends.
-pub(crate) async fn run(node: Arc<NodeState>, from: Arc<LeaderService>) {
-    let (router, from) = (&node.router, &*from);
-    let directory = node.groups.until_directory().await;
+pub(crate) async fn run(router: Router, from: Arc<LeaderService>) {
+    let (router, from) = (&router, &*from);
+    let directory = router.groups.until_directory().await;
     // Also to itself, for what a home passes on to the partition here.
     let channels = directory
         .all_groups()
@@ -57,7 +56,7 @@ pub(crate) async fn run(node: Arc<NodeState>, from: Arc<LeaderService>) {
         let all = join_all(channels.iter().map(Channel::run));
         tokio::join!(all, find_missing_queues(router, from));
     };
-    from.while_leading(node.config.id, lead).await;
+    from.while_leading(router.me, lead).await;
 }
 
 /// Lets dead letters leave again once their queue exists again.

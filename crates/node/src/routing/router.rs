@@ -15,11 +15,10 @@ use zonemq_queue::time::Seconds;
 use zonemq_raft::{Continuation, LogThrottle, Peers};
 
 use super::groups::Groups;
-
+use super::recovery_orders;
+use super::reports::Reports;
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
-
-use super::recovery_orders;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
@@ -59,6 +58,7 @@ pub(crate) struct Router {
     pub(crate) me: u64,
     pub(crate) peers: Peers,
     pub(crate) groups: Arc<Groups>,
+    pub(crate) reports: Arc<Reports>,
     /// Whether this node is configured to bootstrap queue groups.
     pub(crate) wants_queue_groups: bool,
     pub(crate) bootstrap_barrier: BootstrapBarrier,

@@ -15,8 +15,8 @@ use zonemq_keys::Secret;
 use zonemq_world::Host;
 
 use super::cluster_secrets;
+use super::context::SecretsContext;
 use crate::config::{ClientTls, NodeConfig};
-use crate::node_state::NodeState;
 use crate::tls::certificate::ShownCertificate;
 use crate::tls::certificate_authority::{Authority, AuthorityError, PATH, subject_alt_name};
 
@@ -59,7 +59,7 @@ fn names(config: &NodeConfig) -> Vec<SanType> {
 }
 
 /// The cluster's authority, which is created if there is none; `None` if that is not possible now.
-async fn cluster_authority(node: &NodeState) -> Result<Option<Authority>, AuthorityError> {
+async fn cluster_authority(node: &SecretsContext) -> Result<Option<Authority>, AuthorityError> {
     let cluster = &node.config.cluster;
     let new = Authority::make(cluster)?;
     let secret = cluster_secrets::secret(node, SECRET, || new).await;
@@ -69,7 +69,7 @@ async fn cluster_authority(node: &NodeState) -> Result<Option<Authority>, Author
 }
 
 /// Issues a certificate for this node, and serves it.
-pub(crate) async fn issue_own_certificate(node: Arc<NodeState>, served: ShownCertificate) {
+pub(crate) async fn issue_own_certificate(node: Arc<SecretsContext>, served: ShownCertificate) {
     let [mut pause, longest] = PAUSES;
     let mut is_logged = false;
     loop {
@@ -98,20 +98,20 @@ pub(crate) async fn issue_own_certificate(node: Arc<NodeState>, served: ShownCer
 }
 
 /// `GET /admin/ca`: the root certificate.
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<SecretsContext>) -> Router {
     Router::new()
         .route(PATH, get(root_certificate))
         .with_state(node.clone())
 }
 
-async fn root_certificate(State(node): State<Arc<NodeState>>) -> Response {
+async fn root_certificate(State(node): State<Arc<SecretsContext>>) -> Response {
     let kind = [(header::CONTENT_TYPE, "application/x-pem-file")];
     let authority = served_authority(&node).await;
     authority.map(|it| (kind, it.certificate)).into_response()
 }
 
 /// A certificate with the names of this node, and its private key, in PEM form.
-pub(crate) async fn issue_for_router(node: &NodeState) -> Result<Secret<String>, Refusal> {
+pub(crate) async fn issue_for_router(node: &SecretsContext) -> Result<Secret<String>, Refusal> {
     let authority = served_authority(node).await?;
     let issued = authority.issue_pem("router", names(&node.config));
     issued.map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")))
@@ -120,7 +120,7 @@ pub(crate) async fn issue_for_router(node: &NodeState) -> Result<Secret<String>,
 /// The status and the text of a response.
 type Refusal = (StatusCode, String);
 
-async fn served_authority(node: &NodeState) -> Result<Authority, Refusal> {
+async fn served_authority(node: &SecretsContext) -> Result<Authority, Refusal> {
     if !matches!(node.config.tls, ClientTls::Auto) {
         let why = "this node has no certificate of the cluster's own authority: start it with --tls auto\n";
         return Err((StatusCode::NOT_FOUND, why.to_owned()));

@@ -11,7 +11,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::state::State;
 use zonemq_world::World;
 
-use crate::node_state::NodeState;
+use super::context::SecretsContext;
 
 /// Pauses between checks whether every cluster key of this node can decrypt the secrets: the first, and the longest.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
@@ -19,13 +19,13 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)
 /// The cluster's secret of this name. If there is none, `make` creates it, and the first one in the log is used by
 /// all nodes. `None` if the cluster has no key or no majority, or runs nodes of a release without shared secrets.
 pub(crate) async fn secret(
-    node: &NodeState,
+    node: &SecretsContext,
     name: &str,
     make: impl FnOnce() -> Vec<u8>,
 ) -> Option<Secret<Vec<u8>>> {
     let keyring = &node.keyring;
     let stored = |state: &State| state.access_keys().secret(name).map(<[u8]>::to_vec);
-    if let Some(sealed) = node.cluster().read(stored) {
+    if let Some(sealed) = node.groups.cluster().read(stored) {
         return keyring.decrypt(name, &sealed);
     }
     if !keyring.has_cluster_key() || !node.router.supports_encryption().await {
@@ -44,7 +44,7 @@ pub(crate) async fn secret(
 }
 
 /// Creates the key that encrypts secrets, if there is none.
-pub(crate) async fn ensure_key(node: &NodeState) {
+pub(crate) async fn ensure_key(node: &SecretsContext) {
     if node.keyring.is_unlocked() {
         return;
     }
@@ -58,7 +58,7 @@ pub(crate) async fn ensure_key(node: &NodeState) {
 }
 
 /// Wraps the key that encrypts secrets for each cluster key of this node, and reports if none of them fits.
-pub(crate) async fn wrap_for_all_keys(node: Arc<NodeState>) {
+pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
     let [mut pause, longest] = PAUSES;
     let mut reported = None;
     loop {
@@ -72,6 +72,7 @@ pub(crate) async fn wrap_for_all_keys(node: Arc<NodeState>) {
         }
         reported = missing;
         let has_key = node
+            .groups
             .cluster()
             .read(|state: &State| !state.access_keys().wrapped_keys().is_empty());
         let command = has_key.then(|| node.keyring.wrap_for_missing_key(node.world.random()));

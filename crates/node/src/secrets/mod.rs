@@ -2,3 +2,4 @@
 
 pub(crate) mod certificates;
 pub(crate) mod cluster_secrets;
+pub(crate) mod context;

@@ -8,17 +8,16 @@ use axum::routing::post;
 use axum::{Json, Router};
 
 use super::leftovers;
+use crate::api::context::ApiContext;
 use crate::api::queue_file;
 use crate::config::setup::{SetupProgress, SetupStage};
-use crate::node_state::NodeState;
-use crate::readiness;
 
 /// The path.
 pub const SETUP_PATH: &str = "/admin/setup";
 
 type Refusal = (StatusCode, String);
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
     let path = post(apply_file).put(report);
     Router::new()
         .route(SETUP_PATH, path)
@@ -26,9 +25,9 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
 }
 
 /// `POST`. The response has a line for each thing that is stored, but not in the file. A refusal is one sentence.
-async fn apply_file(State(node): State<Arc<NodeState>>) -> Result<String, Refusal> {
+async fn apply_file(State(node): State<Arc<ApiContext>>) -> Result<String, Refusal> {
     let file = node.config.setup.file.as_ref();
-    let Some(file) = file.filter(|_| readiness::is_file_pending(&node)) else {
+    let Some(file) = file.filter(|_| node.readiness.is_file_pending()) else {
         return Err(nothing_pending());
     };
     let applied = queue_file::file(&node).await;
@@ -40,13 +39,13 @@ async fn apply_file(State(node): State<Arc<NodeState>>) -> Result<String, Refusa
 
 /// `PUT`.
 async fn report(
-    State(node): State<Arc<NodeState>>,
+    State(node): State<Arc<ApiContext>>,
     Json(progress): Json<SetupProgress>,
 ) -> Result<(), Refusal> {
-    if node.setup_progress.borrow().stage == SetupStage::Done {
+    if node.readiness.progress.borrow().stage == SetupStage::Done {
         return Err(nothing_pending());
     }
-    node.setup_progress.send_replace(progress);
+    node.readiness.progress.send_replace(progress);
     Ok(())
 }
 

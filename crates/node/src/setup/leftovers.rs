@@ -7,15 +7,15 @@ use zonemq_queue::queues::attributes::QueueAttributes;
 use zonemq_queue::topics::command::{Subscriber, SubscriptionsOf, TopicCommand, TopicOutcome};
 use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
 
+use crate::api::context::ApiContext;
 use crate::config::setup::{Attributes, Definitions, QueueDefinition, TopicDefinition};
-use crate::node_state::NodeState;
 use crate::routing::router::Unavailable;
 
 /// Further names in a list are only counted.
 const NAMES_SHOWN: usize = 20;
 
 /// One line for each queue, topic and subscription with such settings, and for the queues and topics themselves.
-pub(super) async fn of(node: &NodeState, file: &Definitions) -> Result<Vec<String>, Unavailable> {
+pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<String>, Unavailable> {
     let mut lines = Vec::new();
     for (name, queue) in &file.queues {
         let left = of_queue(node, node.default_queue(name), queue).await?;
@@ -63,7 +63,7 @@ fn line(owner: &str, names: &[String]) -> Option<String> {
 }
 
 async fn of_queue(
-    node: &NodeState,
+    node: &ApiContext,
     queue: QueueKey,
     wanted: &QueueDefinition,
 ) -> Result<Vec<String>, Unavailable> {
@@ -91,7 +91,7 @@ async fn of_queue(
 }
 
 async fn of_topic(
-    node: &NodeState,
+    node: &ApiContext,
     name: &str,
     wanted: &TopicDefinition,
 ) -> Result<Vec<String>, Unavailable> {
@@ -146,7 +146,7 @@ fn of_subscription(stored: &Subscriber, wanted: &Attributes) -> Vec<String> {
 }
 
 async fn ask_topics(
-    node: &NodeState,
+    node: &ApiContext,
     command: TopicCommand,
 ) -> Result<Option<TopicOutcome>, Unavailable> {
     let command = Command::Topic(Box::new(command));

@@ -16,18 +16,19 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::Peek;
 use zonemq_world::World;
 
+use crate::api::context::ApiContext;
 use crate::api::handler::request_id;
 use crate::api::queue_lookup;
 use crate::cluster_query::preview::{Preview, preview};
 use crate::cluster_query::queue_query::PreviewQuery;
 use crate::config::setup::{SetupProgress, SetupStage};
-use crate::node_state::NodeState;
+use crate::status::context::StatusContext;
 use crate::status::health::health;
 
 /// Far more than the parameters of a receive need.
 const MAX_BODY_BYTES: usize = 64 << 10;
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Router {
     let by_url = async |State(node), request| messages(node, None, request).await;
     let by_path = async |State(node), Path((region, account, name)), request| {
         messages(
@@ -45,6 +46,7 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
         .route("/_localstack/health", get(services))
         .route("/_localstack/init", get(all_stages))
         .route("/_localstack/init/ready", get(ready_stage))
+        .with_state(status.clone())
         .route("/_aws/sqs/messages", get(by_url).post(by_url))
         // Some SDKs add a slash to their endpoint.
         .route("/_aws/sqs/messages/", get(by_url).post(by_url))
@@ -52,12 +54,12 @@ pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
             "/_aws/sqs/messages/{region}/{account}/{name}",
             get(by_path).post(by_path),
         )
-        .with_state(node.clone())
+        .with_state(api.clone())
 }
 
 /// `GET /_localstack/health`. LocalStack calls a service available before its first request and running afterwards, and
 /// loops wait for either word.
-async fn services(node: State<Arc<NodeState>>) -> Response {
+async fn services(node: State<Arc<StatusContext>>) -> Response {
     let is_healthy = health(node).await.status().is_success();
     let spaced = |it| format!(r#"{{"sns": "{it}", "sqs": "{it}", "sts": "{it}"}}"#);
     let (state, spellings) = if is_healthy {
@@ -76,7 +78,7 @@ async fn services(node: State<Arc<NodeState>>) -> Response {
 }
 
 /// `GET /_localstack/init`.
-async fn all_stages(node: State<Arc<NodeState>>) -> Response {
+async fn all_stages(node: State<Arc<StatusContext>>) -> Response {
     init(node, |ready| {
         format!(r#"{{"BOOT": true, "START": true, "READY": {ready}, "SHUTDOWN": false}}"#)
     })
@@ -84,12 +86,12 @@ async fn all_stages(node: State<Arc<NodeState>>) -> Response {
 }
 
 /// `GET /_localstack/init/ready`.
-async fn ready_stage(node: State<Arc<NodeState>>) -> Response {
+async fn ready_stage(node: State<Arc<StatusContext>>) -> Response {
     init(node, |ready| ready.to_string()).await
 }
 
-async fn init(node: State<Arc<NodeState>>, completed: fn(bool) -> String) -> Response {
-    let SetupProgress { stage, scripts } = node.setup_progress.borrow().clone();
+async fn init(node: State<Arc<StatusContext>>, completed: fn(bool) -> String) -> Response {
+    let SetupProgress { stage, scripts } = node.readiness.progress.borrow().clone();
     let is_ready = stage == SetupStage::Done && health(node).await.status().is_success();
     let scripts = scripts.iter().map(|(name, state)| {
         let (name, state) = (json!(name), json!(state));
@@ -114,7 +116,7 @@ fn document(is_ready: bool, json: String) -> Response {
 
 /// `/_aws/sqs/messages`.
 async fn messages(
-    node: Arc<NodeState>,
+    node: Arc<ApiContext>,
     in_path: Option<QueueKey>,
     request: Request<Body>,
 ) -> Response {
@@ -133,7 +135,7 @@ async fn messages(
     };
     let response = match find(&node, &peek).await {
         Ok(Some(found)) => {
-            let signatures = node.sign_received(&found.0).await;
+            let signatures = node.signer.sign_received(&found.0).await;
             peek.answer(found, signatures, &request_id)
         }
         Ok(None) => peek.queue_does_not_exist(&request_id),
@@ -143,7 +145,7 @@ async fn messages(
 }
 
 /// The messages of the queue that a receive would mean.
-async fn find(node: &NodeState, peek: &Peek) -> Result<Option<Preview>, String> {
+async fn find(node: &ApiContext, peek: &Peek) -> Result<Option<Preview>, String> {
     let query = PreviewQuery {
         in_flight: peek.shows_in_flight,
         delayed: peek.shows_delayed,
@@ -151,11 +153,11 @@ async fn find(node: &NodeState, peek: &Peek) -> Result<Option<Preview>, String> 
     if peek.queue.is_outbox() {
         return Ok(None);
     }
-    if let Some(found) = preview(node, &peek.queue, query).await? {
+    if let Some(found) = preview(&node.router, &peek.queue, query).await? {
         return Ok(Some(found));
     }
     match queue_lookup::meant(node, &peek.queue, peek.is_region_open).await? {
-        Some(queue) => preview(node, &queue, query).await,
+        Some(queue) => preview(&node.router, &queue, query).await,
         None => Ok(None),
     }
 }

@@ -11,20 +11,20 @@ use axum::routing::get;
 use zonemq_sqs::shared::CERTIFICATE;
 
 use super::key::{PATH_PREFIX, path_of};
-use crate::node_state::NodeState;
+use super::signer::Signer;
 
-pub(crate) fn routes(node: &Arc<NodeState>) -> Router {
+pub(crate) fn routes(signer: &Arc<Signer>) -> Router {
     Router::new()
         .route("/{certificate}", get(certificate))
-        .with_state(node.clone())
+        .with_state(signer.clone())
 }
 
-async fn certificate(State(node): State<Arc<NodeState>>, Path(name): Path<String>) -> Response {
+async fn certificate(State(signer): State<Arc<Signer>>, Path(name): Path<String>) -> Response {
     let path = format!("/{name}");
     if !path.starts_with(PATH_PREFIX) {
         return StatusCode::NOT_FOUND.into_response();
     }
-    let Some(key) = node.signing_key().await else {
+    let Some(key) = signer.signing_key().await else {
         let why =
             "Messages of topics are not signed here: the cluster has no key, or no majority now.\n";
         return (StatusCode::NOT_FOUND, why).into_response();

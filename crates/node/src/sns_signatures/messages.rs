@@ -14,8 +14,8 @@ use zonemq_sqs::shared::{Signature, SignatureVersion, Signatures, notification_t
 use zonemq_world::World;
 
 use super::key::{KeyError, SigningKey, path_of};
+use super::signer::Signer;
 use crate::config::TopicSignatures;
-use crate::node_state::NodeState;
 use crate::secrets::cluster_secrets;
 
 /// Name of the key among the shared secrets.
@@ -23,7 +23,7 @@ const KEY_NAME: &str = "the key that signs messages of topics";
 /// How long a node caches the signature version that a leader reported.
 const VERSION_TTL: Duration = Duration::from_secs(1);
 
-impl NodeState {
+impl Signer {
     pub(crate) async fn sign_received(&self, messages: &[Notified]) -> Signatures {
         let each = messages.iter().map(async |received| {
             let signature = self.sign_notification(received).await?;
@@ -43,13 +43,18 @@ impl NodeState {
     pub(crate) async fn sign(&self, topic: &TopicKey, text: String) -> Option<Signature> {
         let key = self.signing_key().await?;
         let version = self.signature_version(topic).await;
-        let signature = self.signer.cache.entry(version, &text);
+        let signature = self.cache.entry(version, &text);
         let signature = signature
             .get_or_try_init(async || {
-                let _permit = self.signer.permits.acquire().await.ok();
+                let _permit = self.permits.acquire().await.ok();
                 let key = key.clone();
                 let sign = move || key.sign(version, &text);
-                self.world.compute(sign).await.ok_or(())?.map_err(log_error)
+                self.node
+                    .world
+                    .compute(sign)
+                    .await
+                    .ok_or(())?
+                    .map_err(log_error)
             })
             .await;
         Some(Signature {
@@ -61,12 +66,12 @@ impl NodeState {
 
     /// A node without a replica of the topic asks its leader, and keeps the answer for a moment.
     async fn signature_version(&self, topic: &TopicKey) -> SignatureVersion {
-        if let Some(replica) = self.groups.route_to_topic(topic).replica() {
+        if let Some(replica) = self.node.groups.route_to_topic(topic).replica() {
             return replica.group.read(|state| {
                 SignatureVersion::of(state.topics().get(topic).and_then(Topic::signature_version))
             });
         }
-        let mut known = self.signer.versions.lock().await;
+        let mut known = self.versions.lock().await;
         known.retain(|_, (at, _)| at.elapsed() < VERSION_TTL);
         if let Some((_, version)) = known.get(topic) {
             return *version;
@@ -76,6 +81,7 @@ impl NodeState {
             topic: topic.clone(),
         };
         let reply = self
+            .node
             .router
             .execute(Command::Topic(Box::new(describe)), None)
             .await;
@@ -85,39 +91,40 @@ impl NodeState {
         {
             version = SignatureVersion::of(attributes.get("SignatureVersion").map(String::as_str));
         }
-        let mut known = self.signer.versions.lock().await;
+        let mut known = self.versions.lock().await;
         known.insert(topic.clone(), (Instant::now(), version));
         version
     }
 
     pub(super) async fn signing_key(&self) -> Option<&Arc<SigningKey>> {
-        if self.config.topic_signatures == TopicSignatures::Off
-            || self.config.cluster_keys.is_empty()
+        if self.node.config.topic_signatures == TopicSignatures::Off
+            || self.node.config.cluster_keys.is_empty()
         {
             return None;
         }
-        let key = self.signer.key.get_or_try_init(|| self.find_key()).await;
+        let key = self.key.get_or_try_init(|| self.find_key()).await;
         key.ok()
     }
 
     /// Reads the cluster's key, and creates one if there is none.
     async fn find_key(&self) -> Result<Arc<SigningKey>, ()> {
-        if !self.router.supports_encryption().await {
+        if !self.node.router.supports_encryption().await {
             return Err(());
         }
-        let random = self.world.random().clone();
+        let random = self.node.world.random().clone();
         let is_there = |state: &State| state.access_keys().secret(KEY_NAME).is_some();
-        let new = if self.cluster().read(is_there) {
+        let new = if self.node.groups.cluster().read(is_there) {
             Vec::new()
         } else {
             let make = move || SigningKey::make(&random);
-            self.world
+            self.node
+                .world
                 .compute(make)
                 .await
                 .ok_or(())?
                 .map_err(log_error)?
         };
-        let der = cluster_secrets::secret(self, KEY_NAME, || new).await;
+        let der = cluster_secrets::secret(&self.node, KEY_NAME, || new).await;
         let key = SigningKey::read(&der.ok_or(())?).map_err(log_error)?;
         Ok(Arc::new(key))
     }

@@ -10,6 +10,7 @@ use zonemq_sqs::shared::SignatureVersion;
 
 use super::key::SigningKey;
 use super::signature_cache::SignatureCache;
+use crate::secrets::context::SecretsContext;
 
 /// Leaves processors to requests.
 const MAX_CONCURRENT: usize = 2;
@@ -17,6 +18,7 @@ const MAX_CONCURRENT: usize = 2;
 /// Signs messages on this node.
 #[derive(Debug)]
 pub(crate) struct Signer {
+    pub(super) node: Arc<SecretsContext>,
     /// Set when the first message is signed.
     pub(super) key: OnceCell<Arc<SigningKey>>,
     pub(super) cache: SignatureCache,
@@ -25,9 +27,10 @@ pub(crate) struct Signer {
     pub(super) versions: Mutex<BTreeMap<TopicKey, (Instant, SignatureVersion)>>,
 }
 
-impl Default for Signer {
-    fn default() -> Signer {
+impl Signer {
+    pub(crate) fn new(node: Arc<SecretsContext>) -> Signer {
         Signer {
+            node,
             key: OnceCell::new(),
             cache: SignatureCache::default(),
             permits: Semaphore::new(MAX_CONCURRENT),

@@ -11,14 +11,14 @@ use zonemq_queue::spread::Spreading;
 use crate::leader::send_load::{PERIOD, Streaks};
 use crate::leader::service::LeaderService;
 use crate::leader::spreading::is_spreadable;
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 /// So many idle queues are spread at once.
 const QUEUES_PER_PERIOD: usize = 100;
 
 /// Runs once the cluster has queue groups, until the group ends.
-pub(crate) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
-    let (groups, load) = (&node.groups, &service.send_load);
+pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
+    let (groups, load) = (&router.groups, &service.send_load);
     groups.until_directory().await;
     let watch = || async {
         let (mut streaks, mut empty_since) = (Streaks::default(), BTreeMap::new());
@@ -45,5 +45,5 @@ pub(crate) async fn run(node: Arc<NodeState>, service: Arc<LeaderService>) {
             let _ = service.end_hand_overs(&mut empty_since).await;
         }
     };
-    service.while_leading(node.config.id, watch).await;
+    service.while_leading(router.me, watch).await;
 }

@@ -10,20 +10,21 @@ use tokio::time::sleep;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::partition_readings::GroupReadings;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 /// The pause between two readings of so many spread queues. With more, it is longer.
 const PAUSE: Duration = Duration::from_secs(1);
 const QUEUES_PER_PAUSE: usize = 100;
 
 /// Runs until the node stops.
-pub(crate) async fn run(node: Arc<NodeState>) {
-    let groups = &node.groups;
+pub(crate) async fn run(router: Router) {
+    let groups = &router.groups;
     groups.until_directory().await;
     loop {
         let queues = groups.spread_queues();
         if queues > 0 {
-            let asked = GroupQuery::Partitions.ask_all(&node, |replicas| ready(read_in(&replicas)));
+            let asked =
+                GroupQuery::Partitions.ask_all(&router, |replicas| ready(read_in(&replicas)));
             let mut answers: BTreeMap<u32, GroupReadings> =
                 asked.await.into_iter().flatten().flatten().collect();
             for route in groups.routes_to_queues() {

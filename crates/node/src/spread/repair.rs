@@ -15,7 +15,7 @@ use zonemq_queue::spread::{Settings, Spread};
 
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
+use crate::routing::router::Router;
 
 /// The pause between two comparisons of so many queues. With more, it is longer.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -25,20 +25,20 @@ const QUEUES_PER_PAUSE: usize = 500;
 type Views = BTreeMap<GroupId, Option<Spread>>;
 
 /// Runs until the node stops.
-pub(crate) async fn run(node: Arc<NodeState>) {
-    node.groups.until_directory().await;
+pub(crate) async fn run(router: Router) {
+    router.groups.until_directory().await;
     let lead = || async {
         // A new leader compares once even if its node knows no spread queue: it may be the one that has forgotten.
         let (mut is_due, mut before, mut pauses) = (true, BTreeMap::new(), 1);
         loop {
             // A home that was set back serves nothing until it is repaired.
             sleep(if before.is_empty() { PAUSE } else { PAUSE / 4 } * pauses).await;
-            let rules = node.cluster().read(|state| state.cluster().rules);
-            is_due |= node.groups.spread_queues() > 0;
+            let rules = router.groups.cluster().read(|state| state.cluster().rules);
+            is_due |= router.groups.spread_queues() > 0;
             if !is_due || !rules.supports_spread_queues() {
                 continue;
             }
-            let (mut queues, have_all_answered) = ask_groups(&node).await;
+            let (mut queues, have_all_answered) = ask_groups(&router).await;
             if !have_all_answered && !rules.deliver_to_owners() {
                 continue;
             }
@@ -50,23 +50,24 @@ pub(crate) async fn run(node: Arc<NodeState>) {
                 .iter()
                 .filter(|(queue, views)| before.get(*queue) == Some(*views))
             {
-                restore(&node, queue, views, have_all_answered).await;
+                restore(&router, queue, views, have_all_answered).await;
             }
             before = queues;
         }
     };
-    node.groups
+    router
+        .groups
         .of_cluster()
-        .while_leading(node.config.id, lead)
+        .while_leading(router.me, lead)
         .await;
 }
 
 /// Also returns whether all groups have answered.
-async fn ask_groups(node: &NodeState) -> (BTreeMap<QueueKey, Views>, bool) {
-    let groups = node.groups.directory().all_groups();
+async fn ask_groups(router: &Router) -> (BTreeMap<QueueKey, Views>, bool) {
+    let groups = router.groups.directory().all_groups();
     let asked = groups.map(|group| async move {
-        let route = Some(node.groups.route(group)).filter(|it| node.groups.reaches(it))?;
-        let known = GroupQuery::SpreadQueues.ask(node, route, |it| known_in(node, it));
+        let route = Some(router.groups.route(group)).filter(|it| router.groups.reaches(it))?;
+        let known = GroupQuery::SpreadQueues.ask(router, route, |it| known_in(router, it));
         Some((group, BTreeMap::from_iter(known.await.ok()??)))
     });
     let answers: Vec<Option<(GroupId, BTreeMap<QueueKey, Spread>)>> = join_all(asked).await;
@@ -85,10 +86,10 @@ async fn ask_groups(node: &NodeState) -> (BTreeMap<QueueKey, Views>, bool) {
 
 /// The spread queues that a group knows now. An old state could bring a deleted queue back.
 pub(crate) async fn known_in(
-    node: &NodeState,
+    router: &Router,
     replica: Arc<LeaderService>,
 ) -> Option<Vec<(QueueKey, Spread)>> {
-    node.router.until_current(&replica).await.ok()?;
+    router.until_current(&replica).await.ok()?;
     let state = replica.group.read(Clone::clone);
     Some(
         state
@@ -99,7 +100,7 @@ pub(crate) async fn known_in(
 }
 
 /// If this fails, the next comparison finds the same difference.
-async fn restore(node: &NodeState, queue: &QueueKey, views: &Views, have_all_answered: bool) {
+async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answered: bool) {
     let of_partitions = views
         .iter()
         .map(|(group, view)| (*group, view))
@@ -108,7 +109,7 @@ async fn restore(node: &NodeState, queue: &QueueKey, views: &Views, have_all_ans
         .clone()
         .filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group)))
         .max();
-    let home = node.groups.route_to_queue(queue);
+    let home = router.groups.route_to_queue(queue);
     // Any partition has all acknowledged changes, but only all groups together can tell that none is left.
     if !views.contains_key(&GroupId(home.id.0)) || (latest.is_none() && !have_all_answered) {
         return;
@@ -118,7 +119,7 @@ async fn restore(node: &NodeState, queue: &QueueKey, views: &Views, have_all_ans
         let here = |it: Arc<LeaderService>| ready(it.group.read(|state| state.settings_of(queue)));
         let question = GroupQuery::Settings(queue.clone());
         settings = question
-            .ask(node, node.groups.route(group), here)
+            .ask(router, router.groups.route(group), here)
             .await
             .ok()
             .flatten();
@@ -134,12 +135,12 @@ async fn restore(node: &NodeState, queue: &QueueKey, views: &Views, have_all_ans
         queue.clone(),
         settings,
     )));
-    let _ = node.router.execute_single_group(home, &command, None).await;
-    let rules = node.cluster().read(|state| state.cluster().rules);
+    let _ = router.execute_single_group(home, &command, None).await;
+    let rules = router.groups.cluster().read(|state| state.cluster().rules);
     // A queue that its home does not know may have been deleted.
     if rules.deliver_to_owners() && matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {
         for (group, _) in of_partitions.filter(|(_, view)| view.is_none()) {
-            let (router, route) = (&node.router, node.groups.route(group));
+            let route = router.groups.route(group);
             let _ = router.execute_single_group(route, &command, None).await;
         }
     }

@@ -10,9 +10,9 @@ use axum::response::{IntoResponse, Response};
 use zonemq_admin::diagnosis::GroupState;
 use zonemq_raft::{CopyState, GroupStatus, Role};
 
+use super::context::StatusContext;
 use super::queue_groups;
-use crate::node_state::NodeState;
-use crate::readiness::{FILE_IS_PENDING, is_file_pending};
+use crate::readiness::FILE_IS_PENDING;
 
 /// Load balancers give up after a second. If a node is silent, the diagnosis is ready for the next check.
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(200);
@@ -25,9 +25,9 @@ pub(crate) async fn live() -> &'static str {
 
 /// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks, and groups that
 /// do not serve, are listed in both cases.
-pub(crate) async fn health(State(node): State<Arc<NodeState>>) -> Response {
+pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     let disk_monitor = &node.disk_monitor;
-    let group = node.cluster().status();
+    let group = node.groups.cluster().status();
     let has_leader = leader_problem(&group, disk_monitor.leader_hears_majority()).is_none();
     let routes = node.groups.queue_groups();
     let reason = problem(&node, &group);
@@ -47,7 +47,7 @@ pub(crate) async fn health(State(node): State<Arc<NodeState>>) -> Response {
     let refuses_sends = routes
         .iter()
         .any(|route| route.current_report().is_some_and(|it| it.refuses_sends));
-    if node.reports.are_complete()
+    if node.router.reports.are_complete()
         && (!has_leader || refuses_sends || !node.groups.have_leaders())
         && let Some(diagnosis) = node.diagnosis.get(DIAGNOSIS_TIMEOUT).await
     {
@@ -61,24 +61,24 @@ pub(crate) async fn health(State(node): State<Arc<NodeState>>) -> Response {
 }
 
 /// Whether a router should pass requests to this node. Under load, a node is often catching up for a moment.
-pub(crate) fn can_serve(node: &NodeState, group: &GroupStatus) -> bool {
+pub(crate) fn can_serve(node: &StatusContext, group: &GroupStatus) -> bool {
     problem(node, group).is_none_or(|reason| reason == CATCHING_UP)
 }
 
 /// Why this node is not healthy. `group` is the cluster's own.
-fn problem(node: &NodeState, group: &GroupStatus) -> Option<&'static str> {
+fn problem(node: &StatusContext, group: &GroupStatus) -> Option<&'static str> {
     let leader_hears_majority = node.disk_monitor.leader_hears_majority();
     let routes = node.groups.queue_groups();
     // Other queue groups continue without the cluster's own group. A node that has just started may yet find its leader.
     let serves_without_leader = leader_problem(group, leader_hears_majority).is_some()
         && group.copy != CopyState::Empty
-        && node.reports.are_complete()
+        && node.router.reports.are_complete()
         && routes.iter().any(|route| route.current_report().is_some());
     let reason = health_problem(group, leader_hears_majority).filter(|_| !serves_without_leader);
     // A node with a full disk gets no entries, but passes requests on like any other.
     let reason = reason.filter(|it| *it != CATCHING_UP || !node.disk_monitor.disk().is_full);
     let reason = reason.or_else(|| queue_groups::health_problem(node));
-    let reason = reason.or_else(|| is_file_pending(node).then_some(FILE_IS_PENDING));
+    let reason = reason.or_else(|| node.readiness.is_file_pending().then_some(FILE_IS_PENDING));
     let is_stopping = node.is_stopping.load(Ordering::Relaxed);
     is_stopping.then_some("this node is stopping").or(reason)
 }

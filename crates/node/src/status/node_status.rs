@@ -9,22 +9,22 @@ use axum::response::{IntoResponse, Response};
 use zonemq_admin::responses::{Status, StatusMember};
 use zonemq_raft::{CopyState, Role};
 
+use super::context::StatusContext;
 use super::queue_groups::{lacks_data, queue_groups};
 use super::replicas::{QueueNames, replicas, spread_queues};
 use super::survey;
 use crate::access::operator_request::error_response;
 use crate::config::Member;
-use crate::node_state::NodeState;
 
-pub(crate) fn status_of(node: &NodeState) -> Status {
+pub(crate) fn status_of(node: &StatusContext) -> Status {
     let config = &node.config;
-    let group = node.cluster().status();
-    let cluster = node.cluster().read(|state| state.cluster().clone());
-    let silent: Vec<u64> = node.cluster().silent().collect();
+    let group = node.groups.cluster().status();
+    let cluster = node.groups.cluster().read(|state| state.cluster().clone());
+    let silent: Vec<u64> = node.groups.cluster().silent().collect();
     let silent = (group.role == Role::Leader).then_some(&silent[..]);
     let member_list = node.member_list.current();
-    let raft_members = node.cluster().members();
-    let desired = node.cluster().read(|state| state.members().clone());
+    let raft_members = node.groups.cluster().members();
+    let desired = node.groups.cluster().read(|state| state.members().clone());
     let describe = |member: &Member| StatusMember {
         id: member.id,
         zone: member.zone.clone(),
@@ -39,8 +39,9 @@ pub(crate) fn status_of(node: &NodeState) -> Status {
             .map(|it| it.wanted.as_str().to_owned()),
     };
     let replicas = node.member_list.replicas(&raft_members);
-    let compared = node.cluster().last_compared();
+    let compared = node.groups.cluster().last_compared();
     let paused_webhooks = node
+        .groups
         .cluster()
         .read(|state| state.access_keys().paused_webhooks());
     let disk_monitor = &node.disk_monitor;
@@ -77,8 +78,8 @@ pub(crate) fn status_of(node: &NodeState) -> Status {
         compared_index: compared.map(|(index, _)| index),
         compared_hash: compared.map(|(_, hash)| format!("{hash:016x}")),
         rules_wait_for: cluster.holding_back(&replicas).collect(),
-        region: Some(node.defaults.region.clone()),
-        must_sign: Some(node.authenticator.requires_signatures(node.cluster())),
+        region: Some(config.region.clone()),
+        must_sign: Some(node.authenticator.requires_signatures()),
         disk: Some(disk_monitor.disk()),
         full_disks: disk_monitor.full_disks(),
         refuses_sends: Some(disk_monitor.are_sends_refused(group.role == Role::Leader)),
@@ -87,6 +88,7 @@ pub(crate) fn status_of(node: &NodeState) -> Status {
         spread: spread_queues(node, QueueNames::Hidden),
         is_restored: node.router.peers.is_restored(),
         was_replicated: node
+            .groups
             .cluster()
             .read(|state| state.access_keys().was_replicated()),
         missing_key: node.keyring.missing_key(config.last_key.as_ref()),
@@ -96,7 +98,7 @@ pub(crate) fn status_of(node: &NodeState) -> Status {
 }
 
 /// The same with all that a [diagnosis](zonemq_admin::diagnosis) needs.
-pub(crate) fn status_with_replicas(node: &NodeState, names: QueueNames) -> Status {
+pub(crate) fn status_with_replicas(node: &StatusContext, names: QueueNames) -> Status {
     Status {
         replicas: Some(replicas(node, names)),
         spread: spread_queues(node, names),
@@ -105,12 +107,12 @@ pub(crate) fn status_with_replicas(node: &NodeState, names: QueueNames) -> Statu
 }
 
 /// `GET /admin/status`
-pub(crate) async fn status(State(node): State<Arc<NodeState>>) -> Json<Status> {
+pub(crate) async fn status(State(node): State<Arc<StatusContext>>) -> Json<Status> {
     Json(status_with_replicas(&node, QueueNames::Hidden))
 }
 
 /// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
-pub(crate) async fn statuses(State(node): State<Arc<NodeState>>) -> Response {
+pub(crate) async fn statuses(State(node): State<Arc<StatusContext>>) -> Response {
     let Ok(_turn) = node.surveys.try_acquire() else {
         return error_response(
             StatusCode::SERVICE_UNAVAILABLE,

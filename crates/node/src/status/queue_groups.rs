@@ -4,13 +4,13 @@ use axum::http::StatusCode;
 use zonemq_admin::responses::{QueueGroup, QueueGroupStatus};
 use zonemq_raft::CopyState;
 
+use super::context::StatusContext;
 use crate::config::Member;
-use crate::node_state::NodeState;
 use crate::routing::reports::wanted_voters;
 use crate::routing::route::Route;
 
 /// Empty in a cluster without queue groups.
-pub(crate) fn queue_groups(node: &NodeState) -> Vec<QueueGroupStatus> {
+pub(crate) fn queue_groups(node: &StatusContext) -> Vec<QueueGroupStatus> {
     let members = node.groups.placed.borrow().clone();
     let status = |route: &Route| {
         let report = route.last_report();
@@ -39,7 +39,7 @@ pub(crate) fn queue_groups(node: &NodeState) -> Vec<QueueGroupStatus> {
 
 /// The nodes that have a replica of a group, or should have one.
 pub(crate) fn members_of(
-    node: &NodeState,
+    node: &StatusContext,
     group: u32,
 ) -> Result<Vec<Member>, (StatusCode, String)> {
     let mut members = node.member_list.current().to_vec();
@@ -68,7 +68,7 @@ pub(crate) fn members_of(
 
 /// Why this node is not ready, as far as queue groups are concerned. A group without a leader is no reason: a load
 /// balancer would then drop all nodes, although they serve the other groups.
-pub(crate) fn health_problem(node: &NodeState) -> Option<&'static str> {
+pub(crate) fn health_problem(node: &StatusContext) -> Option<&'static str> {
     let me = node.config.id;
     let is_behind = |route: &Route| {
         let report = route.current_report().filter(|it| it.members.is_voter(me));
@@ -81,7 +81,8 @@ pub(crate) fn health_problem(node: &NodeState) -> Option<&'static str> {
             })
         })
     };
-    let knows_others = || node.member_list.current().len() == 1 || node.reports.hears_peers();
+    let knows_others =
+        || node.member_list.current().len() == 1 || node.router.reports.hears_peers();
     let groups = node.groups.queue_groups();
     if node.router.awaits_queue_groups() {
         Some("the queue groups of this new cluster are being bootstrapped")
@@ -95,7 +96,7 @@ pub(crate) fn health_problem(node: &NodeState) -> Option<&'static str> {
 }
 
 /// Whether this node should vote in a queue group of which it has not all data.
-pub(crate) fn lacks_data(node: &NodeState) -> bool {
+pub(crate) fn lacks_data(node: &StatusContext) -> bool {
     let members = node.groups.placed.borrow().clone();
     let mut groups = node.groups.queue_groups().iter();
     groups.any(|route| {

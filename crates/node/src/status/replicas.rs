@@ -10,8 +10,8 @@ use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{CopyState, GroupMembers};
 
+use super::context::StatusContext;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 use crate::routing::route::{Absence, Route};
 
 /// More would not fit into a message to the operator.
@@ -38,7 +38,7 @@ impl QueueNames {
 }
 
 /// The replicas that run, and those that are being opened or were given up.
-pub(crate) fn replicas(node: &NodeState, names: QueueNames) -> Vec<Replica> {
+pub(crate) fn replicas(node: &StatusContext, names: QueueNames) -> Vec<Replica> {
     let describe = |route: &Route| {
         if let Some(service) = route.replica() {
             return Some(running(node.config.id, &service, names));
@@ -84,9 +84,9 @@ pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
 }
 
 /// The spread queues of the cluster. `None` if it has no queue groups.
-pub(crate) fn spread_queues(node: &NodeState, names: QueueNames) -> Option<SpreadQueues> {
+pub(crate) fn spread_queues(node: &StatusContext, names: QueueNames) -> Option<SpreadQueues> {
     let is_large = node.groups.is_sharded().then(|| node.groups.is_large())?;
-    Some(node.cluster().read(|state| SpreadQueues {
+    Some(node.groups.cluster().read(|state| SpreadQueues {
         spread_queues: state.spreading().unwrap_or_default(),
         is_large,
         queues: state.spread_count(),

@@ -10,10 +10,10 @@ use zonemq_admin::diagnosis::diagnose;
 use zonemq_admin::responses::Status;
 use zonemq_raft::GroupId;
 
+use super::context::StatusContext;
 use super::node_status::status_with_replicas;
 use super::replicas::QueueNames;
 use crate::cluster_query::inspection::Inspection;
-use crate::node_state::NodeState;
 
 /// A node without a response by then is silent.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The statuses of this node and of all that respond. It uses the links between nodes only: a node that is cut off
 /// cannot take part in anything, even if its API can be reached.
-pub(crate) async fn ask_all(node: &NodeState) -> Vec<Status> {
+pub(crate) async fn ask_all(node: &StatusContext) -> Vec<Status> {
     let peers = &node.router.peers;
     let question = Bytes::from(serde_json::json!(Inspection::Status).to_string());
     let asked = peers.nodes().into_iter().map(|id| {
@@ -39,7 +39,7 @@ pub(crate) async fn ask_all(node: &NodeState) -> Vec<Status> {
 }
 
 /// Keeps the latest diagnosis current, until the node stops.
-pub(crate) async fn run(node: Arc<NodeState>) {
+pub(crate) async fn run(node: Arc<StatusContext>) {
     loop {
         node.diagnosis.until_wanted().await;
         node.diagnosis.set(diagnose(&ask_all(&node).await));

@@ -2,6 +2,7 @@
 //! subscription. Pending messages are part of the replicated state, so that the next leader continues.
 
 mod concurrency_limit;
+pub(crate) mod context;
 mod hosts;
 mod server_address;
 pub(crate) mod tls;

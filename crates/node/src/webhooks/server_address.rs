@@ -12,8 +12,8 @@ use zonemq_queue::topics::endpoint::Scheme;
 use zonemq_sns::{EndpointUrl, without_password};
 use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
 
+use super::context::WebhookContext;
 use super::tls::Tls;
-use crate::node_state::NodeState;
 use crate::tls::authorities::Authorities;
 
 /// Why a server cannot be reached.
@@ -42,7 +42,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    pub(super) async fn find(node: &NodeState, url: &str) -> Result<Server, AddressError> {
+    pub(super) async fn find(node: &WebhookContext, url: &str) -> Result<Server, AddressError> {
         let (world, config) = (&node.world, &node.config);
         let no_url = || AddressError::NoUrl(without_password(url));
         let uri: Uri = url.parse().map_err(|_| no_url())?;

@@ -23,12 +23,12 @@ use zonemq_sqs::shared::Links;
 use zonemq_world::{Clock, Random, World};
 
 use super::concurrency_limit::Load;
+use super::context::WebhookContext;
 use super::hosts::{Host, Permit};
 use super::server_address::Server;
 use crate::config::PlainHttp;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 use crate::routing::router::Unavailable;
 
 /// Timeout for a response, as in SNS.
@@ -42,7 +42,7 @@ const MAX_MESSAGES: usize = 10;
 const PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Worker {
-    node: Arc<NodeState>,
+    node: Arc<WebhookContext>,
     /// The group of the topic, which also holds the queue of this subscription.
     service: Arc<LeaderService>,
     topic: TopicKey,
@@ -90,7 +90,7 @@ impl RefusalKind {
 
 impl Worker {
     pub(super) fn new(
-        node: Arc<NodeState>,
+        node: Arc<WebhookContext>,
         service: Arc<LeaderService>,
         host: Arc<Host>,
         subscriber: &Subscriber,
@@ -229,7 +229,11 @@ impl Worker {
     }
 
     async fn signed(&self, confirmation: &Confirmation) -> Request<Bytes> {
-        let signature = self.node.sign(&self.topic, confirmation.to_sign()).await;
+        let signature = self
+            .node
+            .signer
+            .sign(&self.topic, confirmation.to_sign())
+            .await;
         confirmation.request(self.links.proof(&self.topic.region, signature.as_ref()))
     }
 
@@ -311,7 +315,7 @@ impl Worker {
         let handle = received.message.receipt_handle;
         let (id, form) = (self.subscription, subscriber.subscription.form);
         let signature = match form {
-            DeliveryFormat::Envelope => self.node.sign_notification(&received).await,
+            DeliveryFormat::Envelope => self.node.signer.sign_notification(&received).await,
             DeliveryFormat::Raw => None,
         };
         let (links, signature) = (&self.links, signature.as_ref());
@@ -407,7 +411,7 @@ impl Worker {
         let refused = |kind| move |why| Refusal { why, kind };
         let found = Server::find(&self.node, &server.url).await;
         let found = found.map_err(|error| refused(RefusalKind::ForNow)(error.to_string()))?;
-        let NodeState { world, config, .. } = self.node.as_ref();
+        let WebhookContext { world, config, .. } = self.node.as_ref();
         let answered = self.host.post(world, &config.webhooks_ca, found, request);
         let answered = timeout(RESPONSE_TIMEOUT, answered).await;
         let answered = answered.map_err(|_| "it does not answer".to_owned());

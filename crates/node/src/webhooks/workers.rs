@@ -13,11 +13,11 @@ use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::endpoint::Confirmation;
 use zonemq_raft::Leadership;
 
+use super::context::WebhookContext;
 use super::hosts::Hosts;
 use super::tls::Tls;
 use super::worker::Worker;
 use crate::leader::service::LeaderService;
-use crate::node_state::NodeState;
 
 /// Pause between checks for new subscriptions.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -26,8 +26,11 @@ const PAUSE: Duration = Duration::from_millis(250);
 type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>;
 
 /// Runs until the cluster's own group ends.
-pub(crate) async fn run(node: Arc<NodeState>) {
-    let (mut leadership, mut news) = (node.cluster().leadership(), node.groups.news.subscribe());
+pub(crate) async fn run(node: Arc<WebhookContext>) {
+    let (mut leadership, mut news) = (
+        node.groups.cluster().leadership(),
+        node.groups.news.subscribe(),
+    );
     let tls = Arc::new(Tls::default());
     loop {
         let hosts = Hosts::new(node.config.open_files, tls.clone());
@@ -51,7 +54,7 @@ pub(crate) async fn run(node: Arc<NodeState>) {
 }
 
 /// The groups that this node leads.
-fn led(node: &NodeState) -> impl Iterator<Item = Arc<LeaderService>> {
+fn led(node: &WebhookContext) -> impl Iterator<Item = Arc<LeaderService>> {
     let replicas = node.groups.replicas();
     replicas.filter(|it| it.group.leadership().borrow().leader == Some(node.config.id))
 }
@@ -69,14 +72,14 @@ async fn any_change(
 }
 
 /// Whether a URL belongs to the original of this cluster. A node without the cluster's own data cannot tell yet.
-fn is_paused(node: &NodeState, url: &str) -> bool {
-    let cluster = node.cluster();
+fn is_paused(node: &WebhookContext, url: &str) -> bool {
+    let cluster = node.groups.cluster();
     cluster.applied_index() == 0 || cluster.read(|state| state.access_keys().is_webhook_paused(url))
 }
 
 /// Starts workers for new subscriptions, and stops those of deleted ones.
 fn update_workers(
-    node: &Arc<NodeState>,
+    node: &Arc<WebhookContext>,
     hosts: &Hosts,
     workers: &mut Workers,
     tasks: &mut JoinSet<()>,

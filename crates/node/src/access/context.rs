@@ -1,0 +1,14 @@
+//! What this folder may touch.
+
+use std::sync::Arc;
+
+use super::authentication::Authenticator;
+use crate::config::NodeConfig;
+use crate::http::origin_check::OriginCheck;
+
+#[derive(Debug)]
+pub(crate) struct AccessContext {
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) origin_check: Arc<OriginCheck>,
+}

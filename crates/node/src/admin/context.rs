@@ -1,0 +1,31 @@
+//! What this folder may touch.
+
+use std::sync::Arc;
+
+use zonemq_world::AnyWorld;
+
+use crate::access::authentication::Authenticator;
+use crate::config::NodeConfig;
+use crate::placement::context::PlacementContext;
+use crate::routing::groups::Groups;
+use crate::routing::router::Router;
+use crate::secrets::context::SecretsContext;
+use crate::status::context::StatusContext;
+
+#[derive(Debug)]
+pub(crate) struct AdminContext {
+    pub(crate) world: AnyWorld,
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) router: Router,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) secrets: Arc<SecretsContext>,
+    pub(crate) status: Arc<StatusContext>,
+    pub(crate) placement: Arc<PlacementContext>,
+}
+
+impl AsRef<Authenticator> for AdminContext {
+    fn as_ref(&self) -> &Authenticator {
+        &self.authenticator
+    }
+}

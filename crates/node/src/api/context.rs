@@ -1,0 +1,48 @@
+//! What this folder may touch.
+
+use std::sync::Arc;
+
+use zonemq_queue::ids::QueueKey;
+use zonemq_recording::Recorder;
+use zonemq_sqs::{Defaults, SharedMd5};
+use zonemq_world::AnyWorld;
+
+use crate::access::authentication::Authenticator;
+use crate::config::NodeConfig;
+use crate::disk_space::monitor::DiskMonitor;
+use crate::http::origin_check::OriginCheck;
+use crate::http::request_body::RequestBodies;
+use crate::metrics::registry::Metrics;
+use crate::readiness::Readiness;
+use crate::routing::groups::Groups;
+use crate::routing::router::Router;
+use crate::sns_signatures::signer::Signer;
+
+#[derive(Debug)]
+pub(crate) struct ApiContext {
+    pub(crate) world: AnyWorld,
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) defaults: Defaults,
+    pub(crate) router: Router,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) origin_check: Arc<OriginCheck>,
+    pub(crate) readiness: Readiness,
+    pub(crate) disk_monitor: DiskMonitor,
+    pub(crate) signer: Arc<Signer>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) recorder: Recorder,
+    pub(crate) request_bodies: RequestBodies,
+    pub(crate) body_sums: SharedMd5,
+}
+
+impl ApiContext {
+    /// The queue of this name in the default account and region.
+    pub(crate) fn default_queue(&self, name: &str) -> QueueKey {
+        QueueKey {
+            account: self.defaults.account.clone(),
+            region: self.defaults.region.clone(),
+            name: name.to_owned(),
+        }
+    }
+}

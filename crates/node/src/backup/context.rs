@@ -1,0 +1,22 @@
+//! What this folder may touch.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+use zonemq_world::AnyWorld;
+
+use crate::config::NodeConfig;
+use crate::encryption::keyring::Keyring;
+use crate::routing::groups::Groups;
+use crate::routing::router::Router;
+
+#[derive(Debug)]
+pub(crate) struct BackupContext {
+    pub(crate) world: AnyWorld,
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) router: Router,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) keyring: Arc<Keyring>,
+    /// Limits the backups that this node makes.
+    pub(crate) backups: Arc<Semaphore>,
+}

@@ -1,0 +1,27 @@
+//! What this folder may touch.
+
+use std::sync::Arc;
+
+use zonemq_recording::Recorder;
+use zonemq_world::AnyWorld;
+
+use super::queue_ranking::QueueReadings;
+use crate::cluster_query::peer::PeerClient;
+use crate::config::NodeConfig;
+use crate::member_list::MemberList;
+use crate::routing::groups::Groups;
+use crate::routing::router::Router;
+use crate::status::context::StatusContext;
+
+#[derive(Debug)]
+pub(crate) struct InspectionContext {
+    pub(crate) world: AnyWorld,
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) router: Router,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) member_list: MemberList,
+    pub(crate) peer_client: PeerClient,
+    pub(crate) status: Arc<StatusContext>,
+    pub(crate) recorder: Recorder,
+    pub(crate) queue_readings: QueueReadings,
+}

@@ -1,0 +1,31 @@
+//! What this folder may touch.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+use zonemq_world::AnyWorld;
+
+use crate::access::authentication::Authenticator;
+use crate::cluster_query::peer::PeerClient;
+use crate::config::NodeConfig;
+use crate::disk_space::monitor::DiskMonitor;
+use crate::member_list::MemberList;
+use crate::routing::groups::Groups;
+use crate::routing::router::Router;
+use crate::status::context::StatusContext;
+
+#[derive(Debug)]
+pub(crate) struct PlacementContext {
+    pub(crate) world: AnyWorld,
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) router: Router,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) member_list: MemberList,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) disk_monitor: DiskMonitor,
+    pub(crate) peer_client: PeerClient,
+    pub(crate) status: Arc<StatusContext>,
+    /// When an operator last accepted the loss of data, and the node whose data counts.
+    pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
+}

@@ -1,0 +1,33 @@
+//! What this folder may touch.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use tokio::sync::Semaphore;
+
+use super::latest_diagnosis::LatestDiagnosis;
+use crate::access::authentication::Authenticator;
+use crate::config::NodeConfig;
+use crate::disk_space::monitor::DiskMonitor;
+use crate::encryption::keyring::Keyring;
+use crate::member_list::MemberList;
+use crate::readiness::Readiness;
+use crate::routing::groups::Groups;
+use crate::routing::router::Router;
+
+#[derive(Debug)]
+pub(crate) struct StatusContext {
+    pub(crate) config: Arc<NodeConfig>,
+    pub(crate) router: Router,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) member_list: MemberList,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) keyring: Arc<Keyring>,
+    pub(crate) disk_monitor: DiskMonitor,
+    pub(crate) readiness: Readiness,
+    /// Whether the node is about to stop.
+    pub(crate) is_stopping: AtomicBool,
+    pub(crate) diagnosis: LatestDiagnosis,
+    /// Limits the surveys that callers have asked for.
+    pub(crate) surveys: Semaphore,
+}
