@@ -50,7 +50,6 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-admin",
             "zonemq-faults",
             "zonemq-keys",
-            "zonemq-lessons",
             "zonemq-bug-injection",
             "zonemq-policy",
             "zonemq-queue",
@@ -66,6 +65,16 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq-admin",
         &["zonemq-bug-injection", "zonemq-faults", "zonemq-queue"],
+    ),
+    (
+        "zonemq-console",
+        &[
+            "zonemq-admin",
+            "zonemq-faults",
+            "zonemq-lessons",
+            "zonemq-node",
+            "zonemq-recording",
+        ],
     ),
     ("zonemq-plot", &[]),
     (
@@ -91,6 +100,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq",
         &[
+            "zonemq-console",
             "zonemq-bug-injection",
             "zonemq-bench",
             "zonemq-contracts",

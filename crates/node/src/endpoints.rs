@@ -30,7 +30,7 @@ use crate::http::plain_http::PLAIN_HTTP_PATHS;
 use crate::metrics::endpoint;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
-use crate::status::{health, node_status};
+use crate::status::{health, node_status, survey};
 use crate::{backup, event_catalog, fault_injection, inspection, membership, regional, setup};
 
 /// Responses of SQS are complete; those of other endpoints may be streamed.
@@ -123,7 +123,7 @@ fn own_endpoints(node: &Contexts, console: Router) -> Router {
         .route("/health", get(health::health))
         .route("/health/live", get(health::live))
         .route("/admin/status", get(node_status::status))
-        .route("/admin/statuses", get(node_status::statuses))
+        .route("/admin/statuses", get(survey::statuses))
         .with_state(node.status.clone())
         .route("/metrics", get(endpoint::metrics))
         .with_state(node.scrapes.clone())

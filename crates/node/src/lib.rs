@@ -1,51 +1,75 @@
 //! A node of the cluster: serves SQS and SNS clients, routes their requests to the leader, and reports its own state.
 //!
-//! The modules are listed in the order in which a request passes through them; its reply takes the same way back.
+//! Each paragraph of modules below is a layer. A module imports only from later paragraphs, which `tests/conventions`
+//! checks.
 
 // The future of a request nests all layers down to openraft.
 #![recursion_limit = "256"]
 
-mod access;
-mod admin;
-mod admission;
-mod api;
-mod backup;
-mod cluster_query;
-mod config;
-mod console;
+// Assembly.
+mod node;
+
+mod startup;
+
+mod endpoints;
+mod inspector;
+mod peer_queries;
+
 mod contexts;
-mod data_folder;
+
+// Requests of operators, tools and clients.
+mod admin;
+mod inspection;
+mod regional;
+mod setup;
+
+mod api;
+mod event_catalog;
+
+// Work besides requests.
+mod backup;
+mod metrics;
+mod placement;
+mod webhooks;
+
+mod full_disks;
+mod membership;
+mod spread;
+
+// Services for all of the above.
+mod status;
+
+mod cluster_query;
+
+mod access;
+
+mod sns_signatures;
+
+mod member_list;
+mod secrets;
+
+// The way of a command to its group.
+mod routing;
+
+mod leader;
+
 mod disk_space;
 mod encryption;
-mod endpoints;
-mod errors;
-mod event_catalog;
-mod fault_injection;
-mod file_descriptors;
-mod folder_marks;
-mod full_disks;
-mod http;
-mod inspection;
-mod inspector;
-mod leader;
-mod member_list;
-mod membership;
-mod metrics;
-mod node;
-mod peer_queries;
-mod placement;
 mod policies;
+
+// Parts that know nothing of groups.
+mod data_folder;
+mod file_descriptors;
+mod http;
 mod readiness;
-mod regional;
-mod routing;
-mod secrets;
-mod setup;
-mod sns_signatures;
-mod spread;
-mod startup;
-mod status;
+
+mod config;
+
+mod admission;
+mod errors;
+mod fault_injection;
+mod folder_marks;
 mod tls;
-mod webhooks;
 
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
@@ -54,7 +78,6 @@ pub use config::{
     Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, PlainHttp,
     TopicSignatures,
 };
-pub use console::{lecture_of, lecture_page, sandbox_page};
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
@@ -73,10 +96,12 @@ pub use config::setup::Setup;
 pub use config::setup::SetupProgress;
 pub use config::setup::SetupStage;
 pub use config::setup::TopicDefinition;
+pub use fault_injection::endpoints::FAULTS_ARE_OFF;
+pub use http::url_query;
 pub use inspection::recording::OwnRecording;
 pub use inspector::{Answer, Inspector};
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
-pub use node::Node;
+pub use node::{Node, StartingNode};
 pub use readiness::FILE_IS_PENDING;
 pub use regional::router::{RegionalRouter, RouterConfig};
 pub use regional::traffic::{Exchange, Traffic};

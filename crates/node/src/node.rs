@@ -35,6 +35,7 @@ use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::{LocalhostListener, listen};
 use crate::http::server;
 use crate::http::tls_acceptor::TlsDetector;
+use crate::inspector::Inspector;
 use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::long_polling::Waiters;
@@ -98,18 +99,43 @@ pub struct Node {
     peer_server: PeerServer,
 }
 
+/// A node that has joined its peers. Its clients wait until [`serve`](StartingNode::serve) is called.
+pub struct StartingNode {
+    node: Node,
+    contexts: Arc<Contexts>,
+    startup: Startup,
+}
+
+impl StartingNode {
+    /// Reads the state of this node and of its peers.
+    pub fn inspector(&self) -> Inspector {
+        Inspector(self.contexts.inspection.clone())
+    }
+
+    /// Serves clients, also at the paths of a console. Those are closed unless the node's table of paths lists them.
+    pub fn serve(self, console: axum::Router) -> Node {
+        self.startup.finish(Endpoints::new(&self.contexts, console));
+        self.node
+    }
+}
+
 impl Node {
-    /// Opens the data folder and starts the node.
-    pub fn start(
+    /// Opens the data folder and starts the node, without a console.
+    pub async fn start(world: AnyWorld, config: NodeConfig) -> Result<Node, StartError> {
+        Ok(Node::open(world, config).await?.serve(axum::Router::new()))
+    }
+
+    /// The first half of [`start`](Node::start).
+    pub fn open(
         world: AnyWorld,
         config: NodeConfig,
-    ) -> LocalBoxFuture<'static, Result<Node, StartError>> {
+    ) -> LocalBoxFuture<'static, Result<StartingNode, StartError>> {
         // Boxed, because an `async fn` is compiled in the crate that awaits it, with all that it spawns.
         Node::assemble(world, config).boxed_local()
     }
 
     #[expect(clippy::too_many_lines, reason = "a flat list of the parts of a node")]
-    async fn assemble(world: AnyWorld, config: NodeConfig) -> Result<Node, StartError> {
+    async fn assemble(world: AnyWorld, config: NodeConfig) -> Result<StartingNode, StartError> {
         if config.marks.contains(&FolderMark::Removed) {
             return Err(StartError::NoMember(FolderMark::Removed.file(&config.data)));
         }
@@ -257,10 +283,7 @@ impl Node {
             background.spawn(issue_own_certificate(node.secrets.clone(), shown));
         }
         let mark_removal = mark_removal(world, config.data.clone());
-        let console =
-            crate::console::endpoints::start(&crate::inspector::Inspector(node.inspection.clone()));
-        startup.finish(Endpoints::new(&node, console));
-        Ok(Node {
+        let running = Node {
             groups,
             wal,
             replica_ended,
@@ -272,6 +295,11 @@ impl Node {
             serving,
             background,
             peer_server,
+        };
+        Ok(StartingNode {
+            node: running,
+            contexts: node,
+            startup,
         })
     }
 

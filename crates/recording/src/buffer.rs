@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 use crate::event::{Event, EventKind, Role};
 
 /// How long events are kept.
-pub const KEPT: Duration = Duration::from_mins(1);
+pub const KEPT_MILLIS: u64 = 60_000;
+/// The same as a duration.
+pub const KEPT: Duration = Duration::from_millis(KEPT_MILLIS);
 /// The memory for the events of a node. Under load they go back less than [`KEPT`].
 const MAX_BYTES: usize = 8 << 20;
 /// The most events in one answer, the latest ones.

@@ -11,7 +11,7 @@ mod merge;
 mod messages;
 mod recording;
 
-pub use buffer::{KEPT, Recorded, Recorder, micros};
+pub use buffer::{KEPT, KEPT_MILLIS, Recorded, Recorder, micros};
 pub use clocks::ClockOffset;
 pub use event::{EntryCommand, Event, EventKind, MessageStep, Role, RpcSummary};
 pub use merge::{NodeBuffer, merge};

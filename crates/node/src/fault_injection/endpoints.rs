@@ -19,7 +19,7 @@ const ALL: &str = "/admin/faults";
 const ONE: &str = "/admin/faults/{number}";
 const CHAOS: &str = "/admin/chaos";
 /// Response of a node without fault injection.
-pub(crate) const FAULTS_ARE_OFF: &str =
+pub const FAULTS_ARE_OFF: &str =
     "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
 
 /// `None` if fault injection is disabled.

@@ -11,4 +11,4 @@ pub(crate) mod plain_http;
 pub(crate) mod request_body;
 pub(crate) mod server;
 pub(crate) mod tls_acceptor;
-pub(crate) mod url_query;
+pub mod url_query;

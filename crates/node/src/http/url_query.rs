@@ -6,7 +6,7 @@ use axum::http::{StatusCode, Uri};
 use zonemq_queue::ids::MessageId;
 
 /// A number in the query string; `default` if absent, and an error message if it is invalid.
-pub(crate) fn number_in<N: FromStr + std::fmt::Display>(
+pub fn number_in<N: FromStr + std::fmt::Display>(
     uri: &Uri,
     name: &str,
     default: N,
@@ -21,7 +21,7 @@ pub(crate) fn number_in<N: FromStr + std::fmt::Display>(
 }
 
 /// A value in the query string.
-pub(crate) fn text_in(uri: &Uri, name: &str) -> Option<String> {
+pub fn text_in(uri: &Uri, name: &str) -> Option<String> {
     let mut pairs = form_urlencoded::parse(uri.query()?.as_bytes());
     pairs.find_map(|(key, value)| (key == name).then(|| value.into_owned()))
 }
@@ -33,7 +33,7 @@ pub(crate) fn with_query(path: &str, parameters: &[(&str, &str)]) -> String {
 }
 
 /// Parses a message id in its printed form.
-pub(crate) fn message_id(text: &str) -> Result<MessageId, (StatusCode, String)> {
+pub fn message_id(text: &str) -> Result<MessageId, (StatusCode, String)> {
     let digits = text.replace('-', "");
     let number = (digits.len() == 32).then(|| u128::from_str_radix(&digits, 16).ok());
     number.flatten().map(MessageId).ok_or_else(|| {

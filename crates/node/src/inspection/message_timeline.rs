@@ -1,47 +1,19 @@
 //! The timeline of a message: its sends, receives and deletes, as each leader has recorded them.
 
-use serde::{Deserialize, Serialize};
+use zonemq_admin::messages::TimelineEvent;
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::backlog::duration;
 use crate::leader::message_events::{EventKind, MessageEvent, MessageHistory};
 
-/// Something that happened to a message. Stable: tools read it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TimelineEvent {
-    pub(crate) at_millis: u64,
-    /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`.
-    pub(crate) event: String,
-    /// The queue that held the message.
-    pub(super) queue: String,
-    /// The event in a sentence.
-    pub(super) says: String,
-    /// The id that the message has had since then, or had before, if it is another one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) other_id: Option<String>,
-}
-
-impl TimelineEvent {
-    fn new(at: Millis, event: &str, queue: &QueueKey, says: String) -> TimelineEvent {
-        TimelineEvent {
-            at_millis: at.0,
-            event: event.to_owned(),
-            queue: queue.name.clone(),
-            says,
-            other_id: None,
-        }
-    }
-
-    /// The beginning of a message that was sent before its events were recorded.
-    pub(crate) fn sent(at_millis: u64, queue: &str) -> TimelineEvent {
-        TimelineEvent {
-            at_millis,
-            event: "sent".to_owned(),
-            queue: queue.to_owned(),
-            says: format!("sent to {queue}"),
-            other_id: None,
-        }
+fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> TimelineEvent {
+    TimelineEvent {
+        at_millis: at.0,
+        event: event.to_owned(),
+        queue: queue.name.clone(),
+        says,
+        other_id: None,
     }
 }
 
@@ -63,12 +35,12 @@ pub(super) fn timeline_of(
         match kind {
             EventKind::Sent(_) if was_sent => {
                 let says = "sent again, and dropped as a duplicate".to_owned();
-                life.push(TimelineEvent::new(*at, "sent", queue, says));
+                life.push(event_at(*at, "sent", queue, says));
             }
             EventKind::Sent(_) => {
                 was_sent = true;
                 let says = format!("sent to {}, and committed", queue.name);
-                life.push(TimelineEvent::new(*at, "sent", queue, says));
+                life.push(event_at(*at, "sent", queue, says));
             }
             EventKind::Received {
                 receive_count,
@@ -82,30 +54,25 @@ pub(super) fn timeline_of(
                     format!(", and hidden for {}", seconds(timeout))
                 });
                 let says = format!("received, delivery {receive_count}{until}");
-                life.push(TimelineEvent::new(*at, "received", queue, says));
+                life.push(event_at(*at, "received", queue, says));
             }
             EventKind::Hidden { timeout, .. } if timeout.0 == 0 => {
                 hidden = None;
                 let says = "returned to the queue by its consumer".to_owned();
-                life.push(TimelineEvent::new(*at, "returned", queue, says));
+                life.push(event_at(*at, "returned", queue, says));
             }
             EventKind::Hidden { timeout, .. } => {
                 hidden = Some((*at + *timeout, event));
                 let says = format!("hidden for {} more", seconds(*timeout));
-                life.push(TimelineEvent::new(*at, "hidden", queue, says));
+                life.push(event_at(*at, "hidden", queue, says));
             }
             EventKind::Deleted(_) => {
                 hidden = None;
-                life.push(TimelineEvent::new(
-                    *at,
-                    "deleted",
-                    queue,
-                    "deleted".to_owned(),
-                ));
+                life.push(event_at(*at, "deleted", queue, "deleted".to_owned()));
             }
             EventKind::DeletedById(_) => {
                 hidden = None;
-                life.push(TimelineEvent::new(
+                life.push(event_at(
                     *at,
                     "deleted",
                     queue,
@@ -115,7 +82,7 @@ pub(super) fn timeline_of(
             EventKind::Moved(moved) => {
                 hidden = None;
                 let (from, to) = (&moved.from.name, &moved.to.name);
-                let mut event = TimelineEvent::new(*at, "moved", queue, String::new());
+                let mut event = event_at(*at, "moved", queue, String::new());
                 event.says = if moved.message == moved.now {
                     format!("moved to {to} as a dead letter, after the maximum receives of {from}")
                 } else {
@@ -139,7 +106,7 @@ pub(super) fn timeline_of(
 
 fn returned(at: Millis, by: &MessageEvent) -> TimelineEvent {
     let says = "returned to the queue, since its visibility timeout ended".to_owned();
-    TimelineEvent::new(at, "returned", &by.queue, says)
+    event_at(at, "returned", &by.queue, says)
 }
 
 fn seconds(time: Seconds) -> String {

@@ -9,6 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::{Value, json};
+use zonemq_admin::messages::TimelineEvent;
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::inspect::InspectedMessage;
@@ -17,7 +18,7 @@ use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
 use super::context::InspectionContext;
-use super::message_timeline::{TimelineEvent, timeline_of};
+use super::message_timeline::timeline_of;
 use super::shown_message::{PeekedMessage, ShownMessage};
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::http::url_query::message_id;

@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES};
-use zonemq_recording::{EntryCommand, KEPT, Recorded};
+use zonemq_recording::{EntryCommand, KEPT_MILLIS, Recorded};
 
 use super::context::InspectionContext;
 use crate::http::url_query::number_in;
@@ -24,10 +24,6 @@ pub struct OwnRecording {
     pub recorded: Recorded,
     /// The last entries of its log.
     pub commands: Vec<EntryCommand>,
-}
-
-pub(crate) fn kept_millis() -> u64 {
-    u64::try_from(KEPT.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// What this node has recorded during the last time.
@@ -60,7 +56,7 @@ pub(crate) async fn here(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Json<OwnRecording>, (StatusCode, String)> {
-    let millis = number_in(&uri, "millis", kept_millis())?;
+    let millis = number_in(&uri, "millis", KEPT_MILLIS)?;
     Ok(Json(
         recorded_here(&node, number_in(&uri, "group", 0)?, millis).await,
     ))

@@ -4,16 +4,12 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
 use zonemq_admin::responses::{Status, StatusMember};
 use zonemq_raft::{CopyState, Role};
 
 use super::context::StatusContext;
 use super::queue_groups::{lacks_data, queue_groups};
 use super::replicas::{QueueNames, replicas, spread_queues};
-use super::survey;
-use crate::access::operator_request::error_response;
 use crate::config::Member;
 
 pub(crate) fn status_of(node: &StatusContext) -> Status {
@@ -109,17 +105,4 @@ pub(crate) fn status_with_replicas(node: &StatusContext, names: QueueNames) -> S
 /// `GET /admin/status`
 pub(crate) async fn status(State(node): State<Arc<StatusContext>>) -> Json<Status> {
     Json(status_with_replicas(&node, QueueNames::Hidden))
-}
-
-/// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
-pub(crate) async fn statuses(State(node): State<Arc<StatusContext>>) -> Response {
-    let Ok(_turn) = node.surveys.try_acquire() else {
-        return error_response(
-            StatusCode::SERVICE_UNAVAILABLE,
-            "too many callers ask for this at once",
-        );
-    };
-    let mut statuses = survey::ask_all(&node).await;
-    statuses.iter_mut().for_each(Status::hide_queue_names);
-    Json(statuses).into_response()
 }

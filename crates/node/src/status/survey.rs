@@ -3,6 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -13,6 +17,7 @@ use zonemq_raft::GroupId;
 use super::context::StatusContext;
 use super::node_status::status_with_replicas;
 use super::replicas::QueueNames;
+use crate::access::operator_request::error_response;
 use crate::cluster_query::inspection::Inspection;
 
 /// A node without a response by then is silent.
@@ -45,4 +50,17 @@ pub(crate) async fn run(node: Arc<StatusContext>) {
         node.diagnosis.set(diagnose(&ask_all(&node).await));
         sleep(PAUSE).await;
     }
+}
+
+/// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
+pub(crate) async fn statuses(State(node): State<Arc<StatusContext>>) -> Response {
+    let Ok(_turn) = node.surveys.try_acquire() else {
+        return error_response(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "too many callers ask for this at once",
+        );
+    };
+    let mut statuses = ask_all(&node).await;
+    statuses.iter_mut().for_each(Status::hide_queue_names);
+    Json(statuses).into_response()
 }

@@ -49,7 +49,7 @@ pub(crate) async fn run(args: SandboxArgs) -> Result<(), Failure> {
     let listener = TcpListener::bind(wanted).await;
     let listener =
         listener.with_context(|| format!("cannot listen on {wanted}: choose another --port"))?;
-    let page = zonemq_node::sandbox_page(script.as_ref().map_or("", |script| &script.text));
+    let page = zonemq_console::sandbox_page(script.as_ref().map_or("", |script| &script.text));
     let routes = Router::new()
         .route("/", get(([(header::X_FRAME_OPTIONS, "DENY")], Html(page))))
         .route("/play", post(play))

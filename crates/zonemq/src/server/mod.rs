@@ -99,12 +99,14 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         webhooks_ca: args.service.topics.authorities()?,
         ..config(&args, &me, keys, open_files, progress.clone())
     };
-    let node = Node::start(AnyWorld::new(world), config);
+    let node = Node::open(AnyWorld::new(world), config);
     let node = tokio::select! {
         node = read_progress::shown(&progress, node) => node.map_err(failed_start)?,
         // No request has been accepted yet.
         () = stop.received() => return Ok(()),
     };
+    let console = zonemq_console::start(&node.inspector());
+    let node = node.serve(console);
     info!(release = RELEASE, node = me.id, zone = me.zone, api = %me.api, peer = %me.peer, "started");
 
     let reason = tokio::select! {

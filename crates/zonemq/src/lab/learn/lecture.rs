@@ -19,7 +19,7 @@ pub(super) async fn write(path: &Path, names: &[String]) -> Result<(), Failure> 
         Failure::Usage(format!("{refusal}, {example}"))
     })?;
     let page = if names.is_empty() {
-        zonemq_node::lecture_page()
+        zonemq_console::lecture_page()
     } else {
         page_of(names).await?
     };
@@ -49,7 +49,7 @@ async fn page_of(names: &[String]) -> Result<String, Failure> {
         }
         lessons.push(script.lesson);
     }
-    Ok(zonemq_node::lecture_of(&Course::of(lessons), |name| {
+    Ok(zonemq_console::lecture_of(&Course::of(lessons), |name| {
         recorded.get(name).cloned().flatten()
     }))
 }

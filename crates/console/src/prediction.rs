@@ -8,8 +8,7 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use zonemq_admin::prediction::{ClusterView, Prediction, describe_groups, predict};
 use zonemq_admin::responses::QueueGroupStatus;
-
-use crate::inspector::Inspector;
+use zonemq_node::Inspector;
 
 /// As many as a page shows.
 const MAX_NODES: usize = 9;
@@ -17,7 +16,7 @@ const MAX_NODES: usize = 9;
 const MAX_EFFECTS: usize = 1000;
 
 #[derive(Debug, Serialize)]
-pub(super) struct Outlook {
+pub(crate) struct Outlook {
     /// About the cluster's own group.
     #[serde(flatten)]
     prediction: Prediction,
@@ -26,7 +25,7 @@ pub(super) struct Outlook {
 }
 
 /// Returns the prediction for the cluster in the request.
-pub(super) async fn outlook(
+pub(crate) async fn outlook(
     State(node): State<Inspector>,
     Json(view): Json<ClusterView>,
 ) -> Result<Json<Outlook>, (StatusCode, String)> {

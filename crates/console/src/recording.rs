@@ -3,21 +3,17 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
-use zonemq_raft::timing;
-use zonemq_recording::{ClockOffset, Node, NodeBuffer, Recording, merge, micros};
-use zonemq_world::Clock;
-
-use crate::config::Member;
-use crate::http::url_query::number_in;
-use crate::inspection::recording::kept_millis;
-use crate::inspector::Inspector;
+use zonemq_admin::prediction::ELECTION_TIMEOUT_MILLIS;
+use zonemq_node::url_query::number_in;
+use zonemq_node::{Inspector, Member};
+use zonemq_recording::{ClockOffset, KEPT_MILLIS, Node, NodeBuffer, Recording, merge, micros};
 
 /// `GET /console/recording?millis=N`, with `&group=N` for a queue group.
-pub(super) async fn everywhere(
+pub(crate) async fn everywhere(
     State(node): State<Inspector>,
     uri: Uri,
 ) -> Result<Json<Recording>, (StatusCode, String)> {
-    let millis = number_in(&uri, "millis", kept_millis())?.min(kept_millis());
+    let millis = number_in(&uri, "millis", KEPT_MILLIS)?.min(KEPT_MILLIS);
     let end = now(&node);
     let start = end.saturating_sub(millis.saturating_mul(1000));
     let mut asked = Vec::new();
@@ -36,7 +32,7 @@ pub(super) async fn everywhere(
             (StatusCode::INTERNAL_SERVER_ERROR, sentence)
         })?);
     }
-    let election_timeout = timing::ELECTION_TIMEOUT.released_millis() * 1000;
+    let election_timeout = ELECTION_TIMEOUT_MILLIS * 1000;
     Ok(Json(Recording {
         election_timeout,
         ..merge(&buffers, start, end)

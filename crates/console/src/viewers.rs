@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 
 /// Limit of concurrent viewers of a view.
-pub(super) const MAX_VIEWERS: usize = 16;
+pub(crate) const MAX_VIEWERS: usize = 16;
 
 /// How much of the cluster a viewer wants to see. Each has a view of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ impl Detail {
     pub(crate) const ALL: [Detail; 4] = [Detail::Nodes, Detail::Stage, Detail::Log, Detail::Queues];
 
     /// The number of log entries of each node.
-    pub(super) fn entries(self) -> u64 {
+    pub(crate) fn entries(self) -> u64 {
         match self {
             Detail::Nodes => 0,
             Detail::Stage => 6,
@@ -34,7 +34,7 @@ impl Detail {
     }
 
     /// The time that a view of this size uses up. A busy cluster changes all the time, so this limits the stream.
-    pub(super) fn cost(self, bytes: usize) -> Duration {
+    pub(crate) fn cost(self, bytes: usize) -> Duration {
         let bytes_per_milli = match self {
             // Such a page shows one line about the nodes, and asks for queues separately.
             Detail::Nodes => 8,
@@ -44,7 +44,7 @@ impl Detail {
         Duration::from_millis(bytes as u64 / bytes_per_milli)
     }
 
-    pub(super) fn named(name: &str) -> Option<Detail> {
+    pub(crate) fn named(name: &str) -> Option<Detail> {
         match name {
             "nodes" => Some(Detail::Nodes),
             "stage" => Some(Detail::Stage),
@@ -59,7 +59,7 @@ impl Detail {
 pub(crate) struct ClusterViews([PublishedView; 4]);
 
 impl ClusterViews {
-    pub(super) fn of(&self, detail: Detail) -> &PublishedView {
+    pub(crate) fn of(&self, detail: Detail) -> &PublishedView {
         let [nodes, stage, log, queues] = &self.0;
         match detail {
             Detail::Nodes => nodes,
@@ -75,7 +75,7 @@ impl ClusterViews {
 pub(crate) struct PublishedView {
     /// The latest view as it is sent; empty if there is none.
     views: watch::Sender<Bytes>,
-    pub(super) viewers: watch::Sender<usize>,
+    pub(crate) viewers: watch::Sender<usize>,
 }
 
 impl Default for PublishedView {
@@ -89,14 +89,14 @@ impl Default for PublishedView {
 
 /// A viewer. The view is aggregated as long as there is one.
 #[derive(Debug)]
-pub(super) struct Viewer {
-    pub(super) views: watch::Receiver<Bytes>,
+pub(crate) struct Viewer {
+    pub(crate) views: watch::Receiver<Bytes>,
     viewers: watch::Sender<usize>,
 }
 
 impl PublishedView {
     /// Adds a viewer, unless the limit is reached.
-    pub(super) fn add_viewer(&self) -> Option<Viewer> {
+    pub(crate) fn add_viewer(&self) -> Option<Viewer> {
         let joined = self.viewers.send_if_modified(|viewers| {
             let has_room = *viewers < MAX_VIEWERS;
             *viewers += usize::from(has_room);
@@ -108,7 +108,7 @@ impl PublishedView {
         })
     }
 
-    pub(super) fn publish(&self, view: Bytes) {
+    pub(crate) fn publish(&self, view: Bytes) {
         self.views.send_replace(view);
     }
 }

@@ -10,10 +10,9 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_admin::diagnosis::diagnose;
+use zonemq_node::{Answer, Inspector, Member};
 
-use super::viewers::{ClusterViews, Detail, PublishedView};
-use crate::config::Member;
-use crate::inspector::{Answer, Inspector};
+use crate::viewers::{ClusterViews, Detail, PublishedView};
 
 /// Pause between two rounds of queries. Each round may produce a view.
 const PAUSE: Duration = Duration::from_millis(80);
@@ -73,7 +72,7 @@ impl Responses {
 }
 
 /// Members with their responses, which are not parsed, as a JSON array.
-pub(super) fn nodes_json<'a>(
+pub(crate) fn nodes_json<'a>(
     answers: impl IntoIterator<Item = (&'a Member, &'a Answer)>,
 ) -> String {
     let nodes = answers.into_iter().map(|(member, answer)| {

@@ -5,14 +5,13 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Serialize;
 use serde_json::Value;
-
-use crate::http::url_query::message_id;
-use crate::inspection::message_timeline::TimelineEvent;
-use crate::inspector::Inspector;
+use zonemq_admin::messages::TimelineEvent;
+use zonemq_node::Inspector;
+use zonemq_node::url_query::message_id;
 
 /// The state of a message on all nodes, and its life.
 #[derive(Debug, Serialize)]
-pub(super) struct Traces {
+pub(crate) struct Traces {
     nodes: Vec<NodeTrace>,
     /// In order.
     life: Vec<TimelineEvent>,
@@ -32,7 +31,7 @@ struct NodeTrace {
 }
 
 /// `GET /console/messages/{id}`
-pub(super) async fn everywhere(
+pub(crate) async fn everywhere(
     State(node): State<Inspector>,
     Path(id): Path<String>,
 ) -> Result<Json<Traces>, (StatusCode, String)> {

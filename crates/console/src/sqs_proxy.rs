@@ -16,13 +16,12 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
+use zonemq_node::{Inspector, Member};
 
-use super::fault_broadcast::check_enabled;
-use crate::config::Member;
-use crate::inspector::Inspector;
+use crate::fault_broadcast::check_enabled;
 
 /// Far more than a lesson sends; other clients call the nodes directly.
-pub(super) const MAX_CALL_BYTES: usize = 64 << 10;
+pub(crate) const MAX_CALL_BYTES: usize = 64 << 10;
 /// More than the longest wait of a receiver plus the time to find a leader.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
@@ -30,7 +29,7 @@ const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 /// A call of the page.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Call {
+pub(crate) struct Call {
     /// SQS operation: `SendMessage`.
     operation: String,
     input: Value,
@@ -62,7 +61,7 @@ impl IntoResponse for ProxyError {
 }
 
 /// `POST /console/nodes/{id}`: returns the response of that node.
-pub(super) async fn forward(
+pub(crate) async fn forward(
     State(node): State<Inspector>,
     Path(id): Path<u64>,
     Json(call): Json<Call>,

@@ -4,7 +4,7 @@ use serde_json::json;
 use zonemq_lessons::{Course, recording};
 
 macro_rules! files {
-    ($($name:literal)+) => { [$(include_str!(concat!("../../page/", $name))),+] };
+    ($($name:literal)+) => { [$(include_str!(concat!("../page/", $name))),+] };
 }
 
 const STYLES: [&str; 5] = files!("../../report/page/colours.css" "../../report/page/controls.css" "console.css" "stage.css" "lesson.css");
@@ -63,14 +63,14 @@ pub fn lecture_of(course: &Course, recording: impl Fn(&str) -> Option<String>) -
         "{{\"course\":{},\"recorded\":{{{recorded}}}}}",
         json!(course)
     );
-    page(include_str!("../../page/lecture.html"), &LECTURE, &data)
+    page(include_str!("../page/lecture.html"), &LECTURE, &data)
 }
 
 /// The page of `zonemq sandbox`, which begins with this script.
 pub fn sandbox_page(script: &str) -> String {
     let data = json!({ "course": Course::of(Vec::new()), "script": script });
     page(
-        include_str!("../../page/sandbox.html"),
+        include_str!("../page/sandbox.html"),
         &SANDBOX,
         &data.to_string(),
     )

@@ -12,10 +12,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_faults::Fault;
-
-use crate::cluster_query::peer::json_request;
-use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
-use crate::inspector::Inspector;
+use zonemq_node::{FAULTS_ARE_OFF, Inspector, json_request};
 
 /// A paused node does not respond. A fault that it missed ends by itself, or is removed later.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -23,7 +20,7 @@ const ALL: &str = "/admin/faults";
 
 /// The response of each node.
 #[derive(Debug, Serialize)]
-pub(super) struct BroadcastResult {
+pub(crate) struct BroadcastResult {
     number: Option<u64>,
     nodes: Vec<NodeAnswer>,
 }
@@ -47,10 +44,10 @@ struct Numbered {
 }
 
 /// Status and reason.
-pub(super) type Rejection = (StatusCode, &'static str);
+pub(crate) type Rejection = (StatusCode, &'static str);
 
 /// Whether pages may change anything here.
-pub(super) fn check_enabled(node: &Inspector) -> Result<(), Rejection> {
+pub(crate) fn check_enabled(node: &Inspector) -> Result<(), Rejection> {
     if node.config().faults.is_some() {
         Ok(())
     } else {
@@ -59,7 +56,7 @@ pub(super) fn check_enabled(node: &Inspector) -> Result<(), Rejection> {
 }
 
 /// `POST /console/faults` with a fault. Its number is assigned here.
-pub(super) async fn post(
+pub(crate) async fn post(
     State(node): State<Inspector>,
     Json(mut fault): Json<Fault>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
@@ -79,7 +76,7 @@ pub(super) async fn post(
 }
 
 /// `POST /console/faults/{number}`: extends a fault for this long from now.
-pub(super) async fn renew(
+pub(crate) async fn renew(
     State(node): State<Inspector>,
     Path(number): Path<u64>,
     renewal: Bytes,
@@ -91,7 +88,7 @@ pub(super) async fn renew(
 }
 
 /// `DELETE /console/faults/{number}`
-pub(super) async fn undo(
+pub(crate) async fn undo(
     State(node): State<Inspector>,
     Path(number): Path<u64>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
@@ -102,7 +99,7 @@ pub(super) async fn undo(
 }
 
 /// `DELETE /console/faults`: removes all faults.
-pub(super) async fn heal(
+pub(crate) async fn heal(
     State(node): State<Inspector>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
+use zonemq_node::Inspector;
 
-use super::viewers::{ClusterViews, Detail};
-use super::{
+use crate::viewers::{ClusterViews, Detail};
+use crate::{
     aggregation, cluster_trace, event_stream, fault_broadcast, groups, lessons, page, prediction,
     recording, sqs_proxy,
 };
-use crate::inspector::Inspector;
 
 const FAULTS: &str = "/console/faults";
 const FAULT: &str = "/console/faults/{number}";
 
 /// The endpoints of a node's console. Also starts the tasks behind them, which end when the node shuts down.
-pub(crate) fn start(node: &Inspector) -> Router {
+pub fn start(node: &Inspector) -> Router {
     let views = Arc::new(ClusterViews::default());
     for detail in Detail::ALL {
         let (mut stopping, aggregating) = (

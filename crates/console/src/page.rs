@@ -4,7 +4,7 @@ use axum::extract::Path;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-use super::lecture::lecture_page;
+use crate::lecture::lecture_page;
 
 /// The page that works without a node.
 const LECTURE: &str = "lecture.html";
@@ -13,15 +13,15 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
                       connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";
 
-const FRAME: &str = include_str!("../../page/console.html");
+const FRAME: &str = include_str!("../page/console.html");
 
 /// Pairs each name with the file of that name in `page/`. Colours and controls are those of reports.
 macro_rules! parts {
     ($($name:literal)+) => {
         &[
-            ("colours.css", include_str!("../../../report/page/colours.css")),
-            ("controls.css", include_str!("../../../report/page/controls.css")),
-            $(($name, include_str!(concat!("../../page/", $name))),)+
+            ("colours.css", include_str!("../../report/page/colours.css")),
+            ("controls.css", include_str!("../../report/page/controls.css")),
+            $(($name, include_str!(concat!("../page/", $name))),)+
         ]
     };
 }
@@ -38,12 +38,12 @@ const PARTS: &[(&str, &str)] = parts! {
 };
 
 /// `GET /console`
-pub(super) async fn page() -> Response {
+pub(crate) async fn page() -> Response {
     answer("text/html; charset=utf-8", FRAME)
 }
 
 /// `GET /console/{part}`
-pub(super) async fn part(Path(name): Path<String>) -> Response {
+pub(crate) async fn part(Path(name): Path<String>) -> Response {
     // The recorded steps of a lesson.
     let recorded = name
         .strip_suffix(".json")

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use zonemq_lessons::Course;
 
 /// `GET /console/lessons`
-pub(super) async fn lessons() -> Json<Value> {
+pub(crate) async fn lessons() -> Json<Value> {
     let mut course = json!(Course::bundled());
     for lesson in items(&mut course["lessons"]) {
         for step in items(&mut lesson["steps"]) {

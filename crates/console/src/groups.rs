@@ -8,19 +8,19 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
 use zonemq_admin::responses::Contents;
+use zonemq_node::Inspector;
+use zonemq_node::url_query::number_in;
 
-use super::aggregation::nodes_json;
-use super::viewers::Detail;
-use crate::http::url_query::number_in;
-use crate::inspector::Inspector;
+use crate::aggregation::nodes_json;
+use crate::viewers::Detail;
 
 /// `GET /console/groups`: the contents by the number of the group. A group that does not answer is missing.
-pub(super) async fn all(State(node): State<Inspector>) -> Json<BTreeMap<u32, Contents>> {
+pub(crate) async fn all(State(node): State<Inspector>) -> Json<BTreeMap<u32, Contents>> {
     Json(node.contents().await)
 }
 
 /// `GET /console/groups/{group}?log=N`: the nodes of a group, each with the end of its log.
-pub(super) async fn one(
+pub(crate) async fn one(
     State(node): State<Inspector>,
     Path(group): Path<u32>,
     uri: Uri,

@@ -14,16 +14,16 @@ use bytes::Bytes;
 use hyper::body::Frame;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
+use zonemq_node::Inspector;
+use zonemq_node::url_query::text_in;
 
-use super::viewers::{ClusterViews, Detail, MAX_VIEWERS, Viewer};
-use crate::http::url_query::text_in;
-use crate::inspector::Inspector;
+use crate::viewers::{ClusterViews, Detail, MAX_VIEWERS, Viewer};
 
 /// A viewer that reads nothing for this long is disconnected. Viewers get the current view only, never missed ones.
 const SEND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `GET /console/events?detail=nodes`, `stage`, `log` or `queues`, which is the default.
-pub(super) async fn events(
+pub(crate) async fn events(
     State((node, views)): State<(Inspector, Arc<ClusterViews>)>,
     uri: Uri,
 ) -> Response {
@@ -91,7 +91,7 @@ impl hyper::body::Body for ViewStream {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::console::viewers::PublishedView;
+    use crate::viewers::PublishedView;
 
     #[tokio::test(start_paused = true)]
     async fn console_client_that_stops_reading_events_is_disconnected() {
