@@ -1,4 +1,5 @@
-//! Limits import cycles, because files that import each other can only be understood together.
+//! Limits import cycles, because files that import each other can only be understood together, and checks the layers of
+//! the crate `node`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -239,5 +240,35 @@ fn import_cycles_stay_within_their_limit() {
         too_large.is_empty(),
         "files that import each other in a cycle:\n  {}",
         too_large.join("\n  ")
+    );
+}
+
+#[test]
+fn modules_of_the_node_import_only_from_lower_layers() {
+    let source = crate::root().join("crates/node/src");
+    let root = fs::read_to_string(source.join("lib.rs")).expect("a readable file");
+    let mut layers = BTreeMap::new();
+    for (layer, paragraph) in root.split("\n\n").enumerate() {
+        let declared = paragraph
+            .lines()
+            .filter_map(|line| line.split_once("mod ")?.1.strip_suffix(';'));
+        layers.extend(declared.map(|name| (name, layer)));
+    }
+    let modules = modules_of(&source);
+    let (mut downwards, mut wrong) = (0, BTreeSet::new());
+    for (path, module) in modules.iter().filter(|(path, _)| !path.is_empty()) {
+        let named = module.named.iter().chain(module.exported.values());
+        for used in named.filter_map(|named| owner(&modules, named, 0)?.first()) {
+            if layers[used.as_str()] > layers[path[0].as_str()] {
+                downwards += 1;
+            } else if *used != path[0] {
+                wrong.insert(format!("{} -> {used}", path.join("::")));
+            }
+        }
+    }
+    assert!(downwards > 100, "the imports were not found");
+    assert!(
+        wrong.is_empty(),
+        "imports against the order in crates/node/src/lib.rs: {wrong:#?}"
     );
 }
