@@ -12,6 +12,7 @@ use zonemq_tests::benchmark;
 use zonemq_tests::binary;
 use zonemq_tests::client::{connect_as, create_queue};
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::web;
 
 /// Runs `zonemq keys`, and returns the access key and the secret that it prints.
 fn printed(cluster: &TestCluster, words: &[&str]) -> (String, String) {
@@ -79,7 +80,7 @@ async fn access_key_is_valid_on_every_node_until_it_is_disabled() {
 async fn console_login_link_authenticates_only_same_origin_requests() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let link = cluster.stdout(&["console"]).trim().to_owned();
-    let browser = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
+    let browser = web::builder().redirect(reqwest::redirect::Policy::none());
     let browser = browser.no_proxy().build().expect("a client");
     let entered = browser.get(&link).send().await.expect("an answer");
     let cookie = entered.headers()["set-cookie"].to_str().expect("text");
@@ -168,7 +169,7 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
         "http://{}/?Action=ReceiveMessage&QueueUrl={queue}",
         nodes[0]
     );
-    let stranger = reqwest::get(asked).await.expect("an answer");
+    let stranger = web::get(asked).await.expect("an answer");
     assert_eq!(stranger.status().as_u16(), 403);
     let reported = stranger.text().await.expect("text");
     assert!(

@@ -15,6 +15,7 @@ use zonemq_node::chaos::Behaviour;
 use zonemq_scenario::{Load, Workload};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::Queue;
+use zonemq_tests::web;
 use zonemq_tests::{binary, client};
 use zonemq_workload::{ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded, Stopwatch};
 use zonemq_world::World;
@@ -73,7 +74,7 @@ impl Server {
     }
 
     async fn acted(&self, behaviour: Behaviour) -> u64 {
-        let report = reqwest::get(format!("http://{}/admin/chaos", self.api))
+        let report = web::get(format!("http://{}/admin/chaos", self.api))
             .await
             .unwrap();
         let report: Value = serde_json::from_str(&report.text().await.unwrap()).unwrap();
@@ -323,7 +324,7 @@ async fn cluster_that_keeps_its_data_or_requires_signatures_rejects_chaos() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let fault =
         json!({ "words": "chaos", "effects": [{ "on": "chaos", "behaviour": "redelivery" }] });
-    let post = reqwest::Client::new().post(format!("http://{}/admin/faults", cluster.api(1)));
+    let post = web::client().post(format!("http://{}/admin/faults", cluster.api(1)));
     let response = post
         .header("content-type", "application/json")
         .body(fault.to_string())

@@ -1,6 +1,6 @@
 //! The error messages, exit codes and JSON output of the `zonemq` command.
 
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::process::{Output, Stdio};
 
@@ -356,4 +356,33 @@ fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
         assert_eq!(output.status.code(), Some(code), "{text}");
         assert!(text.starts_with(printed), "{text}");
     }
+}
+
+#[test]
+fn commands_ignore_proxy_variables_and_follow_no_redirect() {
+    let listen = || TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = |of: &TcpListener| format!("http://{}", of.local_addr().expect("an address"));
+    let (node, other) = (listen(), listen());
+    let (endpoint, elsewhere) = (url(&node), url(&other));
+    let redirect = format!(
+        "HTTP/1.1 307 Temporary Redirect\r\nlocation: {elsewhere}/health\r\ncontent-length: 5\r\n\r\nmoved"
+    );
+    std::thread::spawn(move || {
+        let (mut stream, _) = node.accept().expect("a connection");
+        let mut request = BufReader::new(&stream).lines().map_while(Result::ok);
+        request.find(String::is_empty).expect("a whole request");
+        stream.write_all(redirect.as_bytes()).expect("written");
+    });
+    let proxies = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"];
+    let output = binary::command()
+        .args(["health", "--endpoint", &endpoint])
+        .envs(proxies.map(|name| (name, &elsewhere)))
+        .env_remove("NO_PROXY")
+        .env_remove("no_proxy")
+        .output()
+        .expect("it starts");
+    other.set_nonblocking(true).expect("a socket");
+    let unused = other.accept().expect_err("nothing has connected");
+    assert_eq!(unused.kind(), io::ErrorKind::WouldBlock);
+    assert_eq!(String::from_utf8_lossy(&output.stderr), "zonemq: moved\n");
 }

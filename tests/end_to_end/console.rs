@@ -2,13 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use reqwest::Method;
 use reqwest::header::{CONTENT_TYPE, HOST, ORIGIN};
-use reqwest::{Client, Method};
 use serde_json::{Value, json};
 use zonemq_tests::benchmark;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::console_events::ClusterViews;
+use zonemq_tests::web;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum median time from a send until the console shows it.
@@ -219,7 +220,7 @@ async fn open_consoles_are_limited_and_closing_one_frees_a_slot() {
         views.next().await;
         watching.push(views);
     }
-    let one_more = reqwest::get(url(cluster, 2, "/console/events")).await;
+    let one_more = web::get(url(cluster, 2, "/console/events")).await;
     let one_more = one_more.expect("an answer");
     assert_eq!(one_more.status(), 503);
     let sentence = one_more.text().await.expect("a sentence");
@@ -227,7 +228,7 @@ async fn open_consoles_are_limited_and_closing_one_frees_a_slot() {
     watching.pop();
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        let again = reqwest::get(url(cluster, 2, "/console/events")).await;
+        let again = web::get(url(cluster, 2, "/console/events")).await;
         if again.expect("an answer").status() == 200 {
             break;
         }
@@ -247,7 +248,7 @@ async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() 
         { "on": "link", "from": 1, "to": 3, "rule": held },
         { "on": "link", "from": 3, "to": 1, "rule": held },
     ] });
-    let http = Client::new();
+    let http = web::client();
     let faults = url(cluster, 1, "/console/faults");
     let set = http
         .post(&faults)
@@ -308,7 +309,7 @@ async fn leader_counts_sends_receives_and_deletes_from_all_nodes() {
 async fn console_forwards_only_valid_sqs_calls_to_the_chosen_node() {
     let cluster = &TestCluster::start();
     cluster.leader().await;
-    let http = Client::new();
+    let http = web::client();
     let call = async |id: u64, operation: &str, input: &Value| {
         let path = format!("/console/nodes/{id}");
         let request = json!({ "operation": operation, "input": input });
@@ -355,7 +356,7 @@ async fn console_forwards_only_valid_sqs_calls_to_the_chosen_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
     let cluster = &TestCluster::start();
-    let http = Client::new();
+    let http = web::client();
     let paths = [
         "/admin/overview",
         "/admin/log",
@@ -415,7 +416,7 @@ async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
         let got = http.get(url(cluster, 1, path)).send().await;
         assert_eq!(got.expect("an answer").status(), 405, "{path}");
     }
-    let page = reqwest::get(url(cluster, 1, "/console"))
+    let page = web::get(url(cluster, 1, "/console"))
         .await
         .expect("an answer");
     let policy = page.headers()["content-security-policy"]

@@ -6,6 +6,7 @@ use serde_json::Value;
 use zonemq_tests::binary;
 use zonemq_tests::fault_cluster::{FaultCluster, LONG_TIMEOUT};
 use zonemq_tests::single_node::SingleNode;
+use zonemq_tests::web;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn faults_are_predicted_and_injected_through_any_node() {
@@ -72,7 +73,7 @@ async fn fault_injection_is_forbidden_unless_enabled_at_startup() {
     let url = format!("http://{api}/admin/faults");
     let until = Instant::now() + LONG_TIMEOUT;
     let answer = loop {
-        match reqwest::get(&url).await {
+        match web::get(&url).await {
             Ok(answer) => break answer,
             Err(error) => assert!(Instant::now() < until, "{error}"),
         }
@@ -81,7 +82,7 @@ async fn fault_injection_is_forbidden_unless_enabled_at_startup() {
     let (status, printed) = (answer.status(), answer.text().await.expect("a sentence"));
     // The console cannot forward calls through this node either.
     let call = serde_json::json!({ "operation": "ListQueues", "input": {} });
-    let through = reqwest::Client::new().post(format!("http://{api}/console/nodes/1"));
+    let through = web::client().post(format!("http://{api}/console/nodes/1"));
     let through = through.json(&call).send().await.expect("an answer");
     let (refused, why) = (through.status(), through.text().await.expect("a sentence"));
     for (status, printed) in [(status, printed), (refused, why)] {

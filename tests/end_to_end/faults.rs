@@ -8,6 +8,7 @@ use zonemq_tests::cluster::Status;
 use zonemq_tests::fault_cluster::{
     FaultCluster, LONG_TIMEOUT, SHORT_TIMEOUT, assert_expected, assert_unavailable,
 };
+use zonemq_tests::web;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn isolation_shorter_than_the_election_timeout_keeps_the_leader() {
@@ -221,7 +222,7 @@ async fn leader_stays_healthy_while_all_disks_are_slow() {
     assert_expected(&test.cluster.fault_json("slow-disk all --fsync 3s"));
     let watch = async {
         loop {
-            let answer = reqwest::get(&health).await.expect("an answer");
+            let answer = web::get(&health).await.expect("an answer");
             assert!(answer.status().is_success(), "{:?}", answer.text().await);
             tokio::time::sleep(Duration::from_millis(50)).await;
         }

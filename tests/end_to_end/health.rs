@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use zonemq_tests::client;
 use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::single_node::SingleNode;
+use zonemq_tests::web;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -16,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 async fn wait_for(node: &SingleNode, path: &str, status: u16) -> String {
     let began = Instant::now();
     loop {
-        let request = reqwest::Client::new().get(format!("http://{}{path}", node.api));
+        let request = web::client().get(format!("http://{}{path}", node.api));
         match request.timeout(TIMEOUT).send().await {
             Ok(response) if response.status() == status => {
                 return response.text().await.expect("text");
@@ -51,7 +52,7 @@ async fn a_node_is_live_but_not_healthy_while_it_opens_its_log() {
 async fn requests_during_startup_wait_until_the_log_is_open() {
     let node = with_slow_disk(300);
     wait_for(&node, "/health/live", 200).await;
-    let status = reqwest::get(format!("http://{}/admin/status", node.api)).await;
+    let status = web::get(format!("http://{}/admin/status", node.api)).await;
     assert_eq!(status.expect("a response").status(), 200);
 }
 

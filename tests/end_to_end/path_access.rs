@@ -6,12 +6,13 @@ use std::net::SocketAddr;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
+use reqwest::Method;
 use reqwest::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderValue, ORIGIN};
-use reqwest::{Client, Method};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::web;
 
 const PAGES: &str = concat!(
     include_str!("../../docs/security.md"),
@@ -46,7 +47,7 @@ pub(crate) async fn proxy_to(node: SocketAddr) -> SocketAddr {
 /// The headers of a browser that has logged in with the link from `zonemq console`.
 pub(crate) async fn console_session(cluster: &TestCluster, node: SocketAddr) -> HeaderMap {
     let link = cluster.stdout(&["console"]).trim().to_owned();
-    let browser = Client::builder().redirect(reqwest::redirect::Policy::none());
+    let browser = web::builder().redirect(reqwest::redirect::Policy::none());
     let browser = browser.build().expect("a client");
     let entered = browser.get(&link).send().await.expect("an answer");
     let cookie = entered.headers()["set-cookie"].to_str().expect("text");
@@ -76,7 +77,7 @@ async fn admin_paths_require_the_operator_when_auth_is_on() {
     let node = cluster.api(1);
     let proxy = proxy_to(node).await;
     let console = console_session(&cluster, node).await;
-    let http = Client::new();
+    let http = web::client();
     let ask = async |at: SocketAddr, method: Method, path: &str, headers: HeaderMap| {
         let asked = http.request(method, format!("http://{at}{}", example(path)));
         let asked = asked
@@ -118,7 +119,7 @@ async fn admin_request_with_proxy_headers_is_not_trusted_as_local() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let url = format!("http://{}/admin/log", cluster.api(1));
     let ask = async |header: (&str, &str)| {
-        let asked = Client::new().get(&url).header(header.0, header.1);
+        let asked = web::client().get(&url).header(header.0, header.1);
         asked.send().await.expect("an answer")
     };
     assert_eq!(ask(("accept", "*/*")).await.status(), 200);
@@ -204,6 +205,6 @@ async fn commands_use_the_given_endpoint_and_sign_with_the_cluster_key() {
         let output = binary::run(&[words, &["--endpoint", &endpoint]].concat());
         assert!(output.status.success(), "{words:?}: {output:?}");
     }
-    let refused = reqwest::get(format!("{endpoint}/admin/log")).await;
+    let refused = web::get(format!("{endpoint}/admin/log")).await;
     assert_eq!(refused.expect("an answer").status(), 403);
 }

@@ -8,6 +8,7 @@ use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::raw_http::Api;
+use zonemq_tests::web;
 
 fn peek(cluster: &TestCluster, queue: &str) -> Value {
     let peeked: Value =
@@ -111,7 +112,7 @@ async fn published_copy_is_deleted_by_its_id_through_any_node_and_other_copies_s
     let chosen = json!({"messages": [received[0].message_id()]});
     for (node, queue, expected) in [(1, "billing", 0), (2, "audit", 1), (3, "audit", 0)] {
         let url = format!("http://{}/admin/queues/{queue}/delete", cluster.api(node));
-        let request = reqwest::Client::new()
+        let request = web::client()
             .post(url)
             .header("content-type", "application/json")
             .body(chosen.to_string());

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use aws_sdk_sqs::config::{Config, Region};
-use reqwest::{Client, Method};
+use reqwest::Method;
 use serde_json::{Value, json};
 use zonemq_test::Server;
 use zonemq_tests::binary;
 use zonemq_tests::client::connect;
 use zonemq_tests::raw_http::Api;
+use zonemq_tests::web;
 
 /// Starts a test server as the tests of other Rust projects do.
 fn start() -> (Server, Api) {
@@ -61,7 +62,7 @@ async fn rust_test_server_advances_its_clock_and_stops_when_dropped() {
     server.reset().expect("the server allows it");
     let address = server.endpoint().to_owned();
     drop(server);
-    let gone = Client::new().get(address).send().await;
+    let gone = web::client().get(address).send().await;
     assert!(gone.is_err(), "{gone:?}");
 }
 

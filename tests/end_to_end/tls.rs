@@ -15,6 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use zonemq_tests::single_node::SingleNode;
+use zonemq_tests::web;
 
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 /// Connections that stall in the handshake. The node closes them after ten seconds.
@@ -168,7 +169,7 @@ async fn certificate_expiry_is_reported_in_the_log_and_in_metrics() {
     .await;
     let url = format!("http://{}/metrics", node.api);
     until("metrics tell of it", async || {
-        let response = reqwest::get(&url).await.ok();
+        let response = web::get(&url).await.ok();
         let response = async { response?.text().await.ok() }
             .await
             .unwrap_or_default();

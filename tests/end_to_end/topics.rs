@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::Api;
+use zonemq_tests::web;
 
 /// An HTTP endpoint that handles one request at a time, with the status that the test chooses.
 struct HttpEndpoint {
@@ -151,13 +152,13 @@ async fn slow_http_delivery_does_not_block_other_messages(cluster: &TestCluster)
     let subscribe = format!(
         "{called}?Action=Subscribe&Version=2010-03-31&TopicArn={topic}&Protocol=http&Endpoint=http://{address}/"
     );
-    let subscribed = reqwest::get(subscribe).await.expect("an answer");
+    let subscribed = web::get(subscribe).await.expect("an answer");
     assert_eq!(subscribed.status(), 200);
     let asked = posts.recv().await.expect("a question");
     asked.answer.send(()).expect("the node waits for it");
     let link = asked.body["SubscribeURL"].as_str().expect("a link");
     assert!(link.starts_with(&called), "{link} leads to {called}");
-    let confirmed = reqwest::get(link).await.expect("an answer");
+    let confirmed = web::get(link).await.expect("an answer");
     assert_eq!(confirmed.status(), 200);
 
     topics.publish(&topic, "slow").await;
@@ -221,7 +222,7 @@ async fn https_endpoint_confirms_receives_unsubscribes_and_resubscribes(
     topics.subscribe(&topic, &endpoint, &[]).await;
     let visit = async |response: &Value, link: &str| {
         let link = response[link].as_str().expect("a link");
-        let answer = reqwest::get(link).await.expect("an answer");
+        let answer = web::get(link).await.expect("an answer");
         assert_eq!(answer.status(), 200, "{link}");
     };
     let asked = server.answer("200 OK").await;

@@ -6,6 +6,7 @@ use aws_sdk_sqs::types::QueueAttributeName;
 use serde_json::{Value, json};
 use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_tests::queue::Queue;
+use zonemq_tests::web;
 
 /// The home of the first is group 1, which survives. That of the second is group 2.
 const QUEUES: [&str; 2] = ["basket", "dead"];
@@ -94,9 +95,7 @@ async fn peek(cluster: &TestCluster, name: &str) -> (Vec<Value>, Value) {
 
 async fn delete(cluster: &TestCluster, name: &str, ids: &[&Value]) -> (u16, String) {
     let url = format!("http://{}/admin/queues/{name}/delete", cluster.api(1));
-    let request = reqwest::Client::new()
-        .post(url)
-        .json(&json!({"messages": ids}));
+    let request = web::client().post(url).json(&json!({"messages": ids}));
     let answer = request.send().await.expect("the node answers");
     (answer.status().as_u16(), answer.text().await.expect("text"))
 }

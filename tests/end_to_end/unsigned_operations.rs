@@ -10,6 +10,7 @@ use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use serde_json::{Value, json};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::{FORM, JSON};
+use zonemq_tests::web;
 
 use super::path_access::{console_session, proxy_to, rows};
 
@@ -359,7 +360,7 @@ async fn unsigned_requests_succeed_only_where_a_policy_allows_them() {
     let node = cluster.api(1);
     let caller = |node, headers| Caller {
         node,
-        http: Client::new(),
+        http: web::client(),
         headers,
     };
     let operator = caller(node, console_session(&cluster, node).await);

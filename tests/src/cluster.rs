@@ -15,6 +15,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::web;
 use crate::{binary, client};
 
 /// Enough for a debug build on a small, busy machine.
@@ -240,14 +241,14 @@ impl TestCluster {
     pub async fn advance_clock(&self, id: u64, by: Duration) {
         let advance = serde_json::json!({ "millis": by.as_millis() });
         let url = format!("http://{}/admin/clock/advance", self.api(id));
-        let answer = reqwest::Client::new().post(url).json(&advance).send().await;
+        let answer = web::client().post(url).json(&advance).send().await;
         let answer = answer.expect("the node answers");
         assert!(answer.status().is_success(), "advance: {answer:?}");
     }
 
     /// The status and the body of a GET request to a node.
     pub async fn get(&self, id: u64, path: &str) -> (u16, String) {
-        let answer = reqwest::get(format!("http://{}{path}", self.api(id))).await;
+        let answer = web::get(format!("http://{}{path}", self.api(id))).await;
         let answer = answer.expect("the node answers");
         let status = answer.status().as_u16();
         (status, answer.text().await.expect("text"))

@@ -8,6 +8,7 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::cluster::TestCluster;
+use crate::web;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -25,7 +26,7 @@ impl ClusterViews {
 
     /// Opens the stream at an address.
     pub async fn at(address: SocketAddr) -> ClusterViews {
-        let answer = reqwest::get(format!("http://{address}/console/events")).await;
+        let answer = web::get(format!("http://{address}/console/events")).await;
         let answer = answer.expect("the node answers");
         assert_eq!(answer.status(), 200);
         ClusterViews {

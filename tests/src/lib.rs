@@ -20,3 +20,4 @@ pub mod queue_groups;
 pub mod raw_http;
 pub mod senders;
 pub mod single_node;
+pub mod web;

@@ -9,6 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::cluster::TestCluster;
+use crate::web;
 
 /// The content type of AWS JSON.
 pub const JSON: &str = "application/x-amz-json-1.0";
@@ -31,7 +32,7 @@ impl Api {
     /// The API at this address.
     pub fn at(address: SocketAddr) -> Api {
         Api {
-            http: reqwest::Client::new(),
+            http: web::client(),
             address,
         }
     }
@@ -42,7 +43,7 @@ impl Api {
         let scope = format!("{access_key}/20261226/{region}/{service}/aws4_request");
         let claim = format!("AWS4-HMAC-SHA256 Credential={scope}, SignedHeaders=host, Signature=0");
         let headers = HeaderMap::from_iter([(AUTHORIZATION, claim.parse().expect("a header"))]);
-        let http = reqwest::Client::builder().default_headers(headers);
+        let http = web::builder().default_headers(headers);
         Api {
             http: http.build().expect("a client"),
             address: self.address,

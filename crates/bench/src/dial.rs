@@ -28,7 +28,7 @@ pub enum TrustError {
 }
 
 /// A connection with or without TLS.
-pub trait ServerStream: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait ServerStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> ServerStream for S {}
 
@@ -50,21 +50,30 @@ impl Trust {
         if taken == 0 {
             return Err(TrustError::NoAuthority);
         }
-        #[expect(
-            deprecated,
-            reason = "the library that knows post-quantum keys takes longer to build than all of zonemq"
-        )]
-        let provider = rustls::crypto::ring::default_provider();
-        let config = ClientConfig::builder_with_provider(provider.into())
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        Ok(Trust(Some(config.into())))
+        Ok(Trust(Some(client_config(roots)?.into())))
+    }
+
+    /// The configuration of a TLS client that trusts these authorities.
+    pub fn config(&self) -> Result<ClientConfig, rustls::Error> {
+        let config = self.0.as_deref().cloned();
+        config.map_or_else(|| client_config(RootCertStore::empty()), Ok)
     }
 }
 
+fn client_config(roots: RootCertStore) -> Result<ClientConfig, rustls::Error> {
+    #[expect(
+        deprecated,
+        reason = "the library that knows post-quantum keys takes longer to build than all of zonemq"
+    )]
+    let provider = rustls::crypto::ring::default_provider();
+    Ok(ClientConfig::builder_with_provider(provider.into())
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth())
+}
+
 /// Connects to a server, with TLS if the address requires it.
-pub async fn dial(endpoint: &Endpoint, trust: &Trust) -> io::Result<Box<dyn ServerStream>> {
+pub(crate) async fn dial(endpoint: &Endpoint, trust: &Trust) -> io::Result<Box<dyn ServerStream>> {
     let stream = TcpStream::connect(endpoint.authority()).await?;
     stream.set_nodelay(true)?;
     if !endpoint.speaks_tls() {

@@ -22,7 +22,7 @@ mod results;
 mod schedule;
 mod tally;
 
-pub use dial::{ServerStream, Trust, TrustError, dial};
+pub use dial::{Trust, TrustError};
 pub use endpoint::{Endpoint, NotAnEndpoint};
 pub use load::{BenchError, Progress, run};
 pub use options::{Credentials, Options, OptionsError, QueueKind, Workload};

@@ -1,23 +1,20 @@
-//! The HTTP and HTTPS client for requests to nodes. It connects directly, never through a proxy.
+//! The HTTP and HTTPS client for requests to nodes. It uses no proxy and follows no redirect, so a signed request reaches
+//! only the address that it names.
 
-use std::collections::BTreeMap;
+use std::error::Error;
 use std::fmt::Display;
+use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use ::http::header::{CONTENT_TYPE, HOST};
 use ::http::{HeaderMap, Method, Request, StatusCode, Uri};
 use anyhow::{Context, anyhow, ensure};
-use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
-use hyper::body::Incoming;
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
-use percent_encoding::percent_decode_str;
+use reqwest::{Body, ClientBuilder, RequestBuilder, Url, redirect};
 use serde::de::DeserializeOwned;
-use zonemq_bench::{Endpoint, Trust, dial};
+use zonemq_bench::{Endpoint, Trust};
 use zonemq_keys::AccessKey;
 use zonemq_node::responses::Status;
 use zonemq_signature::{Signature, UnixSeconds};
@@ -29,6 +26,9 @@ use crate::files::text_file;
 
 /// A local node responds within milliseconds, and a paused one never.
 const TIMEOUT: Duration = Duration::from_millis(500);
+const JSON: &str = "application/json";
+/// The service and the region in the signatures of an operator.
+const OPERATOR: (&str, &str) = ("zonemq", "cluster");
 
 /// How requests are sent. By default, they are unsigned, and no CA is trusted.
 #[derive(Clone, Debug, Default)]
@@ -36,8 +36,8 @@ pub(crate) struct Client {
     trust: Trust,
     key: Option<AccessKey>,
     timeout: Option<Duration>,
-    /// The last connection to each node, shared by clones. Commands that poll would otherwise use up the local ports.
-    connections: Arc<Mutex<BTreeMap<String, SendRequest<Full<Bytes>>>>>,
+    /// Connections that are shared by clones. Commands that poll would otherwise use up the local ports.
+    pool: Arc<OnceLock<reqwest::Client>>,
 }
 
 /// A response with its complete body.
@@ -85,7 +85,7 @@ impl Client {
         url: &str,
         json: String,
     ) -> anyhow::Result<Response> {
-        self.read(Box::pin(self.open(method, url, json))).await
+        self.exchange(method, url, (json, JSON), OPERATOR).await
     }
 
     /// Calls an operation of SQS or SNS, with parameters in the Query protocol.
@@ -96,34 +96,8 @@ impl Client {
         form: String,
     ) -> anyhow::Result<Response> {
         let body = (form, "application/x-www-form-urlencoded");
-        self.read(Box::pin(self.request(
-            Method::POST,
-            url,
-            body,
-            (service, region),
-        )))
-        .await
-    }
-
-    async fn read(
-        &self,
-        response: impl Future<Output = anyhow::Result<::http::Response<Incoming>>>,
-    ) -> anyhow::Result<Response> {
-        let exchange = async {
-            let (head, body) = response.await?.into_parts();
-            Ok(Response {
-                status: head.status,
-                headers: head.headers,
-                text: String::from_utf8_lossy(&body.collect().await?.to_bytes()).into_owned(),
-            })
-        };
-        self.in_time(exchange).await
-    }
-
-    async fn in_time<T>(&self, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-        tokio::time::timeout(self.timeout.unwrap_or(TIMEOUT), work)
+        self.exchange(Method::POST, url, body, (service, region))
             .await
-            .map_err(|_| anyhow!("operation timed out"))?
     }
 
     /// Returns the response before its body has arrived. The timeout applies only to connecting.
@@ -132,33 +106,66 @@ impl Client {
         method: Method,
         url: &str,
         json: String,
-    ) -> anyhow::Result<::http::Response<Incoming>> {
-        self.request(
-            method,
-            url,
-            (json, "application/json"),
-            ("zonemq", "cluster"),
-        )
-        .await
+    ) -> anyhow::Result<::http::Response<Body>> {
+        let timeout = self.timeout.unwrap_or(TIMEOUT);
+        let http = self.builder()?.connect_timeout(timeout).build()?;
+        let request = self.request(&http, method, url, (json, JSON), OPERATOR)?;
+        let response = Box::pin(request.send()).await;
+        Ok(response.map_err(|error| cause(&error))?.into())
     }
 
-    async fn request(
+    async fn exchange(
         &self,
+        method: Method,
+        url: &str,
+        body: (String, &str),
+        scope: (&str, &str),
+    ) -> anyhow::Result<Response> {
+        let request = self.request(self.pool()?, method, url, body, scope)?;
+        let request = request.timeout(self.timeout.unwrap_or(TIMEOUT));
+        // Boxed, so that the futures of all commands stay small.
+        let exchange = Box::pin(async {
+            let response = request.send().await?;
+            Ok::<_, reqwest::Error>(Response {
+                status: response.status(),
+                headers: response.headers().clone(),
+                text: String::from_utf8_lossy(&response.bytes().await?).into_owned(),
+            })
+        });
+        exchange.await.map_err(|error| cause(&error))
+    }
+
+    fn pool(&self) -> anyhow::Result<&reqwest::Client> {
+        if let Some(pool) = self.pool.get() {
+            return Ok(pool);
+        }
+        let pool = self.builder()?.build()?;
+        Ok(self.pool.get_or_init(|| pool))
+    }
+
+    fn builder(&self) -> anyhow::Result<ClientBuilder> {
+        Ok(reqwest::Client::builder()
+            .tls_backend_preconfigured(self.trust.config()?)
+            .no_proxy()
+            .redirect(redirect::Policy::none())
+            // Each command decides how long a node may be silent.
+            .tcp_keepalive(None))
+    }
+
+    fn request(
+        &self,
+        http: &reqwest::Client,
         method: Method,
         url: &str,
         (body, content_type): (String, &str),
         (service, region): (&str, &str),
-    ) -> anyhow::Result<::http::Response<Incoming>> {
-        let (node, path, credentials) =
+    ) -> anyhow::Result<RequestBuilder> {
+        let (url, host, path) =
             split(url).context("expected a URL such as http://127.0.0.1:9324")?;
         let mut request = Request::builder()
-            .method(method)
+            .method(&method)
             .uri(path)
-            .header(HOST, node.authority());
-        // For a proxy in front of the node. A signature needs the same header.
-        if let (Some(credentials), None) = (credentials, &self.key) {
-            request = request.header(AUTHORIZATION, credentials);
-        }
+            .header(HOST, host);
         if !body.is_empty() {
             request = request.header(CONTENT_TYPE, content_type);
         }
@@ -171,34 +178,10 @@ impl Client {
             };
             signature.add_to(&mut request, now());
         }
-        let connections = || {
-            self.connections
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-        };
-        let idle = connections().remove(&node.to_string());
-        let mut sender = match idle.filter(SendRequest::is_ready) {
-            Some(sender) => sender,
-            None => self.in_time(self.connect(&node)).await?,
-        };
-        let response = sender.send_request(request.map(Full::new)).await?;
-        connections().insert(node.to_string(), sender);
-        Ok(response)
-    }
-
-    async fn connect(&self, node: &Endpoint) -> anyhow::Result<SendRequest<Full<Bytes>>> {
-        let stream = dial(node, &self.trust).await.map_err(|error| {
-            match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-                Some(rustls::Error::InvalidCertificate(cause)) => {
-                    UntrustedCertificate(cause.clone()).into()
-                }
-                _ => anyhow::Error::from(error),
-            }
-        })?;
-        let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        // The connection ends after the sender and the last response were dropped.
-        tokio::spawn(connection);
-        Ok(sender)
+        // A user and a password in the URL become basic authentication, for a proxy in front of the node. A signature
+        // needs the same header, and replaces it.
+        let (head, body) = request.into_parts();
+        Ok(http.request(method, url).headers(head.headers).body(body))
     }
 }
 
@@ -226,6 +209,27 @@ impl Response {
 )]
 pub(crate) struct UntrustedCertificate(rustls::CertificateError);
 
+/// The innermost cause of a failed request. The outer ones only repeat the URL, and name layers of the client.
+pub(crate) fn cause(error: &reqwest::Error) -> anyhow::Error {
+    if error.is_timeout() {
+        return anyhow!("operation timed out");
+    }
+    let mut cause: &(dyn Error + 'static) = error;
+    loop {
+        // The `source` of an I/O error skips the error that it wraps.
+        let wrapped = cause.downcast_ref().and_then(io::Error::get_ref);
+        cause = match (wrapped, cause.source()) {
+            (Some(inner), _) => inner,
+            (None, Some(inner)) => inner,
+            (None, None) => break,
+        };
+    }
+    match cause.downcast_ref() {
+        Some(rustls::Error::InvalidCertificate(why)) => UntrustedCertificate(why.clone()).into(),
+        _ => anyhow!("{cause}"),
+    }
+}
+
 /// Describes a request that got no response.
 pub(crate) fn no_response(target: &str, error: anyhow::Error) -> anyhow::Error {
     if error.is::<UntrustedCertificate>() {
@@ -246,23 +250,18 @@ pub(crate) fn url(api: impl Display, path: &str) -> String {
     format!("http://{api}{path}")
 }
 
-/// The node in a URL, the path with its query, and the user and password as a header for basic authentication.
-fn split(url: &str) -> Option<(Endpoint, String, Option<String>)> {
-    let uri: Uri = url.parse().ok()?;
-    let authority = uri.authority()?;
-    // An invalid port must not count as the default one.
-    if authority.port().is_none() && !authority.as_str().ends_with(authority.host()) {
-        return None;
-    }
-    let mut parts = authority.as_str().rsplitn(2, '@');
-    let node = format!("{}://{}", uri.scheme()?, parts.next()?);
-    let credentials = parts.next().map(|user| {
-        let colon = if user.contains(':') { "" } else { ":" };
-        let plain: Vec<u8> = percent_decode_str(user).chain(colon.bytes()).collect();
-        format!("Basic {}", BASE64_STANDARD.encode(plain))
-    });
-    let path = uri.path_and_query()?.to_string();
-    Some((node.parse().ok()?, path, credentials))
+/// A URL with its `Host` header and its path and query. A signature covers these as they are sent, which is normalized.
+fn split(text: &str) -> Option<(Url, String, String)> {
+    // `Url` would repair mistakes, and take the path of `http:/health` for a host.
+    let uri: Uri = text.parse().ok()?;
+    uri.host().filter(|host| !host.is_empty())?;
+    uri.scheme_str()
+        .filter(|it| ["http", "https"].contains(it))?;
+    let url = Url::parse(text).ok()?;
+    let host = format!("{}:{}", url.host_str()?, url.port_or_known_default()?);
+    let query = url.query().map(|query| format!("?{query}"));
+    let path = format!("{}{}", url.path(), query.unwrap_or_default());
+    Some((url, host, path))
 }
 
 /// The trusted CA certificates: those in the given file, or those of this machine.
@@ -291,9 +290,25 @@ mod tests {
 
     #[test]
     fn user_and_password_in_a_url_become_basic_authentication() {
-        let (node, path, credentials) = split("http://ann:p%40ss@proxy:8080/health").unwrap();
-        assert_eq!(node.to_string(), "http://proxy:8080");
-        assert_eq!(path, "/health");
-        assert_eq!(credentials.unwrap(), "Basic YW5uOnBAc3M=");
+        let client = Client::default();
+        let (http, url) = (client.pool().unwrap(), "http://ann:p%40ss@proxy/health");
+        let request = client.request(http, Method::GET, url, (String::new(), JSON), OPERATOR);
+        let request = request.unwrap().build().unwrap();
+        assert_eq!(request.url().as_str(), "http://proxy/health");
+        assert_eq!(request.headers()[HOST], "proxy:80");
+        assert_eq!(request.headers()["authorization"], "Basic YW5uOnBAc3M=");
+    }
+
+    #[test]
+    fn malformed_urls_are_rejected_instead_of_repaired() {
+        for url in [
+            "http:/a",
+            "http:///a",
+            "a:9324",
+            "ftp://a/",
+            "http://a:99999/",
+        ] {
+            assert_eq!(split(url), None, "{url}");
+        }
     }
 }

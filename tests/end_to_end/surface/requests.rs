@@ -12,6 +12,7 @@ use serde_json::Value;
 use zonemq_keys::{AccessKey, ClusterKey};
 use zonemq_signature::{Signature, UnixSeconds};
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::web;
 
 use super::content::Content;
 use super::shape::Shape;
@@ -210,7 +211,7 @@ impl Operator {
         let key = std::fs::read_to_string(cluster.data().join("cluster.key"));
         let key = ClusterKey::parse(&key.expect("a key")).expect("a key");
         Operator {
-            http: Client::new(),
+            http: web::client(),
             key: key.root_key(),
         }
     }

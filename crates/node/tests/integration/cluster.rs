@@ -57,7 +57,7 @@ impl Cluster {
         Ok(Cluster {
             nodes,
             api: addresses[0],
-            client: reqwest::Client::new(),
+            client: http_client(),
             _folder: folder,
         })
     }
@@ -245,4 +245,14 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         metrics_all_queues: false,
         admin_from: Vec::new(),
     }
+}
+
+/// reqwest has no default provider of cryptography in this workspace.
+fn http_client() -> reqwest::Client {
+    #[expect(deprecated, reason = "as in the node")]
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    reqwest::Client::builder()
+        .tls_certs_only([])
+        .build()
+        .unwrap()
 }

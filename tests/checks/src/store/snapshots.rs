@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::web;
 
 /// Metrics whose names contain one of these change during such work.
 const METRIC_NAMES: [&str; 3] = ["snapshot_index", "checkpoint", "compact"];
@@ -13,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Polls until it is dropped, and records each time at which such a metric changed.
 pub async fn watch(cluster: &TestCluster, mut seen: impl FnMut(Instant)) {
     let nodes: Vec<SocketAddr> = cluster.status().nodes.iter().map(|it| it.api).collect();
-    let http = reqwest::Client::new();
+    let http = web::client();
     let mut before = BTreeMap::new();
     loop {
         for node in &nodes {

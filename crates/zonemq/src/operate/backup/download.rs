@@ -17,7 +17,7 @@ use zonemq_world::real::{RealWorld, or_fsync};
 use crate::client::status::best_node;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
-use crate::http::{forbidden, no_response};
+use crate::http::{cause, forbidden, no_response};
 use crate::options::ClusterArgs;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::for_terminal;
@@ -191,7 +191,7 @@ async fn from_node(
     let (mut reader, mut unsynced) = (BackupReader::default(), 0);
     while let Some(frame) = timeout(SILENCE_LIMIT, body.frame()).await.map_err(silent)? {
         let bytes = frame
-            .map_err(|error| lost(error.into()))?
+            .map_err(|error| lost(cause(&error)))?
             .into_data()
             .unwrap_or_default();
         reader

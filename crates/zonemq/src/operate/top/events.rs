@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ::http::{Method, StatusCode};
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
+use reqwest::Body;
 use serde::Deserialize;
 use tokio::time::timeout;
 use zonemq_node::diagnosis::Diagnosis;
@@ -78,7 +78,7 @@ impl ClusterView {
 pub(super) struct Events {
     /// The node that sends them.
     pub(super) node: ViewedNode,
-    body: Incoming,
+    body: Body,
     /// The incomplete next event.
     part: Vec<u8>,
 }
