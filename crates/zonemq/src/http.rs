@@ -254,7 +254,7 @@ pub(crate) fn url(api: impl Display, path: &str) -> String {
 fn split(text: &str) -> Option<(Url, String, String)> {
     // `Url` would repair mistakes, and take the path of `http:/health` for a host.
     let uri: Uri = text.parse().ok()?;
-    uri.host().filter(|host| !host.is_empty())?;
+    uri.authority().filter(|it| !it.as_str().ends_with(':'))?;
     uri.scheme_str()
         .filter(|it| ["http", "https"].contains(it))?;
     let url = Url::parse(text).ok()?;
@@ -306,6 +306,7 @@ mod tests {
             "http:///a",
             "a:9324",
             "ftp://a/",
+            "http://a:/",
             "http://a:99999/",
         ] {
             assert_eq!(split(url), None, "{url}");

@@ -250,7 +250,8 @@ pub(crate) fn zone(name: &str) -> Result<String, String> {
 /// The name becomes part of a URL.
 pub(crate) fn queue_name(name: &str) -> Result<String, String> {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    if !name.is_empty() && name.len() <= 80 && name.bytes().all(fits) {
+    // In the path of a URL, dots alone would name another path.
+    if !["", ".", ".."].contains(&name) && name.len() <= 80 && name.bytes().all(fits) {
         Ok(name.to_owned())
     } else {
         Err("a queue name has 1 to 80 letters, digits, hyphens and underscores".to_owned())
