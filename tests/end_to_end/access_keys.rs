@@ -216,6 +216,9 @@ async fn scoped_access_key_is_limited_to_its_actions_and_queues() {
 
     let list = cluster.stdout(&["keys", "list"]);
     assert!(list.contains("send: queues orders*"), "{list}");
+    let list = cluster.stdout(&["keys", "list", "--json"]);
+    let keys: Vec<serde_json::Value> = serde_json::from_str(&list).expect("JSON");
+    assert!(keys.iter().any(|key| key["user"] == "shop"), "{list}");
     let explain =
         |queue| cluster.stdout(&["policy", "explain", queue, "SendMessage", "--user", "shop"]);
     assert_eq!(

@@ -355,6 +355,22 @@ fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
         let text = String::from_utf8_lossy(&output.stdout);
         assert_eq!(output.status.code(), Some(code), "{text}");
         assert!(text.starts_with(printed), "{text}");
+
+        let output = binary::run(&["check", "--json", &file.display().to_string()]);
+        assert_eq!(output.status.code(), Some(code));
+        let json: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let word = |pointer| json.pointer(pointer).and_then(Value::as_str).unwrap_or("?");
+        let first_line = match word("/verdict") {
+            "pass" => format!("pass: {}", word("/summary")),
+            "unknown" => format!("unknown: {}", word("/reason")),
+            "violation" => format!(
+                "violation of {}: {}",
+                word("/violations/0/promise"),
+                word("/violations/0/story")
+            ),
+            _ => String::new(),
+        };
+        assert_eq!(first_line, text.lines().next().unwrap_or_default());
     }
 }
 

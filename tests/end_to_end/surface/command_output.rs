@@ -16,6 +16,7 @@ use super::shape::Shape;
 const COMMANDS: &[(&str, &str)] = &[
     ("status --json", "status --json"),
     ("member status --json", "member status --json"),
+    ("keys list --json", "keys list --json"),
     ("peek --json", "peek --json"),
     ("peek QUEUE --json", "peek QUEUE --json"),
     ("trace MESSAGE --json", "trace MESSAGE --json"),
@@ -67,8 +68,8 @@ const STARTS: &[(&str, &str)] = &[
         "test --port 0 --local --stop-with-input --json",
     ),
 ];
-/// Another test runs a scenario, which takes long, and has a list of its own.
-const TESTED_SEPARATELY: &str = "run --json";
+/// These use no running cluster, and other tests check their keys.
+const TESTED_SEPARATELY: [&str; 2] = ["run --json", "check --json"];
 
 /// One line for each key that commands print about a cluster, and when they start one.
 pub(super) fn of_commands(cluster: &TestCluster, content: &Content) -> BTreeSet<String> {
@@ -113,7 +114,7 @@ fn assert_complete() {
     let commands = include_str!("../../surface/commands.txt").lines();
     for command in commands.filter_map(|line| line.strip_suffix(" --json")) {
         let all = COMMANDS.iter().chain(FAULTS).chain(STARTS);
-        let mut asked = all.map(|(_, words)| *words).chain([TESTED_SEPARATELY]);
+        let mut asked = all.map(|(_, words)| *words).chain(TESTED_SEPARATELY);
         assert!(
             asked.any(|words| words.starts_with(&format!("{command} "))),
             "{command} --json is new: add it to tests/end_to_end/surface/command_output.rs"

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Args;
+use serde_json::{Value, json};
 use zonemq_history::{Verdict, judge, read};
 
 use crate::files::text_file;
@@ -18,6 +19,9 @@ use crate::terminal::output::{print_error, print_line};
 pub(crate) struct CheckArgs {
     /// File with one JSON event per line, for example from `zonemq run --history FILE`
     pub(crate) history: PathBuf,
+    /// Print the verdict as JSON
+    #[arg(long)]
+    json: bool,
 }
 
 /// Over a million requests. The judge holds all of them, in twice as much memory.
@@ -32,27 +36,47 @@ const UNREADABLE: u8 = 3;
 
 /// Prints the verdict. The exit code is 0 if all guarantees were kept.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
-    match judged(&args.history) {
-        Ok(Verdict::Pass(summary)) => {
-            print_line!("pass: {summary}");
-            ExitCode::SUCCESS
+    let verdict = match judged(&args.history) {
+        Ok(verdict) => verdict,
+        Err(error) => {
+            print_error!("{error:#}");
+            return UNREADABLE.into();
         }
-        Ok(Verdict::Violated(summary, violations)) => {
-            for violation in &violations {
+    };
+    match &verdict {
+        _ if args.json => print_line!("{:#}", as_json(&verdict)),
+        Verdict::Pass(summary) => print_line!("pass: {summary}"),
+        Verdict::Violated(summary, violations) => {
+            for violation in violations {
                 print_line!("violation of {violation}");
             }
             print_line!("{} guarantees broken: {summary}", violations.len());
-            VIOLATED.into()
         }
-        Ok(Verdict::Unknown(why)) => {
-            print_line!("unknown: {why}");
-            UNKNOWN.into()
-        }
-        Err(error) => {
-            print_error!("{error:#}");
-            UNREADABLE.into()
-        }
+        Verdict::Unknown(why) => print_line!("unknown: {why}"),
     }
+    match verdict {
+        Verdict::Pass(_) => ExitCode::SUCCESS,
+        Verdict::Violated(..) => VIOLATED.into(),
+        Verdict::Unknown(_) => UNKNOWN.into(),
+    }
+}
+
+/// The keys have the same names as in `zonemq run --json`.
+fn as_json(verdict: &Verdict) -> Value {
+    let (name, summary, violations, reason) = match verdict {
+        Verdict::Pass(summary) => ("pass", Some(summary), &[][..], None),
+        Verdict::Violated(summary, broken) => ("violation", Some(summary), &broken[..], None),
+        Verdict::Unknown(why) => ("unknown", None, &[][..], Some(why)),
+    };
+    let violations = violations
+        .iter()
+        .map(|it| json!({"promise": it.invariant.as_str(), "story": it.story, "at": it.at}));
+    json!({
+        "verdict": name,
+        "reason": reason,
+        "violations": violations.collect::<Value>(),
+        "summary": summary.map(ToString::to_string),
+    })
 }
 
 fn judged(path: &Path) -> anyhow::Result<Verdict> {

@@ -44,7 +44,13 @@ enum KeysCommand {
     /// `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, or from a profile
     Import(ImportArgs),
     /// List all access keys with their users and permissions
-    List(ClusterArgs),
+    List {
+        /// Print JSON in a stable format
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        operator: ClusterArgs,
+    },
     /// Reject requests that are signed with an access key, until it is enabled again
     Disable(NamedArgs),
     /// Accept requests that are signed with a disabled access key again
@@ -105,7 +111,7 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
             warn_if_keys_are_unused(&create.operator).await;
             Ok(())
         }
-        KeysCommand::List(operator) => list(&operator).await,
+        KeysCommand::List { json, operator } => list(&operator, json).await,
         KeysCommand::Disable(NamedArgs { id, operator }) => {
             ask(&operator, Some(change("disable", &id))).await.map(drop)
         }
@@ -164,10 +170,15 @@ async fn add(args: &CreateArgs, key: &AccessKey) -> Result<(), Failure> {
     ask(&args.operator, Some(asked)).await.map(drop)
 }
 
-async fn list(operator: &ClusterArgs) -> Result<(), Failure> {
+async fn list(operator: &ClusterArgs, json: bool) -> Result<(), Failure> {
     let answer = ask(operator, None).await?;
     let keys: Vec<KeyInfo> =
         serde_json::from_str(&answer).context("a node sent an unexpected response")?;
+    if json {
+        let text = serde_json::to_string_pretty(&keys).map_err(anyhow::Error::from)?;
+        print_line!("{text}");
+        return Ok(());
+    }
     let mut table = table::with_header(["access key", "user", "account", "status", "may"]);
     for key in keys {
         let may = summary(key.policy.as_deref());
