@@ -1,6 +1,10 @@
 //! The simulator: runs a whole cluster in one thread with a simulated network, disk and clock, injects faults, and
 //! judges the responses to clients. Runs with the same seed are the same, byte for byte.
 
+// First, because its macros apply only to the modules that follow it.
+#[macro_use]
+mod output;
+
 mod addresses;
 mod application;
 mod args;

@@ -92,3 +92,11 @@ async fn a_node_stops_by_itself_after_the_shutdown_delay() {
     assert!(node.process.wait().expect("it ends").success());
     assert!(began.elapsed() >= Duration::from_millis(500));
 }
+
+#[tokio::test]
+async fn a_node_serves_although_its_log_is_a_closed_pipe() {
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    drop(reader);
+    let node = SingleNode::start_with_log(&[], &[], Some(writer.into()));
+    wait_for(&node, "/health", 200).await;
+}

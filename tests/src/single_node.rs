@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::process::Child;
+use std::process::{Child, Stdio};
 
 use tempfile::TempDir;
 
@@ -21,18 +21,28 @@ impl SingleNode {
     /// Starts the node with further arguments, in a new folder that has these files: their names and contents. Does not
     /// wait until it listens.
     pub fn start(arguments: &[&str], files: &[(&str, &str)]) -> SingleNode {
+        SingleNode::start_with_log(arguments, files, None)
+    }
+
+    /// The same, with another destination for the log than a file in its folder.
+    pub fn start_with_log(
+        arguments: &[&str],
+        files: &[(&str, &str)],
+        log: Option<Stdio>,
+    ) -> SingleNode {
         let home = tempfile::tempdir().expect("a folder");
         let free = || TcpListener::bind("127.0.0.1:0").expect("a free port");
         let [api, peer] = [free(), free()].map(|port| port.local_addr().expect("an address"));
         for (name, text) in files {
             fs::write(home.path().join(name), text).expect("written");
         }
+        let file = File::create(home.path().join("log")).expect("a file");
         let process = binary::command()
             .args(["node", "--cluster", "alone", "--id", "1", "--bootstrap"])
             .args(["--member", &format!("1=a@{api}/{peer}"), "--data", "n1"])
             .args(arguments)
             .current_dir(&home)
-            .stderr(File::create(home.path().join("log")).expect("a file"))
+            .stderr(log.unwrap_or_else(|| file.into()))
             .spawn()
             .expect("zonemq can be started");
         SingleNode { home, api, process }

@@ -1,6 +1,7 @@
 //! Tests of the simulator: every scenario passes, a seed determines its run, and injected bugs are found.
 //! `scripts/explore` runs many more seeds.
 
+mod closed_pipe;
 mod files;
 
 use std::process::{Command, Output};
