@@ -11,11 +11,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Context;
 use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
 use zonemq_checks::speed::BODY_BYTES;
 use zonemq_checks::speed::machine::Machine;
+use zonemq_checks::speed::rounds::RecordArgs;
 use zonemq_tests::binary;
 
 mod load;
@@ -36,16 +36,11 @@ use rounds::{Brokers, Scale};
 #[derive(Debug, Parser)]
 #[command(name = "bench-peers")]
 struct Cli {
-    /// The file for all results. The servers store their data in the same folder, so it must be on the disk that you
-    /// want to measure
-    #[arg(long, value_name = "FILE")]
-    record: PathBuf,
+    #[command(flatten)]
+    output: RecordArgs,
     /// The folder into which Debian's packages were unpacked
     #[arg(long, value_name = "FOLDER")]
     tools: PathBuf,
-    /// The revision of the source code, for the record
-    #[arg(long, default_value = "", hide_default_value = true)]
-    revision: String,
     /// Only check that the benchmark runs: one short round, which ignores the targets
     #[arg(long, conflicts_with_all = ["rounds", "seconds"])]
     quick: bool,
@@ -139,11 +134,9 @@ fn run(cli: &Cli) -> anyhow::Result<ExitCode> {
             _ = terminate.recv() => return Ok(ExitCode::from(143)),
             _ = hang_up.recv() => return Ok(ExitCode::from(129)),
         };
-        record.write(&cli.record)?;
-        print!("{}", table::render(&record));
-        println!("All of it is in {}.", cli.record.display());
+        cli.output.save(&record, &table::render(&record))?;
         if cli.quick {
-            println!("These figures say nothing: it was short.");
+            println!("These results are not meaningful: the run was short.");
             return Ok(ExitCode::SUCCESS);
         }
         Ok(ExitCode::from(u8::from(!record.is_ahead())))
@@ -151,22 +144,20 @@ fn run(cli: &Cli) -> anyhow::Result<ExitCode> {
 }
 
 async fn measure(cli: &Cli) -> anyhow::Result<Record> {
-    let beside = cli.record.parent().context("the record has no folder")?;
-    std::fs::create_dir_all(beside)
-        .with_context(|| format!("{} cannot be made", beside.display()))?;
+    let folder = cli.output.data_folder()?;
+    // Some servers change their working directory.
     let tools = std::path::absolute(&cli.tools)?;
-    // Some servers change their working directory, so paths must be absolute.
-    let folder = tempfile::tempdir_in(std::path::absolute(beside)?)?;
     let machine = Machine::this(folder.path());
     let scale = cli.scale();
     let nats = cli
         .nats
         .clone()
         .unwrap_or_else(|| tools.join("usr/sbin/nats-server"));
-    let brokers = Brokers::start(&scale, &tools, &nats, &cli.revision, folder.path()).await?;
+    let brokers =
+        Brokers::start(&scale, &tools, &nats, &cli.output.revision, folder.path()).await?;
     let runs = brokers.run(&scale).await?;
     Ok(Record {
-        revision: cli.revision.clone(),
+        revision: cli.output.revision.clone(),
         machine,
         rows: rows(brokers.subjects.len(), &scale, &runs),
         subjects: brokers.subjects.clone(),

@@ -1,12 +1,9 @@
 //! The JSON file with the results of a comparison, and the verdict.
 
-use std::fs;
-use std::path::Path;
-
-use anyhow::Context;
 use serde::{Deserialize, Serialize};
-use zonemq_checks::speed::figures::median;
+use zonemq_checks::report::mib;
 use zonemq_checks::speed::machine::Machine;
+use zonemq_checks::speed::rounds::{median, per_round};
 
 use crate::load::{Measured, float};
 use crate::rounds::{Durability, Run, Scale, Subject};
@@ -64,19 +61,18 @@ fn row(in_flight: usize, subject: usize, scale: &Scale, runs: &[Run]) -> Row {
         run.map(|run| &run.measured).filter(|it| it.errors == 0)
     };
     let of = |value: fn(&Measured) -> f64| {
-        let rounds = (0..scale.rounds).filter_map(|round| measured(subject, round));
-        let values: Vec<f64> = rounds.map(value).filter(|it| it.is_finite()).collect();
-        median(&values)
+        median(&per_round(scale.rounds, |round| {
+            measured(subject, round).map(value)
+        }))
     };
     let ratio = |round| {
         let (ours, theirs) = (measured(0, round)?, measured(subject, round)?);
-        let ratio = match scale.rate {
+        Some(match scale.rate {
             Some(_) => (theirs.p50_ms / ours.p50_ms).min(theirs.p99_ms / ours.p99_ms),
             None => ours.messages_per_second / theirs.messages_per_second,
-        };
-        Some(ratio).filter(|it| it.is_finite())
+        })
     };
-    let ahead: Vec<f64> = (0..scale.rounds).filter_map(ratio).collect();
+    let ahead = per_round(scale.rounds, ratio);
     Row {
         in_flight,
         subject,
@@ -86,7 +82,7 @@ fn row(in_flight: usize, subject: usize, scale: &Scale, runs: &[Run]) -> Row {
         p99_9_ms: of(|it| it.p99_9_ms),
         server_cpu_micros_per_message: of(|it| 1e6 * it.server_cpu_seconds / float(it.messages)),
         load_cpu_micros_per_message: of(|it| 1e6 * it.load_cpu_seconds / float(it.messages)),
-        server_resident_mib: of(|it| float(it.server_resident_bytes >> 10) / 1024.0),
+        server_resident_mib: of(|it| mib(it.server_resident_bytes)),
         median_ahead: median(&ahead),
         ahead,
     }
@@ -102,12 +98,6 @@ impl Record {
     /// Whether the row belongs to another broker with the same durability.
     pub(crate) fn is_judged(&self, row: &Row) -> bool {
         row.subject != 0 && self.subjects[row.subject].durability == Durability::OnDisk
-    }
-
-    pub(crate) fn write(&self, file: &Path) -> anyhow::Result<()> {
-        let text = serde_json::to_string_pretty(self)?;
-        fs::write(file, text + "\n")
-            .with_context(|| format!("{} cannot be written", file.display()))
     }
 }
 

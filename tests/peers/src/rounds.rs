@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use zonemq_bench::cpu_seconds;
+use zonemq_checks::speed::rounds::print_progress;
 
 use crate::load::{Load, Measured};
 use crate::nats::{self, Nats};
@@ -54,6 +55,13 @@ pub(crate) struct Subject {
     pub(crate) durability: Durability,
     /// How its clients connect.
     pub(crate) clients: String,
+}
+
+impl Subject {
+    /// The name of one load on this broker.
+    pub(crate) fn case(&self, in_flight: usize) -> String {
+        format!("{}, {in_flight} in flight", self.name)
+    }
 }
 
 /// One load on one subject, in one round.
@@ -155,13 +163,8 @@ impl Brokers {
                     };
                     self.quiet().await;
                     let measured = self.measure(subject, &load).await?;
-                    eprintln!(
-                        "round {}  {in_flight:>4} in flight  {:<36} {:>9.0} messages/s  {} errors",
-                        round + 1,
-                        self.subjects[subject].name,
-                        measured.messages_per_second,
-                        measured.errors
-                    );
+                    let case = self.subjects[subject].case(*in_flight);
+                    print_progress(round, &case, measured.messages_per_second, measured.errors);
                     runs.push(Run {
                         round,
                         in_flight: *in_flight,

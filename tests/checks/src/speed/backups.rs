@@ -11,7 +11,7 @@ use zonemq_tests::cluster::TestCluster;
 
 use super::cases::{SEND_64, Scale, compared_with_reference};
 use super::consoles::sends_per_second;
-use super::figures::median;
+use super::rounds::median;
 use crate::report::{Report, mib};
 use crate::store::footprint::{of_each_node, peak_bytes_of};
 use crate::store::load::Load;

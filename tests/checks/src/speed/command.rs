@@ -3,27 +3,21 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Context;
-
 use super::cases::Scale;
 use super::figures::figures;
 use super::machine::Machine;
 use super::record::Record;
+use super::rounds::RecordArgs;
 use crate::speed::{self, table};
 
 /// Options of the benchmark.
 #[derive(Debug, clap::Args)]
 pub struct BenchArgs {
-    /// The file for all results. The servers store their data in the same folder, so it must be on the disk that you
-    /// want to measure
-    #[arg(long, value_name = "FILE")]
-    record: PathBuf,
+    #[command(flatten)]
+    output: RecordArgs,
     /// A record to compare with
     #[arg(long, value_name = "FILE")]
     before: Option<PathBuf>,
-    /// The revision of the source code, for the record
-    #[arg(long, default_value = "", hide_default_value = true)]
-    revision: String,
     /// Only check that the benchmark runs. This takes a few seconds, and ignores the targets
     #[arg(long, conflicts_with_all = ["rounds", "seconds", "long_backlog"])]
     quick: bool,
@@ -60,9 +54,8 @@ impl BenchArgs {
 pub async fn run(args: &BenchArgs) -> anyhow::Result<bool> {
     let before = args.before.as_deref().map(Record::read).transpose()?;
     let record = measure(args).await?;
-    record.write(&args.record)?;
-    print!("{}", table::render(&record, before.as_ref()));
-    println!("All results are in {}.", args.record.display());
+    args.output
+        .save(&record, &table::render(&record, before.as_ref()))?;
     if args.quick || record.profile != "release" {
         println!(
             "These results are not meaningful: the run was short, or the build was not optimized."
@@ -73,17 +66,14 @@ pub async fn run(args: &BenchArgs) -> anyhow::Result<bool> {
 }
 
 async fn measure(args: &BenchArgs) -> anyhow::Result<Record> {
-    let beside = args.record.parent().context("the record has no folder")?;
-    std::fs::create_dir_all(beside)
-        .with_context(|| format!("{} cannot be made", beside.display()))?;
-    let folder = tempfile::tempdir_in(beside)?;
+    let folder = args.output.data_folder()?;
     let machine = Machine::this(folder.path());
     let scale = args.scale();
     let least = speed::minimum_duration(&scale).as_secs();
     eprintln!("This takes at least {least} s, and what the long queue takes to be filled.");
     let runs = speed::run(&scale, &std::env::current_exe()?, folder.path()).await?;
     Ok(Record {
-        revision: args.revision.clone(),
+        revision: args.output.revision.clone(),
         profile: if cfg!(debug_assertions) {
             "debug".to_owned()
         } else {

@@ -8,6 +8,8 @@ use super::cases::{
     REFERENCE_SEND_64, REFERENCE_SEND_256, SEND_1, SEND_64, SEND_64_FIFO, SEND_64_FOLLOWER,
     SEND_256, SHORT_BACKLOG,
 };
+use super::rounds::{median, per_round};
+use crate::report::mib;
 
 /// One measurement of one case.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -138,8 +140,7 @@ const MEASURES: [Measure; 11] = [
 pub fn figures(runs: &[Run]) -> Vec<Figure> {
     let rounds = runs.iter().map(|run| run.round + 1).max().unwrap_or(0);
     let figure = |measure: &Measure| {
-        let values = (0..rounds).filter_map(|number| (measure.of)(&Round { runs, number }));
-        let values: Vec<f64> = values.filter(|value| value.is_finite()).collect();
+        let values = per_round(rounds, |number| (measure.of)(&Round { runs, number }));
         let median = median(&values);
         Figure {
             measure: measure.name.to_owned(),
@@ -150,19 +151,6 @@ pub fn figures(runs: &[Run]) -> Vec<Figure> {
         }
     };
     MEASURES.iter().map(figure).collect()
-}
-
-/// `None` for no values.
-pub fn median(values: &[f64]) -> Option<f64> {
-    let mut sorted = values.to_vec();
-    sorted.sort_unstable_by(f64::total_cmp);
-    let middle = sorted.len() / 2;
-    let upper = *sorted.get(middle)?;
-    if sorted.len() % 2 == 1 {
-        Some(upper)
-    } else {
-        Some(f64::midpoint(sorted[middle - 1], upper))
-    }
 }
 
 struct Round<'r> {
@@ -183,11 +171,7 @@ impl Round<'_> {
     }
 
     fn resident_mib(&self, case: &str) -> Option<f64> {
-        const KIBIBYTE: u64 = 1024;
-        let bytes = self.results(case)?.servers.as_ref()?.resident_bytes;
-        // Fewer than 2^32 kibibytes are exact.
-        let kibibytes = u32::try_from(bytes / KIBIBYTE).ok()?;
-        Some(f64::from(kibibytes) / 1024.0)
+        Some(mib(self.results(case)?.servers.as_ref()?.resident_bytes))
     }
 }
 

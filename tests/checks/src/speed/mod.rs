@@ -1,8 +1,7 @@
 //! Benchmarks a cluster and the reference server in the same run, on the same disk.
 //!
 //! [`cases`] defines the loads, [`figures`] computes ratios and compares them with their targets, [`record`] stores the
-//! results, and [`table`] prints them. Machines are noisy, so all cases take turns in each round, each ratio compares
-//! two runs of one round, and the result is the median of the rounds.
+//! results, and [`table`] prints them. [`rounds`] has what they share with the benchmark of other brokers.
 //!
 //! [`failovers`], [`elections`], [`stalls`], [`consoles`] and [`backups`] are separate checks that take minutes.
 
@@ -11,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use zonemq_bench::{Credentials, Endpoint, Options, Results, Trust};
+use zonemq_bench::{Credentials, Endpoint, Options, Trust};
 use zonemq_tests::cluster::{Status, TestCluster};
 
 pub mod backups;
@@ -23,6 +22,7 @@ pub mod failovers;
 pub mod figures;
 pub mod machine;
 pub mod record;
+pub mod rounds;
 pub mod stalls;
 pub mod table;
 
@@ -90,7 +90,12 @@ impl Servers {
         let options = options(&case, endpoints, server_pids, self.runs.len());
         let results = zonemq_bench::run(&options, pending(), |_| ()).await;
         let results = results.with_context(|| format!("{name} could not be measured"))?;
-        print_progress(round, name, &results);
+        rounds::print_progress(
+            round,
+            name,
+            results.messages_per_second,
+            results.error_count(),
+        );
         let led_by = self.cluster.caught_up().await.leader().map(|node| node.id);
         self.runs.push(Run {
             round,
@@ -149,15 +154,6 @@ fn endpoints(status: &Status, which: impl Fn(u64) -> bool) -> anyhow::Result<Vec
 pub fn pids(status: &Status) -> Vec<u32> {
     let pids = status.nodes.iter().filter_map(|node| node.pid);
     pids.map(i32::unsigned_abs).collect()
-}
-
-fn print_progress(round: u32, name: &str, results: &Results) {
-    eprintln!(
-        "round {}  {name:<28} {:>9.0} messages/s  {} errors",
-        round + 1,
-        results.messages_per_second,
-        results.error_count()
-    );
 }
 
 /// The sum of the durations of all runs.

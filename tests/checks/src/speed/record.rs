@@ -24,16 +24,6 @@ pub struct Record {
 }
 
 impl Record {
-    /// Writes the record, and creates its folder if necessary.
-    pub fn write(&self, file: &Path) -> anyhow::Result<()> {
-        let cannot = || format!("{} cannot be written", file.display());
-        if let Some(folder) = file.parent() {
-            fs::create_dir_all(folder).with_context(cannot)?;
-        }
-        let text = serde_json::to_string_pretty(self)?;
-        fs::write(file, text + "\n").with_context(cannot)
-    }
-
     pub fn read(file: &Path) -> anyhow::Result<Record> {
         let text = fs::read_to_string(file);
         let text = text.with_context(|| format!("{} cannot be read", file.display()))?;
@@ -52,6 +42,7 @@ impl Record {
 mod tests {
     use super::*;
     use crate::speed::figures::{figures, tests::run};
+    use crate::speed::rounds::RecordArgs;
 
     #[test]
     fn benchmark_record_round_trips_through_its_file() {
@@ -66,7 +57,12 @@ mod tests {
             figures: figures(&runs),
             runs,
         };
-        record.write(&file).expect("written");
+        let args = RecordArgs {
+            record: file.clone(),
+            revision: String::new(),
+        };
+        args.data_folder().expect("created");
+        args.save(&record, "").expect("written");
         assert_eq!(Record::read(&file).expect("read"), record);
         assert!(Record::read(folder.path()).is_err());
     }

@@ -1,115 +1,64 @@
 //! Prints a benchmark record as tables.
 
-use std::collections::BTreeMap;
-use std::fmt::Write;
-
 use zonemq_bench::Results;
 
-use super::figures::{Bound, Figure, Run, median};
+use super::figures::{Bound, Figure, Run};
 use super::record::Record;
-
-/// Shown for a value that was not measured.
-const NOTHING: &str = "-";
+use super::rounds::{excluded, median, range, shown, table};
+use crate::report::mib;
 
 /// Two tables: the runs, and the results with their targets and with those of an earlier record.
 pub fn render(record: &Record, before: Option<&Record>) -> String {
-    let mut out = String::new();
-    // Writing to a string cannot fail.
-    let _ = write_runs(&mut out, &record.runs);
-    let _ = write_figures(&mut out, &record.figures, before);
-    let _ = write_invalid_runs(&mut out, &record.runs);
-    out
-}
-
-fn write_runs(out: &mut String, runs: &[Run]) -> std::fmt::Result {
-    writeln!(
-        out,
-        "{:<30} {:>11} {:>9} {:>9} {:>10} {:>10} {:>7}",
-        "medians", "messages/s", "p50 ms", "p99 ms", "msg/CPU-s", "RSS MiB", "errors"
-    )?;
-    let mut cases: Vec<&str> = Vec::new();
-    let mut by_case: BTreeMap<&str, Vec<&Results>> = BTreeMap::new();
-    for run in runs {
-        if !by_case.contains_key(run.case.as_str()) {
-            cases.push(&run.case);
-        }
-        by_case.entry(&run.case).or_default().push(&run.results);
+    // Each case has one run in the first round.
+    let cases = record.runs.iter().filter(|run| run.round == 0);
+    let mut lines = table(
+        "medians|messages/s|p50 ms|p99 ms|msg/CPU-s|RSS MiB|errors",
+        cases.map(|run| case_row(&run.case, &record.runs)),
+    );
+    lines.extend(table(
+        "figure|must|aim|median|least to most|before|",
+        record.figures.iter().map(|it| figure_row(it, before)),
+    ));
+    for run in record.runs.iter().filter(|run| run.is_invalid()) {
+        let (errors, first) = (run.results.error_count(), &run.results.first_error);
+        lines.push(excluded(run.round, &run.case, errors, first.as_deref()));
     }
-    for case in cases {
-        let results = by_case.get(case).map(Vec::as_slice).unwrap_or_default();
-        let of = |value: fn(&Results) -> Option<f64>| {
-            let values: Vec<f64> = results.iter().filter_map(|it| value(it)).collect();
-            median(&values)
-        };
-        let errors: u64 = results.iter().map(|it| it.error_count()).sum();
-        writeln!(
-            out,
-            "{case:<30} {:>11} {:>9} {:>9} {:>10} {:>10} {errors:>7}",
-            shown(of(|it| Some(it.messages_per_second)), 0),
-            shown(of(|it| Some(it.send.as_ref()?.latency.p50_ms)), 2),
-            shown(of(|it| Some(it.send.as_ref()?.latency.p99_ms)), 2),
-            shown(
-                of(|it| Some(it.servers.as_ref()?.messages_per_cpu_second)),
-                0
-            ),
-            shown(of(|it| mib(it.servers.as_ref()?.resident_bytes)), 0),
-        )?;
-    }
-    writeln!(out)
+    lines.join("\n")
 }
 
-fn write_figures(
-    out: &mut String,
-    figures: &[Figure],
-    before: Option<&Record>,
-) -> std::fmt::Result {
-    writeln!(
-        out,
-        "{:<56} {:>8} {:>8} {:>8} {:>17} {:>8}",
-        "figure", "must", "aim", "median", "least to most", "before"
-    )?;
-    for figure in figures {
-        let (sign, must, aim) = match figure.bound {
-            Bound::AtLeast { must, aim } => (">=", must, aim),
-            Bound::AtMost { must, aim } => ("<=", must, aim),
-        };
-        let lowest = figure.rounds.iter().copied().reduce(f64::min);
-        let highest = figure.rounds.iter().copied().reduce(f64::max);
-        let range = format!("{} to {}", shown(lowest, 2), shown(highest, 2));
-        writeln!(
-            out,
-            "{:<56} {sign:>3}{:>5} {:>8} {:>8} {range:>17} {:>8} {}",
-            figure.measure,
-            must,
-            aim,
-            shown(figure.median, 2),
-            shown(before.and_then(|it| it.median(&figure.measure)), 2),
-            if figure.holds { "ok" } else { "MISSED" },
-        )?;
-    }
-    Ok(())
+fn case_row(case: &str, runs: &[Run]) -> Vec<String> {
+    let runs = runs.iter().filter(|run| run.case == case);
+    let results = runs.map(|run| &run.results);
+    let of = |digits, value: fn(&Results) -> Option<f64>| {
+        let values: Vec<f64> = results.clone().filter_map(value).collect();
+        shown(median(&values), digits)
+    };
+    let errors: u64 = results.clone().map(Results::error_count).sum();
+    vec![
+        case.to_owned(),
+        of(0, |it| Some(it.messages_per_second)),
+        of(2, |it| Some(it.send.as_ref()?.latency.p50_ms)),
+        of(2, |it| Some(it.send.as_ref()?.latency.p99_ms)),
+        of(0, |it| Some(it.servers.as_ref()?.messages_per_cpu_second)),
+        of(0, |it| Some(mib(it.servers.as_ref()?.resident_bytes))),
+        errors.to_string(),
+    ]
 }
 
-fn write_invalid_runs(out: &mut String, runs: &[Run]) -> std::fmt::Result {
-    for run in runs.iter().filter(|run| run.is_invalid()) {
-        let errors = run.results.error_count();
-        let why = match (&run.results.first_error, run.leader_stayed) {
-            (Some(error), _) => format!("{errors} errors, the first: {error}"),
-            (None, false) => "another node led after it".to_owned(),
-            (None, true) => format!("{errors} errors"),
-        };
-        let (case, round) = (&run.case, run.round + 1);
-        writeln!(out, "{case}, round {round}, does not count: {why}")?;
-    }
-    Ok(())
-}
-
-fn shown(value: Option<f64>, digits: usize) -> String {
-    value.map_or_else(|| NOTHING.to_owned(), |value| format!("{value:.digits$}"))
-}
-
-fn mib(bytes: u64) -> Option<f64> {
-    Some(f64::from(u32::try_from(bytes >> 20).ok()?))
+fn figure_row(figure: &Figure, before: Option<&Record>) -> Vec<String> {
+    let (sign, must, aim) = match figure.bound {
+        Bound::AtLeast { must, aim } => (">=", must, aim),
+        Bound::AtMost { must, aim } => ("<=", must, aim),
+    };
+    vec![
+        figure.measure.clone(),
+        format!("{sign} {must}"),
+        aim.to_string(),
+        shown(figure.median, 2),
+        range(&figure.rounds),
+        shown(before.and_then(|it| it.median(&figure.measure)), 2),
+        if figure.holds { "ok" } else { "MISSED" }.to_owned(),
+    ]
 }
 
 #[cfg(test)]
