@@ -86,7 +86,7 @@ describe("queue groups", () => {
     await cluster.close(page);
   });
 
-  test("lessons play their recordings, and break nothing", async () => {
+  test("lessons play their recordings, and inject no faults", async () => {
     const page = await cluster.open("learn=minority");
     await page.getByText("because this cluster has queue groups").waitFor();
     await page.locator(".lesson button.filled").click();
@@ -95,7 +95,7 @@ describe("queue groups", () => {
     await cluster.close(page);
   });
 
-  test("with each fault of the lab, the page, status and a real send agree", async () => {
+  test("the page, status and a real send agree on the effect of each fault of the lab", async () => {
     const [a, b] = elsewhere.voters;
     const stopped = await agreesWithEachFault(cluster, queues, [
       "zone b",
@@ -106,7 +106,7 @@ describe("queue groups", () => {
     assert.ok(stopped.includes(queues[elsewhere.group - 1]), stopped.join());
   });
 
-  test("the first page names the queues that are down and the next step, and their pages say so too", async () => {
+  test("the overview names unavailable queues and the next step, and their own pages show the outage", async () => {
     const [queue, killed] = [
       queues[elsewhere.group - 1],
       elsewhere.voters

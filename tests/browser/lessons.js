@@ -128,7 +128,7 @@ describe("lessons", () => {
   };
 
   for (const [lesson, expected] of Object.entries(LESSONS)) {
-    test(`${lesson} is played to its end by its buttons, sees what it teaches, and leaves nothing`, async () => {
+    test(`${lesson} runs to its end, shows the expected results, and cleans up`, async () => {
       const page = await open("learn");
       await page.locator(`#lessons a[href='#learn=${lesson}']`).click();
       const steps = await stepsOf(page, lesson);
@@ -153,7 +153,7 @@ describe("lessons", () => {
     });
   }
 
-  test("queues of a lesson whose browser was killed are removed by a lesson on another day", async () => {
+  test("queues left by a killed browser are removed by a lesson on a later day", async () => {
     const [old, own] = ["learn-0123abcd-letters", "learn-to-cook"];
     for (const QueueName of [old, own]) await cluster.sqs("CreateQueue", { QueueName });
     const page = await open("learn=quorum");
@@ -176,7 +176,7 @@ describe("lessons", () => {
     await close(page);
   });
 
-  test("a step that is not fulfilled says what was seen, and is tried again", async () => {
+  test("a failed step shows the observed result, and can be retried", async () => {
     const page = await open("learn=visibility");
     await step(page);
     await next(page);
@@ -195,7 +195,7 @@ describe("lessons", () => {
     await close(page);
   });
 
-  test("a lesson does not begin where something is broken, and what it broke is mended when another is chosen", async () => {
+  test("a lesson needs a healthy cluster, and its faults are healed when another lesson is opened", async () => {
     cluster.zonemq("fault", "slow", "leader->follower", "--latency", "1ms", "--no-watch");
     const page = await open("learn=minority");
     await page.waitForFunction(
@@ -228,7 +228,7 @@ describe("lessons", () => {
     await close(page);
   });
 
-  test("a page that is closed within a lesson leaves nothing broken", async () => {
+  test("closing the page during a lesson heals its faults", async () => {
     const page = await open("learn=minority");
     await step(page);
     await page.goto("about:blank");
@@ -236,7 +236,7 @@ describe("lessons", () => {
     await page.close();
   });
 
-  test("an address leads to a step of the recording, and power failures were only recorded", async () => {
+  test("a link opens a step of the recording, and the lesson on power failures runs nothing live", async () => {
     const page = await open("learn=minority/3");
     await page.getByText("A leader in the minority · 3 of 5").waitFor();
     assert.match(await step(page), /n\d is the leader in term 2; all 3 nodes are in this term/);
@@ -253,7 +253,7 @@ describe("lessons", () => {
   for (const dark of [false, true]) {
     for (const width of [390, 768, 1280, 1920]) {
       const look = `${dark ? "dark" : "light"}-${width}`;
-      test(`a step runs over no edge, stands out, and is open to all: ${look}`, async () => {
+      test(`a step has no overflow, low contrast or accessibility violation: ${look}`, async () => {
         const page = await open("learn=minority/1", { dark, width });
         for (const state of ["asked", "told"]) {
           await page.getByText("A leader in the minority · 1 of 5").waitFor();
@@ -336,7 +336,7 @@ describe("lessons", () => {
     await page.close();
   });
 
-  test("a presenter's keys and the browser's Back move by steps, and the type grows with the screen", async () => {
+  test("presenter keys and the Back button move by steps, and the font size grows with the screen", async () => {
     const page = await openLecture("quorum/1", { width: 1920, height: 1080 });
     const place = (number) => page.getByText(`Quorum and commit · ${number} of 5`).waitFor();
     for (const [key, label] of [
@@ -359,7 +359,7 @@ describe("lessons", () => {
     await page.close();
   });
 
-  test("on a phone, the picture, its caption and its controls are in sight during the replay", async () => {
+  test("on a phone, the picture, its caption and its controls stay visible during the replay", async () => {
     const page = await openLecture("minority/1", { width: 390, height: 844 });
     await step(page);
     await button(page).scrollIntoViewIfNeeded();
@@ -369,7 +369,7 @@ describe("lessons", () => {
     await page.close();
   });
 
-  test("requests that overlap belong to two workers", async () => {
+  test("overlapping receives are shown as two workers", async () => {
     const page = await open("learn");
     const story = await page.evaluate(async () => {
       const { QueueStory } = await import("/console/queue_story.js");

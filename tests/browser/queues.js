@@ -22,7 +22,7 @@ describe("queues", () => {
 
   const bodies = (page) => page.locator("#messages tbody tr a");
 
-  test("a queue is created, sent to, looked into, purged and deleted", async () => {
+  test("a queue can be created, sent to, inspected, purged and deleted", async () => {
     const page = await open();
     await press(page, "New queue");
     await inDialog(page, "Name").fill("orders");
@@ -50,7 +50,7 @@ describe("queues", () => {
     await close(page);
   });
 
-  test("a queue that is shown follows what others send and receive, until it is gone", async () => {
+  test("an open queue shows the sends and receives of other clients, and its deletion", async () => {
     const QueueUrl = await create("watched");
     const page = await open("queue=watched");
     await page.getByText("No messages.").waitFor();
@@ -159,7 +159,7 @@ describe("queues", () => {
     await close(page);
   });
 
-  test("a long name leaves the numbers in sight", async () => {
+  test("a long queue name does not hide the counts", async () => {
     const name = "payments-of-customers-abroad-that-are-handled-at-night-by-a-batch";
     const QueueUrl = await create(name);
     for (const width of [1280, 390]) {
@@ -174,7 +174,7 @@ describe("queues", () => {
     await cluster.sqs("DeleteQueue", { QueueUrl });
   });
 
-  test("what is sent and deleted is drawn as a curve, also after a change of the leader", async () => {
+  test("the rates of sends and deletes are plotted, also after a failover", async () => {
     const load = cluster.load(300);
     const page = await open();
     await page
@@ -299,7 +299,7 @@ describe("queues", () => {
     await close(page);
   });
 
-  test("an edited message is no duplicate, is otherwise the same, and its original stays until it is sent", async () => {
+  test("an edited message is not deduplicated, keeps its other fields, and its original stays until it is sent", async () => {
     const MessageBody = `first\r\nsecond ${"é".repeat(150_000)}`;
     const MessageAttributes = { bytes: { DataType: "Binary.png", BinaryValue: "AAEC/w==" } };
     const [QueueUrl] = await cluster.withDeadLetters("edits.fifo", [

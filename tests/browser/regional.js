@@ -8,7 +8,7 @@ const { clusterOfSuite } = require("./cluster");
 describe("the console at the regional address", () => {
   const cluster = clusterOfSuite();
 
-  test("an open page goes on when the node that serves it is killed or paused", async () => {
+  test("an open page keeps working when the node that serves it is killed or paused", async () => {
     const page = await openAt(`${new URL(cluster.zonemq("console")).origin}/console#cluster`);
     const shows = (hasText) => page.locator("#state", { hasText }).waitFor();
     for (const fault of ["kill", "pause"]) {

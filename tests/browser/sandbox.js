@@ -59,7 +59,7 @@ describe("the sandbox", () => {
     return page;
   }
 
-  test("a student loses a message, hands in the script, and continues differently", async () => {
+  test("a script that loses a message can be saved, and continued from an earlier step", async () => {
     const page = await open({ height: 800 });
     await screenshot(page, "sandbox-start");
     await act(page, "n1", "Send");
@@ -116,7 +116,7 @@ describe("the sandbox", () => {
     await page.close();
   });
 
-  test("requests from other sites, and to other names, are refused", async () => {
+  test("cross-origin requests and unknown host names are refused", async () => {
     const status = async (headers) => {
       const [answer] = await once(
         request(`${address}play`, { method: "POST", headers }).end(),
@@ -134,7 +134,7 @@ describe("the sandbox", () => {
     assert.deepEqual(await Promise.all([{}, ...others].map(status)), [200, 403, 403, 403, 403]);
   });
 
-  test("on a phone, it runs over no edge, stands out, and is open to all", async () => {
+  test("on a phone, the page has no overflow, low contrast or accessibility violation", async () => {
     const page = await open({ dark: true, width: 390, height: 844 });
     await act(page, "n1", "Isolate");
     await page.getByRole("slider").press("End");
@@ -144,7 +144,7 @@ describe("the sandbox", () => {
     await closeQuiet(page, address);
   });
 
-  test("a teacher's lesson becomes a lecture only if it shows what it says, and its texts stay text", async () => {
+  test("a custom lesson becomes a lecture only if its checks pass, and its texts are escaped", async () => {
     const [file, lecture] = ["my lesson.toml", "mine.html"].map((name) => join(folder, name));
     const title = "</script><b>{{script}}";
     const lesson = (expect) =>

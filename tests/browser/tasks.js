@@ -37,7 +37,7 @@ describe("tasks", () => {
     await cluster.close(page);
   });
 
-  test("ten dead letters are in sight on a small screen, and nothing else is red", async () => {
+  test("ten dead letters are visible on a small screen, and nothing else is red", async () => {
     const page = await afterClicks("Queues", "orders-dlq", '"order":1001');
     await page.locator("#message-body").waitFor();
     const { y, height } = await page.locator("#messages tbody tr").nth(9).boundingBox();
@@ -63,7 +63,7 @@ describe("tasks", () => {
     await cluster.close(page);
   });
 
-  test("why a queue did not get an event is found with four clicks", async () => {
+  test("four clicks show why a queue did not get an event", async () => {
     const page = await afterClicks("Queues", "audit", "order 1017", "Who else got it?");
     const row = (name) => page.locator("#subscriptions tr", { hasText: name });
     await row("billing")

@@ -17,7 +17,7 @@ describe("topics", () => {
     await dialog.getByRole("button", { name: action }).click();
   }
 
-  test("a topic is created and subscribed to, and a publish shows who got it and why the others did not", async () => {
+  test("a publish to a new topic shows which subscriptions matched, and why the others did not", async () => {
     const page = await cluster.open("topics");
     await submit(page, "New topic", { Name: "events" }, "Create");
     const filters = {
@@ -78,7 +78,7 @@ describe("topics", () => {
     await cluster.close(page, 400);
   });
 
-  test("a topic is shown with its contract and what broke it", async () => {
+  test("a topic is shown with its contract and its violations", async () => {
     const TopicArn = "arn:aws:sns:us-east-1:000000000000:orders";
     await sns(cluster, "CreateTopic", { Name: "orders" });
     const AttributeValue = JSON.stringify({

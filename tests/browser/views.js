@@ -11,7 +11,7 @@ function testLooks(cluster, views) {
   for (const dark of [false, true]) {
     for (const width of [390, 1280, 1920]) {
       const look = `${dark ? "dark" : "light"}-${width}`;
-      test(`nothing runs over the edge, text stands out, and all is open to everybody: ${look}`, async () => {
+      test(`views have no overflow, low contrast or accessibility violation: ${look}`, async () => {
         const page = await cluster.open("cluster", { dark, width, height: 800 });
         for (const [name, [address, drawn, button]] of Object.entries(views())) {
           await page.goto(cluster.address(`/console#${address}`));

@@ -81,7 +81,9 @@ exit "$(echo "$0" | cut -c "$(wc -l <runs)")"
         ("0101011", "UNSTABLE"),
     ],
 )
-def test_only_three_failures_between_plain_passes_are_blamed(chaos, tmp_path, codes, verdict):
+def test_chaos_is_blamed_only_after_three_failures_between_passes_without_it(
+    chaos, tmp_path, codes, verdict
+):
     code, verdicts, text = chaos("--chaos", "sh", "-c", SEND_AND_END_AS_LISTED, codes)
     assert (code, verdicts["server-error"], verdicts["reorder"]) == (1, verdict, "skipped")
     assert ("assume" in text) == (verdict == "FAILED")

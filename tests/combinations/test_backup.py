@@ -181,14 +181,14 @@ def test_only_the_operator_gets_a_backup(start):
     assert cluster.http(1, "/admin/webhooks/resume", {})[0] == 403
 
 
-def test_a_backup_says_that_bodies_are_not_encrypted(start):
+def test_a_backup_reports_the_number_of_unencrypted_bodies(start):
     cluster = start(1, groups=0)
     Queue(cluster, "plain", SqsManagedSseEnabled="false").send("readable")
     Queue(cluster, "encrypted").send("secret")
     assert "Message bodies that are not encrypted: 1." in cluster.operate("backup", "file")
 
 
-def test_a_copy_calls_the_webhooks_of_its_original_only_when_it_is_told_to(start, beside):
+def test_a_restored_cluster_calls_webhooks_only_after_they_are_resumed(start, beside):
     calls = channel.Queue()
 
     class Endpoint(http.server.BaseHTTPRequestHandler):
@@ -230,7 +230,7 @@ def test_a_copy_calls_the_webhooks_of_its_original_only_when_it_is_told_to(start
             server.shutdown()
 
 
-def test_a_laptop_runs_the_backup_of_a_large_cluster_with_one_command(start):
+def test_one_command_restores_the_backup_of_a_large_cluster_locally(start):
     cluster = start(6)
     queue = Queue(cluster, "orders").spread()
     queue.send_batch((f"m{number}", None) for number in range(10))

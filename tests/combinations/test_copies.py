@@ -103,7 +103,7 @@ def test_removed_nodes_do_not_start_again(start, groups):
     assert drained(cluster) == names("old", 5)
 
 
-def test_one_copy_of_three_is_degraded(start):
+def test_a_cluster_recovered_to_one_of_three_nodes_is_degraded(start):
     cluster = start(3, groups=0)
     cluster.destroy([2, 3])
     cluster.operate("recover", "--destroyed=n2,n3", "--yes")
@@ -124,7 +124,7 @@ def test_status_behind_a_port_forward_sees_all_nodes(machines):
 
 
 @pytest.mark.parametrize("groups", [0, 3])
-def test_the_first_advice_makes_a_cluster_with_fixed_ids_whole(start, groups):
+def test_the_first_advice_of_status_recovers_a_cluster_with_fixed_ids(start, groups):
     cluster = start(3, groups=groups)
     filled(cluster)
     catch_up(cluster)
@@ -139,7 +139,7 @@ def test_the_first_advice_makes_a_cluster_with_fixed_ids_whole(start, groups):
     assert drained(cluster) == names("old", 5)
 
 
-def test_a_node_with_another_key_names_the_missing_one(start):
+def test_a_node_with_the_wrong_cluster_key_names_the_missing_key(start):
     cluster = start(1, groups=0)
     filled(cluster)
     fingerprint = re.search(r'keys=\["(\w+)"', cluster.log(1))[1]

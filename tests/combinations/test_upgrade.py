@@ -37,7 +37,7 @@ def until_raised(cluster):
 
 
 @pytest.mark.parametrize("end", ["stop", "kill"])
-def test_data_with_a_hand_over_and_messages_in_channels_opens_whole(start, end):
+def test_an_upgrade_keeps_a_hand_over_and_the_messages_in_channels(start, end):
     cluster, queue, sent = in_hand_over(start)
     topic, sources = fifo_topic(cluster, 3, queue), Sources(queue, 3)
     cluster.kill(JOINED)

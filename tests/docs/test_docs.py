@@ -98,7 +98,7 @@ def reader(tmp_path):
     reader.types("if [ -e .zonemq ]; then zonemq down; fi")
 
 
-def test_the_first_minute_is_as_the_readme_says(reader):
+def test_the_quick_start_of_the_readme_works_as_printed(reader):
     start, *commands = blocks(README, "sh")
     install, up, down = start.splitlines()
     reader.types(install)
@@ -125,7 +125,7 @@ def test_commands_work_as_printed(reader, name):
         reader.types(re.sub(r"--repeat \d+", "--repeat 1", shorter))
 
 
-def test_chaos_prints_for_the_shop_what_the_manual_shows(reader):
+def test_the_chaos_example_prints_the_output_that_the_manual_shows(reader):
     page = PAGES["chaos.md"]
     reader.saves_files_of(page)
     printed = reader.types(blocks(page, "sh")[0]).replace("\r", "")

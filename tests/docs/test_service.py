@@ -73,14 +73,14 @@ def bodies(machine: Machine, endpoint: str = HERE) -> list[str]:
     return [message["Body"] for message in answer.get("Messages", [])]
 
 
-def test_the_unit_file_is_one_that_systemd_takes(machine: Machine) -> None:
+def test_systemd_accepts_the_unit_file(machine: Machine) -> None:
     if machine.run("command -v systemd-analyze").returncode != 0:
         pytest.skip("systemd-analyze is not installed")
     unit = "/usr/lib/systemd/system/zonemq.service"
     assert machine.types(f"systemd-analyze verify --man=no {unit}") == ""
 
 
-def test_a_backup_file_of_the_service_is_made_tried_and_restored_as_the_page_says(
+def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
     machine: Machine,
 ) -> None:
     enable, *_ = blocks("install")
@@ -98,7 +98,7 @@ def test_a_backup_file_of_the_service_is_made_tried_and_restored_as_the_page_say
     assert bodies(machine) == ["before the backup"]
 
 
-def test_the_folder_of_the_service_is_copied_and_restored_as_the_page_says(
+def test_the_data_folder_of_the_service_is_copied_and_restored_as_documented(
     machine: Machine,
 ) -> None:
     enable, *_ = blocks("install")
@@ -121,7 +121,7 @@ def test_the_folder_of_the_service_is_copied_and_restored_as_the_page_says(
     assert "-rw-------" in machine.types("ls -l /backup/zonemq"), "others may not read messages"
 
 
-def test_files_of_root_in_the_data_folder_are_given_to_the_service_as_the_page_says(
+def test_data_files_owned_by_root_are_handed_to_the_service_as_documented(
     machine: Machine,
 ) -> None:
     enable, *_ = blocks("install")
@@ -134,7 +134,7 @@ def test_files_of_root_in_the_data_folder_are_given_to_the_service_as_the_page_s
     until_it_serves(machine)
 
 
-def test_the_service_goes_on_from_the_data_of_a_node_without_a_vote_as_the_page_says(
+def test_the_service_recovers_from_the_data_of_a_learner_as_documented(
     machine: Machine,
 ) -> None:
     local = "http://127.0.0.1:9500"
@@ -175,7 +175,7 @@ def give_key(machine: Machine, key: str) -> None:
     machine.types(f"printf %s {shlex.quote(drop_in)} >{folder}/override.conf")
 
 
-def test_the_service_starts_again_until_its_address_and_its_port_are_there(
+def test_the_service_restarts_until_its_address_and_port_are_available(
     machine: Machine,
 ) -> None:
     member = "1=a@10.0.0.9:9324/10.0.0.9:9424"
@@ -196,7 +196,7 @@ def test_the_service_starts_again_until_its_address_and_its_port_are_there(
     until_it_serves(machine, "http://10.0.0.9:9324")
 
 
-def test_three_machines_with_the_service_become_a_cluster_as_the_pages_say(
+def test_three_machines_with_the_service_form_a_cluster_as_documented(
     machine: Machine,
 ) -> None:
     (make_key, *_) = (block for block in blocks("operate", "sh") if "zonemq cluster-key" in block)
@@ -229,7 +229,7 @@ def test_three_machines_with_the_service_become_a_cluster_as_the_pages_say(
         assert "refused with 403" in load.stdout
 
 
-def test_the_service_can_read_what_a_node_that_root_started_by_hand_has_stored(
+def test_the_service_can_read_the_data_of_a_node_that_ran_as_root(
     machine: Machine,
 ) -> None:
     by_hand = f"set -a; . {SETTINGS}; ZONEMQ_DATA=/var/lib/zonemq; exec zonemq node >/dev/null 2>&1"
@@ -246,13 +246,13 @@ def test_the_service_can_read_what_a_node_that_root_started_by_hand_has_stored(
     assert machine.types("find /var/lib/zonemq/ -user root") == ""
 
 
-def test_a_cluster_that_root_has_started_in_the_folder_of_a_user_is_his(machine: Machine) -> None:
+def test_a_user_can_restart_a_cluster_that_root_created_in_their_folder(machine: Machine) -> None:
     start = "zonemq up --detach --zones a --port 9500"
     machine.types(f"cd /home/reader; {start}; zonemq down")
     machine.types(start, USER)
 
 
-def test_an_ordinary_user_backs_up_a_node_of_his_own_and_leaves_the_service_alone(
+def test_a_user_backs_up_and_restores_their_own_node_beside_the_service(
     machine: Machine,
 ) -> None:
     machine.types("systemctl start zonemq")

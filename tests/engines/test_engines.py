@@ -62,7 +62,7 @@ def run(folder, scenario, engine, *options):
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_the_same_zones_stall_and_the_availability_is_within_five_points(name, tmp_path):
+def test_both_engines_agree_on_stalled_zones_and_on_availability_within_five_points(name, tmp_path):
     settings, stalled, changes_leader = SCENARIOS[name]
     settings = USUAL | settings
     # The run ends with the fault, or the figures would show how fast this machine catches up.
@@ -101,7 +101,7 @@ amount = 5
 
 
 @pytest.mark.parametrize("engine", ["sim", "real"])
-def test_a_fault_that_hits_nothing_is_a_warning_and_alone_leaves_the_verdict_open(engine, tmp_path):
+def test_a_missed_fault_is_a_warning_and_the_verdict_is_unknown_if_all_miss(engine, tmp_path):
     alone = run(tmp_path, MISSES, engine)
     assert alone.returncode == 2, alone.stdout
     assert "no fault happened" in alone.stdout

@@ -108,7 +108,7 @@ class TestCompose:
         compose.wait_for_replication()
         return queue
 
-    def test_it_serves_while_the_zone_of_the_leader_is_down(self, compose, queue):
+    def test_the_cluster_serves_while_the_zone_of_the_leader_is_down(self, compose, queue):
         leader = compose.status_of(1)["leader"]
         compose.guest(f"docker kill {compose.containers(leader)}")
         for port in (*(PORTS[node] for node in NODES if node != leader), REGIONAL_PORT):
@@ -118,7 +118,7 @@ class TestCompose:
         compose.wait_until_whole()
         queue.assert_has_all_messages(PORTS[leader])
 
-    def test_it_returns_after_a_restart_of_docker(self, compose, queue):
+    def test_the_cluster_keeps_its_messages_after_a_restart_of_docker(self, compose, queue):
         compose.guest("systemctl restart docker")
         compose.wait_until_whole()
         queue.assert_has_all_messages(REGIONAL_PORT)
@@ -148,7 +148,7 @@ class TestCompose:
         queue.send(PORTS[lost[0]])
         queue.assert_has_all_messages(PORTS[lost[1]])
 
-    def test_removed_nodes_end_again_each_time_that_docker_restarts_them(self, compose, queue):
+    def test_removed_nodes_exit_each_time_docker_restarts_them(self, compose, queue):
         guest, removed = compose.guest, compose.containers(2, 3)
 
         def wait_for_exits():

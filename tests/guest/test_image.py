@@ -39,7 +39,7 @@ def image(guest, request):
     guest.attempt("docker logs single; docker rm --force single; docker volume rm data")
 
 
-def test_a_container_is_healthy_stops_in_order_and_leaves_its_messages_in_the_volume(guest, image):
+def test_a_container_is_healthy_stops_cleanly_and_keeps_messages_in_its_volume(guest, image):
     run = f"docker run --detach --name single -p 127.0.0.1:{PORT}:9324 -v data:/data {image}"
     guest(run)
     guest.until("docker inspect --format '{{.State.Health.Status}}' single | grep -x healthy")

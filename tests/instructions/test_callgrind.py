@@ -20,7 +20,7 @@ fn=tokio::runtime::park
 """
 
 
-def test_a_shared_function_counts_for_its_callers():
+def test_instructions_of_a_shared_function_count_for_the_layers_of_its_callers():
     layers = by_layer(PROFILE.splitlines())
     counted = {layer: count for layer, count in layers.items() if count}
     assert counted == {"SQS": 334, "log": 100, "other": 2}

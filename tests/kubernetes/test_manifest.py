@@ -145,7 +145,7 @@ def test_the_rollout_replaces_one_pod_at_a_time_and_first_the_one_that_is_not_re
     assert namespace.images() == [NEW_IMAGE] * 3
 
 
-def test_an_image_that_does_not_start_takes_one_pod_and_can_be_taken_back(namespace):
+def test_a_broken_image_stops_only_one_pod_and_can_be_rolled_back(namespace):
     namespace.start()
     namespace.set_image()
     with namespace.rollout() as rollout:

@@ -45,7 +45,7 @@ class Sending:
             self.count += 1
 
 
-def test_the_key_is_changed_node_by_node_while_clients_send_and_theirs_stay(guarded):
+def test_the_cluster_key_is_rotated_under_load_and_access_keys_stay_valid(guarded):
     cluster = guarded
     cluster.make_key("new.key")
     queue = cluster.client(1).create_queue(QueueName="busy")["QueueUrl"]
@@ -76,7 +76,7 @@ def test_the_key_is_changed_node_by_node_while_clients_send_and_theirs_stay(guar
     assert "ERROR" not in logs
 
 
-def test_a_node_without_the_key_is_refused_and_silent_strangers_delay_nobody(cluster):
+def test_a_node_without_the_key_is_refused_and_idle_connections_block_no_peer(cluster):
     queue = cluster.client(1).create_queue(QueueName="guarded")["QueueUrl"]
     silent = [
         socket.create_connection((cluster.network.address(node), PEERS))

@@ -51,7 +51,7 @@ def grown(tmp_path):
         network.close()
 
 
-def test_a_founder_that_has_lost_its_disk_does_not_found_a_second_cluster(grown):
+def test_a_bootstrap_node_with_an_empty_disk_creates_no_second_cluster(grown):
     grown.client(2).create_queue(QueueName="orders")
     grown.stop([FOUNDER])
     shutil.rmtree(grown.folder / f"n{FOUNDER}")
@@ -60,7 +60,7 @@ def test_a_founder_that_has_lost_its_disk_does_not_found_a_second_cluster(grown)
     assert grown.log(FOUNDER).count("bootstrapped the cluster") == 1
 
 
-def test_a_cluster_that_is_founded_a_second_time_ends_when_the_first_one_calls(grown):
+def test_a_node_that_bootstrapped_again_exits_when_its_cluster_contacts_it(grown):
     grown.client(2).create_queue(QueueName="orders")
     grown.stop(grown.nodes)
     shutil.rmtree(grown.folder / f"n{FOUNDER}")
@@ -75,7 +75,7 @@ def test_a_cluster_that_is_founded_a_second_time_ends_when_the_first_one_calls(g
     assert "QueueUrl" in grown.client(FOUNDER).get_queue_url(QueueName="orders")
 
 
-def test_nodes_that_were_never_told_of_each_other_meet_again_when_the_founder_is_gone(grown):
+def test_joined_nodes_reconnect_after_the_bootstrap_node_is_removed(grown):
     grown.client(2).create_queue(QueueName="orders")
     remove = ["member", "remove", f"n{FOUNDER}", f"--cluster-key={grown.folder / 'cluster.key'}"]
     asked = f"--endpoint=http://{grown.network.address(2)}:{API}"

@@ -20,7 +20,7 @@ def sends(client, queue, body):
     return True
 
 
-def test_a_follower_whose_connections_go_dead_serves_again_within_seconds(cluster):
+def test_a_follower_with_half_open_connections_serves_again_within_seconds(cluster):
     leader = cluster.leader()
     follower = next(node for node in (1, 2, 3) if node != leader)
     client = cluster.client(follower)
@@ -51,7 +51,7 @@ def test_a_follower_whose_connections_go_dead_serves_again_within_seconds(cluste
         list(sending)
 
 
-def test_nodes_that_are_200_ms_apart_serve_also_after_a_rest(cluster):
+def test_nodes_that_are_200_ms_apart_accept_sends_after_idle_periods(cluster):
     client = cluster.client(1)
     queue = client.create_queue(QueueName="far")["QueueUrl"]
     cluster.network.delay_seconds = 0.2
@@ -61,7 +61,7 @@ def test_nodes_that_are_200_ms_apart_serve_also_after_a_rest(cluster):
             assert sends(cluster.client(node), queue, "hello"), f"n{node} after {rest_seconds} s"
 
 
-def test_a_leader_whose_large_packets_vanish_is_replaced(cluster):
+def test_a_leader_whose_large_packets_are_dropped_is_replaced(cluster):
     leader = cluster.leader()
     others = [node for node in (1, 2, 3) if node != leader]
     client = cluster.client(others[0])

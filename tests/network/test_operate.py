@@ -68,13 +68,13 @@ def printed(tmp_path):
         network.close()
 
 
-def test_a_cluster_is_started_as_the_page_says_and_any_node_tells_of_all(printed):
+def test_a_cluster_starts_as_documented_and_any_node_reports_all_nodes(printed):
     asked = [os.environ["ZONEMQ_BIN"], "status", "--endpoint", f"http://10.0.0.1:{API}"]
     told = subprocess.run(asked, check=True, capture_output=True, text=True).stdout
     assert [f"10.0.0.{node}:{API}" in told for node in NODES] == [True] * 3, told
 
 
-def test_a_new_machine_takes_the_place_of_an_old_one_as_the_page_says(printed):
+def test_a_new_machine_replaces_an_old_one_as_documented(printed):
     printed.join()
     (replace,) = printed_commands("member")
     command = replace.replace("zonemq ", f"{os.environ['ZONEMQ_BIN']} ", 1).split()
@@ -89,7 +89,7 @@ def test_a_new_machine_takes_the_place_of_an_old_one_as_the_page_says(printed):
     printed.stop([NEW])
 
 
-def test_a_machine_that_has_joined_comes_back_without_its_disk_and_moves(printed):
+def test_a_joined_node_rejoins_with_an_empty_disk_and_can_change_its_address(printed):
     printed.join()
     (back,) = printed_commands("node", "recover")
     back = back.replace("/var/lib/zonemq", "new-disk")

@@ -19,7 +19,7 @@ def has_all(cluster: Cluster) -> bool:
     return len({json.loads(text)["applied_index"] for _, text in asked}) == 1
 
 
-def test_a_cluster_that_has_lost_a_majority_goes_on_from_one_node_as_the_page_says(
+def test_a_cluster_without_a_majority_recovers_from_one_node_as_documented(
     cluster: Cluster,
 ) -> None:
     queue = cluster.client(1).create_queue(QueueName="orders")["QueueUrl"]

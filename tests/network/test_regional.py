@@ -114,7 +114,9 @@ def test_policies_and_the_audit_record_see_the_address_and_the_tls_of_the_caller
 @pytest.mark.parametrize(
     ("options", "expected"), [([], 403), ([f"--admin-from=10.0.0.{hosts.ME}/32"], 200)]
 )
-def test_the_paths_of_the_operator_are_open_to_the_same_callers(tmp_path, options, expected):
+def test_the_router_admits_the_same_callers_to_operator_paths_as_a_node(
+    tmp_path, options, expected
+):
     with started(tmp_path, options=options) as cluster:
         words = ["router", f"--listen=0.0.0.0:{ROUTER}", f"--node=127.0.0.1:{API}"]
         router = f"http://{cluster.network.address(1)}:{ROUTER}"

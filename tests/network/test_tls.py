@@ -6,7 +6,7 @@ from botocore.exceptions import ClientError
 from conftest import NODES, started
 
 
-def test_a_client_in_clear_is_told_to_speak_tls_and_finds_an_authority_for_it(tmp_path):
+def test_plain_http_is_refused_and_https_works_with_the_ca_of_the_cluster(tmp_path):
     with started(tmp_path, options=["--tls=auto", "--require-tls"]) as cluster:
         with pytest.raises(ClientError, match="begin its address with https://") as refused:
             cluster.client(1).list_queues()

@@ -56,7 +56,7 @@ def test_the_builder_gets_the_sources_and_no_secrets() -> None:
     assert missing == []
 
 
-def test_the_manifest_is_one_for_kubernetes_and_its_nodes_find_each_other() -> None:
+def test_the_kubernetes_manifest_is_valid_and_its_nodes_find_each_other() -> None:
     parts = list(yaml.safe_load_all((ROOT / "packaging/kubernetes.yaml").read_text()))
     for part in parts:
         kubernetes_validate.validate(part, "1.31", strict=True)

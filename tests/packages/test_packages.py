@@ -60,7 +60,7 @@ def simulates(folder, *chroot):
     assert played.returncode == 1 and "no loss: message lamp" in played.stdout, played
 
 
-def test_the_tarball(package, tmp_path):
+def test_the_tarballs_contain_working_programs_and_their_licenses(package, tmp_path):
     with tarfile.open(package("*x86_64.tar.gz")) as archive:
         archive.extractall(tmp_path, filter="data")
     (folder,) = tmp_path.iterdir()
@@ -76,7 +76,7 @@ def test_the_tarball(package, tmp_path):
     assert "turmoil 0." in (folder / "THIRD-PARTY-SIM.txt").read_text()
 
 
-def test_the_wheel(package, tmp_path):
+def test_the_wheels_install_a_working_server_and_simulator(package, tmp_path):
     run(sys.executable, "-m", "venv", tmp_path)
     wheels = [package("*manylinux*.whl", of_simulator) for of_simulator in (False, True)]
     run(tmp_path / "bin" / "pip", "install", "--no-index", *wheels)
@@ -91,7 +91,7 @@ def test_npm_installs_the_simulator_where_npx_finds_it(folder, tmp_path):
     simulates(f"{tmp_path}/node_modules/.bin:{node}")
 
 
-def test_npm_adds_the_program_for_the_platform_and_a_team_may_have_others(folder, tmp_path):
+def test_npm_installs_the_program_for_each_platform_of_a_team(folder, tmp_path):
     cpu = {"x86_64": "x64", "aarch64": "arm64"}[platform.machine()]
     here = tmp_path / "here"
 
@@ -120,7 +120,7 @@ needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root may change 
 
 
 @needs_root
-def test_the_package_for_debian_needs_no_more_than_it_says(package, tmp_path):
+def test_the_debian_package_runs_with_only_its_declared_dependencies(package, tmp_path):
     deb = package("*.deb")
     depends = run("dpkg-deb", "--field", deb, "Depends")
     names = [name.split()[0] for name in depends.split(",")]
@@ -198,7 +198,7 @@ def container(package, tmp_path):
 
 
 @needs_root
-def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_has_used_it(
+def test_the_image_keeps_messages_and_is_a_test_server_until_a_node_has_used_its_volume(
     container,
 ):
     first = container(CREATE + SEND_ONE)
@@ -212,7 +212,7 @@ def test_the_image_keeps_messages_in_its_volume_and_is_for_tests_until_a_node_ha
 
 
 @needs_root
-def test_the_image_uses_a_file_of_elasticmq_unless_a_setting_asks_for_a_node(container):
+def test_the_image_reads_an_elasticmq_file_unless_it_is_configured_as_a_node(container):
     files = {"opt/elasticmq.conf": "queues { orders {} }"}
     harmless = {"ZONEMQ_REGION": "eu-west-1", "ZONEMQ_PORT": "tcp://10.0.0.1:9324"}
     told = container(SEND_ONE + RESET, files=files, **harmless)
@@ -223,7 +223,7 @@ def test_the_image_uses_a_file_of_elasticmq_unless_a_setting_asks_for_a_node(con
 
 
 @needs_root
-def test_the_image_obeys_faults_that_are_turned_off_and_still_uses_its_file(container):
+def test_the_image_with_faults_disabled_refuses_them_and_reads_its_queue_file(container):
     files = {"opt/elasticmq.conf": "queues { orders {} }"}
     from_here = "curl -s -w ' status: %{http_code}\\n' -X POST http://127.0.0.1:9324/admin/reset\n"
     closed = RESET + from_here + "ask /admin/faults -X POST\nask /admin/queues\n"
@@ -234,7 +234,7 @@ def test_the_image_obeys_faults_that_are_turned_off_and_still_uses_its_file(cont
 
 
 @needs_root
-def test_the_image_names_stored_settings_that_have_left_its_file(container):
+def test_the_image_reports_stored_settings_that_were_removed_from_its_queue_file(container):
     container(SEND_ONE, files={"opt/elasticmq.conf": "queues { orders { delay = 10 seconds } }"})
     told = container(SEND_ONE, files={"opt/elasticmq.conf": "queues { orders {} }"})
     assert "queue orders: DelaySeconds" in told, told

@@ -52,7 +52,7 @@ def under(scenario, folder, script, *arguments):
     return done.returncode, done.stdout
 
 
-def test_a_sender_without_retries_is_told_which_requests_failed(tmp_path):
+def test_the_report_lists_the_failed_requests_of_a_sender_without_retries(tmp_path):
     code, printed = under(PAUSE, tmp_path, SENDER, "1", "4")
     dropped = re.search(r"dropped (\d+)", printed)[1]
     assert code == 7
@@ -62,7 +62,7 @@ def test_a_sender_without_retries_is_told_which_requests_failed(tmp_path):
     assert "The command gave up on requests that failed" in printed
 
 
-def test_a_sender_with_retries_passes_and_is_told_of_the_messages_that_it_left(tmp_path):
+def test_a_sender_with_retries_passes_and_unconsumed_messages_are_reported(tmp_path):
     code, printed = under(PAUSE, tmp_path, SENDER, "3", "4")
     assert code == 0
     assert "The command repeated each failed request until it succeeded." in printed

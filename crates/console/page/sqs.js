@@ -63,7 +63,7 @@ export async function sqsAt(node, operation, input, millis) {
   return text === "" ? {} : JSON.parse(text);
 }
 
-// For a page that goes: nobody waits for the answer.
+// Deletes a queue while the page is closing: `keepalive` lets the request outlive the page.
 export function deleteAtOnce(QueueUrl) {
   const headers = { "Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "AmazonSQS.DeleteQueue" };
   fetch("/", { method: "POST", keepalive: true, headers, body: JSON.stringify({ QueueUrl }) });

@@ -65,7 +65,7 @@ def go():
 
 
 @pytest.mark.parametrize("client", [perl, ruby, php, go])
-def test_a_client_of_another_language_gets_back_what_it_sent(client):
+def test_sdks_of_other_languages_receive_the_message_that_they_sent(client):
     libraries = ":".join(str(folder) for folder in unpacked("usr/lib/*-linux-gnu*"))
     command = ["env", f"LD_LIBRARY_PATH={libraries}", *client()]
     done = subprocess.run(

@@ -29,7 +29,7 @@ describe("sns-validator", () => {
     });
 
   for (const SignatureVersion of ["1", "2"]) {
-    test(`takes signatures of version ${SignatureVersion}`, { timeout: 60_000 }, async (t) => {
+    test(`accepts signatures of version ${SignatureVersion}`, { timeout: 60_000 }, async (t) => {
       // It asks AWS's host for the certificate, and a node has it at the same path.
       t.mock.method(https, "get", (url, answer) => {
         const { hostname, pathname } = new URL(url);

@@ -5,7 +5,7 @@ const { execFileSync } = require("node:child_process");
 const { join } = require("node:path");
 const { test } = require("node:test");
 
-test("a client speaks TLS by the variables that a cluster tells", () => {
+test("a client uses TLS with the environment that zonemq with sets", () => {
   const talk = ["with", "--", process.execPath, join(__dirname, "talk.js")];
   const env = { ...process.env, ZONEMQ_TLS: "auto" };
   const told = execFileSync(process.env.ZONEMQ_BIN, talk, { encoding: "utf8", env });

@@ -29,7 +29,7 @@ describe("@aws-sdk/client-sns", () => {
     return QueueUrl;
   }
 
-  test("a batch reaches the queues that want it", async () => {
+  test("a published batch reaches the matching subscriptions", async () => {
     const { TopicArn } = await publish("CreateTopic", { Name: "orders" });
     const raw = { RawMessageDelivery: "true" };
     const wanted = { FilterPolicy: JSON.stringify({ colour: ["red"] }) };
@@ -52,7 +52,7 @@ describe("@aws-sdk/client-sns", () => {
     assert.deepEqual(await Promise.all(bodies), [["red", "blue"], ["red"]]);
   });
 
-  test("what is not there is not found", async () => {
+  test("a missing topic is reported as not found", async () => {
     const TopicArn = "arn:aws:sns:us-east-1:000000000000:gone";
     await assert.rejects(publish("Publish", { TopicArn, Message: "x" }), sns.NotFoundException);
   });

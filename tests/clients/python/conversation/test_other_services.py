@@ -20,7 +20,9 @@ import pytest
         ("sts", "get_session_token", {}),
     ],
 )
-def test_the_error_names_the_services_that_are_here(environment, service, operation, arguments):
+def test_a_call_to_another_aws_service_fails_and_names_the_supported_ones(
+    environment, service, operation, arguments
+):
     client = boto3.client(
         service,
         endpoint_url=environment["AWS_ENDPOINT_URL_SQS"],

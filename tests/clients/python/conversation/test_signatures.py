@@ -19,7 +19,9 @@ def queues(new_queue, name):
 
 
 @pytest.mark.parametrize("version", ["1", "2"])
-def test_a_notification_is_signed_as_its_topic_says(sns, sqs, queues, version):
+def test_a_notification_is_signed_with_the_signature_version_of_its_topic(
+    sns, sqs, queues, version
+):
     endpoint = sns.meta.endpoint_url
     attributes = {"SignatureVersion": version}
     topic = sns.create_topic(Name=f"signed-{version}", Attributes=attributes)["TopicArn"]

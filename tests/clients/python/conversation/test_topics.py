@@ -20,7 +20,7 @@ def topic(sns, name):
     sns.delete_topic(TopicArn=topic)
 
 
-def test_a_publish_reaches_each_queue_that_wants_it_once(sqs, sns, topic, new_queue, name):
+def test_a_publish_reaches_each_matching_subscription_once(sqs, sns, topic, new_queue, name):
     everything, some = new_queue(f"{name}-all"), new_queue(f"{name}-some")
     raw = {"RawMessageDelivery": "true"}
     wanted = {"FilterPolicy": json.dumps({"colour": ["red"]})}
@@ -40,7 +40,7 @@ def test_a_publish_reaches_each_queue_that_wants_it_once(sqs, sns, topic, new_qu
     assert envelope["MessageAttributes"] == {"colour": {"Type": "String", "Value": "red"}}
 
 
-def test_a_fifo_topic_keeps_the_order_and_takes_a_message_once(sqs, sns, fifo, name):
+def test_a_fifo_topic_keeps_the_order_and_deduplicates(sqs, sns, fifo, name):
     attributes = {"FifoTopic": "true", "ContentBasedDeduplication": "true"}
     topic = sns.create_topic(Name=f"{name}.fifo", Attributes=attributes)["TopicArn"]
     raw = {"RawMessageDelivery": "true"}
@@ -54,6 +54,6 @@ def test_a_fifo_topic_keeps_the_order_and_takes_a_message_once(sqs, sns, fifo, n
     sns.delete_topic(TopicArn=topic)
 
 
-def test_what_is_not_there_is_not_found(sns, topic):
+def test_a_publish_to_a_missing_topic_fails_with_not_found(sns, topic):
     with pytest.raises(sns.exceptions.NotFoundException, match="Topic does not exist"):
         sns.publish(TopicArn=f"{topic}-gone", Message="to nobody")

@@ -58,7 +58,7 @@ def subscribe(sns, topic, server, **attributes):
         assert confirmed.status == 200
 
 
-def test_a_web_server_is_sent_what_is_published_until_it_takes_it(sns, server, name):
+def test_a_webhook_delivery_is_retried_until_the_endpoint_accepts_it(sns, server, name):
     topic = sns.create_topic(Name=name)["TopicArn"]
     subscribe(sns, topic, server)
     server.answers.put(503)
@@ -79,7 +79,7 @@ def test_a_web_server_is_sent_what_is_published_until_it_takes_it(sns, server, n
     sns.delete_topic(TopicArn=topic)
 
 
-def test_what_a_web_server_refuses_becomes_a_dead_letter(sns, sqs, server, new_queue, name):
+def test_a_rejected_webhook_delivery_becomes_a_dead_letter(sns, sqs, server, new_queue, name):
     topic, letters = sns.create_topic(Name=name)["TopicArn"], new_queue(name)
     redrive = json.dumps({"deadLetterTargetArn": arn(sqs, letters)})
     subscribe(sns, topic, server, RedrivePolicy=redrive, RawMessageDelivery="true")
