@@ -1,4 +1,5 @@
-//! All kinds of faults in one table. A row describes a kind, and has the properties that both engines need.
+//! All kinds of faults in one table. A row describes a kind, and has its names and the properties that both engines
+//! need. Scenarios, lessons and `zonemq fault` all take the names from here.
 //!
 //! The simulator injects faults in `sim/src/faults/`. For real processes, `crates/zonemq/src/lab/run/steps.rs`
 //! translates them into commands.
@@ -7,6 +8,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use serde::Deserialize;
+use serde::de::value::{Error, StrDeserializer};
 
 /// Three days. Queues keep messages for four days. If all nodes restart while most clocks are wrong, queues use the
 /// wrong time, but must not delete messages yet.
@@ -14,12 +16,12 @@ const MAX_CLOCK_JUMP_MILLIS: f64 = 3.0 * 24.0 * 3_600_000.0;
 
 /// Generates the enum and the table of properties from the same rows.
 macro_rules! kinds {
-    ($($(#[$documentation:meta])+ $kind:ident: $properties:expr,)+) => {
+    ($($(#[$documentation:meta])+ $kind:ident $(| $alias:literal)*: $properties:expr,)+) => {
         /// A kind of fault. `amount` is its strength, if it has one.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
         #[serde(rename_all = "kebab-case")]
         pub enum Kind {
-            $($(#[$documentation])+ $kind,)+
+            $($(#[$documentation])+ $(#[serde(alias = $alias)])* $kind,)+
         }
 
         impl Kind {
@@ -29,17 +31,18 @@ macro_rules! kinds {
 
         /// In the order of the enum.
         const PROPERTIES: &[Properties] = &[$($properties),+];
+        const ALIASES: &[&[&str]] = &[$(&[$($alias),*]),+];
     };
 }
 
-// Each row begins with the engines that support the kind, and with the counters that prove its effect in the
-// simulator: one of them is enough.
+// Each row has the name of the kind and its aliases, the engines that support it, and the counters that prove its
+// effect in the simulator: one of them is enough.
 kinds! {
     /// The process is killed, and restarted at the end; `amount`: several processes are killed within so many
     /// milliseconds, in random order.
-    Kill: both_engines(&["node: crashes"]).amount(millis(0.0, 0.0)),
+    Kill | "crash": both_engines(&["node: crashes"]).amount(millis(0.0, 0.0)),
     /// The machine loses power, and all data that was not synced.
-    PowerLoss: simulator(&["disk: unsynced bytes lost", "disk: unsynced names lost"]),
+    PowerLoss | "cut-power" | "power-failure": simulator(&["disk: unsynced bytes lost", "disk: unsynced names lost"]),
     /// The machine loses power, but some sectors of data that was not synced remain.
     TornPowerLoss: simulator(&["disk: writes torn"]),
     /// The process is killed repeatedly; `amount`: interval in milliseconds.
@@ -52,7 +55,7 @@ kinds! {
     SlowNode: both_engines(&["disk: operations delayed"]).amount(millis(5.0, 200.0)),
 
     /// The target and other nodes do not reach each other. Clients reach all nodes.
-    Isolate: both_engines(CUT).or_links(),
+    Isolate | "cut": both_engines(CUT).or_links(),
     /// Neither nodes nor clients reach the target.
     IsolateFromAll: both_engines(CUT),
     /// A partition into two random halves.
@@ -68,7 +71,7 @@ kinds! {
     /// Other nodes receive nothing from the target, but it receives their messages.
     CutOutbound: both_engines(CUT),
     /// Clients do not reach the target.
-    CutClients: both_engines(CUT),
+    CutClients | "clients-only": both_engines(CUT),
     /// Responses of the target to clients are lost.
     LoseResponses: both_engines(&["network: packets swallowed"]),
     /// All packets are lost for ever, but connections stay open.
@@ -89,7 +92,7 @@ kinds! {
     /// Reads fail.
     ReadError: simulator(&["disk: reads failed"]),
     /// The disk is full.
-    DiskFull: both_engines(&["disk: writes refused for lack of space"]),
+    DiskFull | "full-disk": both_engines(&["disk: writes refused for lack of space"]),
     /// The disk is almost full; `amount`: free bytes of the first node of the target. Each further node has twice as
     /// many as the one before.
     SmallDisk: simulator(&["disk: writes refused for lack of space"])
@@ -128,7 +131,7 @@ kinds! {
         by_chance: (-200_000.0, 200_000.0),
     }),
     /// The disk has less bandwidth; `amount`: bytes per second.
-    ThrottledDisk: both_engines(&["disk: milliseconds throttled"]).amount(rate(20_000.0, 2_000_000.0)),
+    ThrottledDisk | "throttle-disk": both_engines(&["disk: milliseconds throttled"]).amount(rate(20_000.0, 2_000_000.0)),
 }
 
 const CUT: &[&str] = &["network: packets held", "network: packets swallowed"];
@@ -222,6 +225,22 @@ const fn rate(least: f64, most: f64) -> Amount {
 impl Kind {
     fn properties(self) -> &'static Properties {
         &PROPERTIES[self as usize]
+    }
+
+    /// The kind with this name or alias.
+    pub fn named(name: &str) -> Option<Kind> {
+        Kind::deserialize(StrDeserializer::<Error>::new(name)).ok()
+    }
+
+    /// The other names that are accepted for it.
+    pub fn aliases(self) -> &'static [&'static str] {
+        ALIASES[self as usize]
+    }
+
+    /// Its name, followed by its aliases.
+    pub fn names(self) -> impl Iterator<Item = String> {
+        let aliases = self.aliases().iter().map(ToString::to_string);
+        std::iter::once(self.to_string()).chain(aliases)
     }
 
     /// Whether it can be injected into real processes, not only into simulated nodes.

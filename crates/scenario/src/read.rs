@@ -55,9 +55,7 @@ pub fn source(
         return Ok((*text).to_owned());
     }
     if let Some(wanted) = name.strip_prefix(PREFIX) {
-        let mut kinds = Kind::ALL.into_iter();
-        let kind = kinds.find(|kind| wanted == kind.to_string());
-        let kind = kind.ok_or_else(|| ScenarioError::NoKind(name.to_owned()))?;
+        let kind = Kind::named(wanted).ok_or_else(|| ScenarioError::NoKind(name.to_owned()))?;
         return Ok(of_kind(kind));
     }
     if !name.to_ascii_lowercase().ends_with(FILE_END) {
@@ -184,6 +182,27 @@ mod tests {
             };
             let row = format!("| `{kind}` | {real} | {unit}");
             assert!(manual.contains(&row), "{row}");
+            for alias in kind.aliases() {
+                let row = format!("| `{alias}` | `{kind}` |");
+                assert!(manual.contains(&row), "{row}");
+            }
+        }
+    }
+
+    #[test]
+    fn scenarios_accept_every_name_of_every_fault_kind() {
+        for kind in Kind::ALL {
+            for name in kind.names() {
+                let timed = format!("fault = [{{ kind = '{name}', target = 'n1', at = 1 }}]");
+                let random = format!(
+                    "[random]\npause_millis = [1, 2]\nlasts_millis = [1, 2]\nweights.{name} = 1"
+                );
+                for text in [timed, random] {
+                    assert_eq!(parse("mine.toml", &text).expect(&text).kinds(), [kind]);
+                }
+                let single = source(&format!("kind:{name}"), |_| panic!("nothing is read"));
+                assert_eq!(single.expect(&name), of_kind(kind));
+            }
         }
     }
 
