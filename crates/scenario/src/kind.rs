@@ -270,6 +270,30 @@ impl Kind {
         self.properties().destroys_durable_data
     }
 
+    /// How it splits these nodes, whatever its target: partitions, each with groups that do not reach each other. In a
+    /// small cluster, a group can be empty.
+    pub fn partitions<T: Copy>(self, nodes: &[T]) -> Vec<Vec<Vec<T>>> {
+        let halves = |nodes: &[T]| {
+            let (one, other) = nodes.split_at(nodes.len() / 2);
+            vec![vec![one.to_vec(), other.to_vec()]]
+        };
+        let pair = |(one, other): (usize, usize)| vec![vec![nodes[one]], vec![nodes[other]]];
+        let count = nodes.len();
+        match self {
+            Kind::Halves => halves(nodes),
+            Kind::Bridge => halves(nodes.get(1..).unwrap_or_default()),
+            Kind::AllApart => vec![nodes.iter().map(|node| vec![*node]).collect()],
+            // Three nodes are all neighbors, so one link is cut instead.
+            Kind::Ring if count == 3 => vec![pair((0, 1))],
+            Kind::Ring => (0..count)
+                .flat_map(|one| (one + 2..count).map(move |other| (one, other)))
+                .filter(|(one, other)| other - one != count - 1)
+                .map(pair)
+                .collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// The meaning of `amount`; `None` if it has none.
     pub fn amount(self) -> Option<&'static Amount> {
         self.properties().amount.as_ref()

@@ -62,19 +62,6 @@ impl Injector {
             Kind::Isolate => both(&inside, &nodes, cut),
             Kind::IsolateFromAll => both(&inside, &everyone, cut),
             Kind::Pause => both(&inside, &everyone, held),
-            Kind::Halves => {
-                let (one, other) = all.split_at(all.len() / 2);
-                both(one, other, cut)
-            }
-            Kind::Bridge => {
-                let (one, other) = all[1..].split_at((all.len() - 1) / 2);
-                both(one, other, cut)
-            }
-            Kind::Ring => ring(&all, cut),
-            Kind::AllApart => all
-                .iter()
-                .map(|one| (vec![*one], all.clone(), cut))
-                .collect(),
             Kind::CutInbound => vec![(nodes, inside, cut)],
             Kind::CutOutbound => vec![(inside, nodes, cut)],
             Kind::CutClients => both(&inside, &clients, cut),
@@ -83,12 +70,10 @@ impl Injector {
             Kind::Delay | Kind::SlowNode | Kind::Jitter | Kind::Loss | Kind::SlowLink => {
                 both(&inside, &everyone, quality(kind, amount))
             }
-            _ => Vec::new(),
+            _ => between_groups(&kind.partitions(&all), cut),
         }
     }
-}
 
-impl Injector {
     /// Unless the scenario says which, blocked packets are retransmitted later, or lost with the connection.
     fn cut(&self) -> LinkRule {
         let is_lost = match self.network.cut {
@@ -196,21 +181,13 @@ pub(super) fn quality(kind: Kind, amount: f64) -> LinkRule {
     }
 }
 
-/// Cuts all links except those between neighbours. With three nodes, this is one link.
-fn ring(nodes: &[IpAddr], cut: LinkRule) -> Vec<LinkFault> {
-    let count = nodes.len();
+/// Cuts the links from each group to the other groups of its partition.
+fn between_groups(partitions: &[Vec<Vec<IpAddr>>], cut: LinkRule) -> Vec<LinkFault> {
     let mut links = Vec::new();
-    for one in 0..count {
-        for other in 0..count {
-            let distance = (one + count - other) % count;
-            let is_neighbour = if count == 3 {
-                one + other != 1
-            } else {
-                distance <= 1 || distance == count - 1
-            };
-            if !is_neighbour {
-                links.push((vec![nodes[one]], vec![nodes[other]], cut));
-            }
+    for groups in partitions {
+        for group in groups {
+            let others = groups.iter().flatten().filter(|ip| !group.contains(ip));
+            links.push((group.clone(), others.copied().collect(), cut));
         }
     }
     links

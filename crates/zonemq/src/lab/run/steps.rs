@@ -214,60 +214,33 @@ fn partition_commands(
     rng: &mut impl RandomSource,
     options: &FaultOptions,
 ) -> Vec<FaultCommand> {
-    let partition = |sides: &[&[u64]]| {
-        let sides = sides.iter().filter(|side| !side.is_empty());
-        let sides: Vec<String> = sides.map(|side| node_names(side)).collect();
-        let options = options.clone();
-        // With a single group, the cluster is too small for the fault.
-        (sides.len() > 1).then_some(FaultCommand::Partition { sides, options })
+    let nodes = match kind {
+        Kind::Halves | Kind::Bridge | Kind::Ring => shuffled(members, rng),
+        _ => members.iter().map(|member| member.id).collect(),
     };
-    match kind {
-        Kind::Halves => {
-            let all = shuffled(members, rng);
-            let (one, other) = all.split_at(all.len() / 2);
-            partition(&[one, other]).into_iter().collect()
+    let command = |groups: Vec<Vec<u64>>| {
+        let groups = groups.iter().filter(|group| !group.is_empty());
+        let groups: Vec<Target> = groups
+            .map(|ids| Target::List(ids.iter().copied().map(Target::Node).collect()))
+            .collect();
+        let options = options.clone();
+        match &groups[..] {
+            // The cluster is too small for the fault.
+            [] | [_] => None,
+            [one, other] if kind == Kind::Ring => Some(FaultCommand::Cut {
+                links: Links::BothWays(one.clone(), other.clone()),
+                options,
+            }),
+            _ => Some(FaultCommand::Partition {
+                sides: groups.iter().map(Target::to_string).collect(),
+                options,
+            }),
         }
-        Kind::Bridge => {
-            let all = shuffled(members, rng);
-            let ends = all.get(1..).unwrap_or_default();
-            let (one, other) = ends.split_at(ends.len() / 2);
-            partition(&[one, other]).into_iter().collect()
-        }
-        Kind::AllApart => {
-            let ids: Vec<u64> = members.iter().map(|member| member.id).collect();
-            let sides: Vec<&[u64]> = ids.chunks(1).collect();
-            partition(&sides).into_iter().collect()
-        }
-        Kind::Ring => {
-            let strangers = non_neighbours(&shuffled(members, rng));
-            let cut = strangers.into_iter().map(|(one, other)| FaultCommand::Cut {
-                links: Links::BothWays(Target::Node(one), Target::Node(other)),
-                options: options.clone(),
-            });
-            cut.collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
-/// All pairs of nodes that are not neighbours in a ring. With three nodes, this is one pair.
-fn non_neighbours(ring: &[u64]) -> Vec<(u64, u64)> {
-    let count = ring.len();
-    let mut pairs = Vec::new();
-    for one in 0..count {
-        for other in one + 1..count {
-            let distance = other - one;
-            let are_neighbours = if count == 3 {
-                (one, other) != (0, 1)
-            } else {
-                distance == 1 || distance == count - 1
-            };
-            if !are_neighbours {
-                pairs.push((ring[one], ring[other]));
-            }
-        }
-    }
-    pairs
+    };
+    kind.partitions(&nodes)
+        .into_iter()
+        .filter_map(command)
+        .collect()
 }
 
 /// Replaces random targets with nodes that follow from the seed. The leader is determined when the command runs.
@@ -317,11 +290,6 @@ fn shuffled(members: &[Member], rng: &mut impl RandomSource) -> Vec<u64> {
         ids.push(left.swap_remove(rng.below(limit) as usize));
     }
     ids
-}
-
-fn node_names(ids: &[u64]) -> String {
-    let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
-    names.join(",")
 }
 
 /// The times from the start to the end at this interval.

@@ -99,7 +99,10 @@ fn random_partition_into_halves_is_determined_by_the_seed() {
 
 #[test]
 fn ring_partition_keeps_neighbors_connected() {
-    assert_eq!(non_neighbours(&[3, 1, 2]), [(3, 1)]);
-    assert_eq!(non_neighbours(&[1, 2, 3, 4]), [(1, 3), (2, 4)]);
-    assert_eq!(non_neighbours(&[1, 2]), []);
+    assert_eq!(Kind::Ring.partitions(&[3, 1, 2]), [[[3], [1]]]);
+    assert_eq!(
+        Kind::Ring.partitions(&[1, 2, 3, 4]),
+        [[[1], [3]], [[2], [4]]]
+    );
+    assert!(Kind::Ring.partitions(&[1, 2]).is_empty());
 }
