@@ -3,14 +3,13 @@
 use std::num::NonZero;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{ArgMatches, Args, Command, FromArgMatches, Parser, Subcommand};
 use zonemq_node::chaos::Behaviour;
 use zonemq_scenario::{Links, Target};
 
-use super::sides::Sides;
 use crate::client::chaos;
 use crate::failure::Failure;
-use crate::options::{ClusterArgs, DataArgs, DurationArg, queue_name};
+use crate::options::{ClusterArgs, DurationArg, queue_name};
 
 const TARGETS: &str = "\
 Targets are `n2`, `leader`, `follower`, `any`, `minority`, `leader-minority`, `majority`, `zone:a`, `leader-zone`, `all`,
@@ -33,58 +32,36 @@ impl FaultArgs {
     }
 }
 
-/// Subcommands of `zonemq fault`.
+/// The subcommands that inject a fault, without the options that they share.
 #[derive(Debug, Subcommand)]
-pub(crate) enum FaultCommand {
+pub(crate) enum Injection {
     /// Disconnect groups of zones or nodes from each other, for example `a b,c` or 'a|b,c'. Nodes that are in no
     /// group reach all others
     Partition {
         /// Two or more groups; `rest` is all other nodes
         #[arg(required = true, num_args = 1..)]
         sides: Vec<String>,
-        #[command(flatten)]
-        options: FaultOptions,
     },
     /// Disconnect nodes from all other nodes. Their clients still reach them
-    Isolate {
-        target: Target,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    Isolate { target: Target },
     /// Disconnect links. As with TCP, data that is sent meanwhile arrives when the link works again
-    Cut {
-        links: Links,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    Cut { links: Links },
     /// Slow links down, in each given direction
     Slow {
         links: Links,
         #[command(flatten)]
         slowdown: Slowdown,
-        #[command(flatten)]
-        options: FaultOptions,
     },
     /// Lose all data on links without an error, while connections stay open
-    HalfOpen {
-        links: Links,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    HalfOpen { links: Links },
     /// Close connections and reject new ones, as a firewall does
-    Refuse {
-        links: Links,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    Refuse { links: Links },
     /// Make each fsync slower
     SlowDisk {
         target: Target,
         /// Additional time for each fsync, for example `500ms`
         #[arg(long, value_parser = lasts)]
         fsync: DurationArg,
-        #[command(flatten)]
-        options: FaultOptions,
     },
     /// Limit how much the disk writes
     ThrottleDisk {
@@ -92,27 +69,13 @@ pub(crate) enum FaultCommand {
         /// Bandwidth of each node's disk
         #[arg(long, value_name = "BYTES")]
         bytes_per_second: NonZero<u64>,
-        #[command(flatten)]
-        options: FaultOptions,
     },
     /// Leave no space on the disk
-    FullDisk {
-        target: Target,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    FullDisk { target: Target },
     /// Disconnect nodes from their clients, but not from other nodes
-    ClientsOnly {
-        target: Target,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    ClientsOnly { target: Target },
     /// Process requests of clients, and lose the responses
-    LoseResponses {
-        target: Target,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    LoseResponses { target: Target },
     /// Do one thing that AWS is allowed to do, in a cluster of `zonemq with` or `zonemq test`
     Chaos {
         /// What to do
@@ -120,21 +83,58 @@ pub(crate) enum FaultCommand {
         behaviour: Behaviour,
         /// Name of a queue or topic [default: all]
         name: Option<String>,
-        #[command(flatten)]
-        options: FaultOptions,
     },
     /// Pause the process with SIGSTOP; its connections stay open
-    Pause {
-        target: Target,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    Pause { target: Target },
     /// Kill the process with SIGKILL
-    Kill {
-        target: Target,
-        #[command(flatten)]
-        options: FaultOptions,
-    },
+    Kill { target: Target },
+}
+
+/// A fault with its options. Scenarios and lessons inject the same faults without these options.
+#[derive(Debug)]
+pub(crate) struct InjectArgs {
+    pub(crate) fault: Injection,
+    pub(super) options: FaultOptions,
+}
+
+impl Subcommand for InjectArgs {
+    fn augment_subcommands(command: Command) -> Command {
+        Injection::augment_subcommands(command).mut_subcommands(|fault| {
+            // The options would replace the description with their own.
+            let about = fault.get_about().cloned().unwrap_or_default();
+            FaultOptions::augment_args(fault).about(about)
+        })
+    }
+
+    fn augment_subcommands_for_update(command: Command) -> Command {
+        Self::augment_subcommands(command)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        Injection::has_subcommand(name)
+    }
+}
+
+impl FromArgMatches for InjectArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<InjectArgs, clap::Error> {
+        let options = matches.subcommand().map_or(matches, |(_, options)| options);
+        Ok(InjectArgs {
+            fault: Injection::from_arg_matches(matches)?,
+            options: FaultOptions::from_arg_matches(options)?,
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|parsed| *self = parsed)
+    }
+}
+
+/// Subcommands of `zonemq fault`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum FaultCommand {
+    // This comes first, because it adds its options to all subcommands that exist by then.
+    #[command(flatten)]
+    Inject(InjectArgs),
     /// Resume a paused process with SIGCONT
     Resume {
         target: Target,
@@ -145,7 +145,7 @@ pub(crate) enum FaultCommand {
     Restart {
         target: Target,
         #[command(flatten)]
-        about: GroupArgs,
+        group: GroupArgs,
         #[command(flatten)]
         flags: ChangeFlags,
     },
@@ -181,7 +181,7 @@ pub(crate) struct FaultOptions {
     #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
     pub(crate) lasts: Option<DurationArg>,
     #[command(flatten)]
-    pub(crate) about: GroupArgs,
+    pub(crate) group: GroupArgs,
     #[command(flatten)]
     pub(crate) flags: ChangeFlags,
 }
@@ -208,18 +208,6 @@ pub(crate) struct ChangeFlags {
     pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
-}
-
-impl ChangeFlags {
-    /// For use by other commands: without output, and without watching the effect.
-    pub(crate) fn quiet(data: &DataArgs) -> ChangeFlags {
-        ChangeFlags {
-            dry_run: false,
-            no_watch: true,
-            json: false,
-            cluster: ClusterArgs::local(data),
-        }
-    }
 }
 
 /// How to slow a link down.
@@ -258,11 +246,6 @@ fn share(text: &str) -> Result<f64, String> {
         .filter(|percent| *percent > 0.0 && *percent <= 100.0)
         .map(|percent| percent / 100.0)
         .ok_or_else(|| "expected a percentage such as 5%".to_owned())
-}
-
-/// The groups of `partition`, which are separated by spaces or by `|`.
-pub(super) fn sides(words: &[String]) -> Result<Sides, String> {
-    words.join("|").parse()
 }
 
 #[cfg(test)]

@@ -15,15 +15,15 @@ mod target_cluster;
 use nix::sys::signal::Signal;
 use serde::Serialize;
 use zonemq_node::Fault;
+use zonemq_node::chaos::Behaviour;
 use zonemq_node::prediction::{Prediction, describe_groups, describe_regional, names, predict};
-use zonemq_scenario::Cut;
+use zonemq_scenario::{Cut, Members};
 
-pub(crate) use self::args::{
-    ChangeFlags, FaultArgs, FaultCommand, FaultOptions, GroupArgs, Slowdown,
-};
+use self::args::{ChangeFlags, InjectArgs};
+pub(crate) use self::args::{FaultArgs, FaultCommand, Injection, Slowdown};
 pub(crate) use self::heal::{heal_quietly, undo_quietly};
 use self::observe::{Observation, Watch};
-use self::plan::{Action, Plan, plan};
+use self::plan::{Action, Plan, members, on_nodes, plan};
 use self::target_cluster::{ClusterState, TargetCluster};
 use crate::client::status::{faults, queue_groups};
 use crate::client::view::View;
@@ -50,36 +50,39 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
                 heal::undo(number, &flags).await
             }
         }
-        FaultCommand::Partition { ref options, .. }
-        | FaultCommand::Isolate { ref options, .. }
-        | FaultCommand::Cut { ref options, .. }
-        | FaultCommand::Slow { ref options, .. }
-        | FaultCommand::HalfOpen { ref options, .. }
-        | FaultCommand::Refuse { ref options, .. }
-        | FaultCommand::SlowDisk { ref options, .. }
-        | FaultCommand::ThrottleDisk { ref options, .. }
-        | FaultCommand::FullDisk { ref options, .. }
-        | FaultCommand::ClientsOnly { ref options, .. }
-        | FaultCommand::LoseResponses { ref options, .. }
-        | FaultCommand::Pause { ref options, .. }
-        | FaultCommand::Kill { ref options, .. } => {
-            change(&args.command, &options.about, &options.flags).await
+        FaultCommand::Inject(InjectArgs {
+            mut fault,
+            mut options,
+        }) => {
+            let mut chaos = None;
+            if let Injection::Chaos { behaviour, name } = &mut fault {
+                // `--queue` names the target here, and not a group.
+                *name = name.take().or(options.group.queue.take());
+                // The cluster itself does not change, so there is nothing to watch.
+                options.flags.no_watch = true;
+                chaos = Some(*behaviour);
+            }
+            let plan = |members: &Members| plan(&fault, members);
+            change(
+                plan,
+                options.group.queue,
+                options.lasts,
+                chaos,
+                &options.flags,
+            )
+            .await
         }
         FaultCommand::Restart {
-            ref about,
-            ref flags,
-            ..
-        } => change(&args.command, about, flags).await,
-        FaultCommand::Chaos { ref options, .. } => {
-            // The cluster itself does not change, so there is nothing to watch.
-            let flags = ChangeFlags {
-                no_watch: true,
-                ..options.flags.clone()
-            };
-            change(&args.command, &GroupArgs::default(), &flags).await
+            target,
+            group,
+            flags,
+        } => {
+            let plan = |members: &Members| on_nodes("restart", &target, members, Action::Restart);
+            change(plan, group.queue, None, None, &flags).await
         }
-        FaultCommand::Resume { ref flags, .. } => {
-            change(&args.command, &GroupArgs::default(), flags).await
+        FaultCommand::Resume { target, flags } => {
+            let plan = |members: &Members| on_nodes("resume", &target, members, Action::Resume);
+            change(plan, None, None, None, &flags).await
         }
     }
 }
@@ -112,26 +115,27 @@ pub(crate) struct InjectedFault {
     /// Number with which to undo it.
     pub(crate) number: Option<u64>,
     /// Description, with the affected nodes.
-    pub(crate) words: String,
+    pub(crate) description: String,
     pub(crate) nodes: Vec<u64>,
 }
 
 /// Injects a fault without output. `cut` applies if it cuts links.
 pub(crate) async fn inject(
-    command: &FaultCommand,
+    fault: &Injection,
+    lasts: Option<DurationArg>,
     cut: Cut,
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
-    let (before, mut plan) = planned(&target, command, &GroupArgs::default()).await?;
+    let (before, mut plan) = planned(&target, |members| plan(fault, members), None).await?;
     if cut == Cut::Drop {
         plan.action.drop_held_packets();
     }
-    let outcome = act(&target, &before, &plan).await?;
+    let outcome = act(&target, &before, &plan, lasts).await?;
     Ok(InjectedFault {
         number: outcome.number,
         nodes: plan.action.nodes(),
-        words: plan.words,
+        description: plan.description,
     })
 }
 
@@ -141,18 +145,18 @@ pub(crate) async fn active(data: &DataArgs) -> Result<Vec<String>, Failure> {
     Ok(faults::active(&View::local(&folder, &cluster)?, Some(&folder)).await)
 }
 
-/// Reads the state of the cluster, and plans the command for it.
+/// Reads the state of the cluster, and makes the plan for it. Roles are those in the Raft group of `queue`.
 async fn planned(
     target: &TargetCluster,
-    command: &FaultCommand,
-    about: &GroupArgs,
+    plan: impl FnOnce(&Members) -> Result<Plan, Failure>,
+    queue: Option<String>,
 ) -> Result<(ClusterState, Plan), Failure> {
-    let group = match &about.queue {
-        Some(queue) => target.group_of(queue).await?,
+    let group = match queue {
+        Some(queue) => target.group_of(&queue).await?,
         None => 0,
     };
-    let before = target.state().await?.about(group);
-    let plan = plan(command, &before.topology)?;
+    let before = target.state().await?.of_group(group);
+    let plan = plan(&members(&before.topology))?;
     if !matches!(plan.action, Action::Resume(_) | Action::Restart(_)) {
         before.allows_faults()?;
     }
@@ -161,16 +165,18 @@ async fn planned(
 
 /// Predicts the effect, injects the fault, and watches what happens.
 async fn change(
-    command: &FaultCommand,
-    about: &GroupArgs,
+    plan: impl FnOnce(&Members) -> Result<Plan, Failure>,
+    queue: Option<String>,
+    lasts: Option<DurationArg>,
+    chaos: Option<Behaviour>,
     flags: &ChangeFlags,
 ) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
-    let (before, plan) = planned(&target, command, about).await?;
+    let (before, plan) = planned(&target, plan, queue).await?;
     let after = plan.action.after(&before.topology);
-    let lasts = plan.lasts.map(|lasts| lasts.0);
+    let duration = lasts.map(|lasts| lasts.0);
     let restarted = plan.action.restarted();
-    let mut prediction = predict(&after, restarted, target.request_timeout(), lasts);
+    let mut prediction = predict(&after, restarted, target.request_timeout(), duration);
     // The router follows the cluster's own group.
     if let (Ok(local), 0) = (target.processes(), before.group)
         && router::running(&local.folder, &local.cluster).is_some()
@@ -186,28 +192,28 @@ async fn change(
     prediction
         .says
         .extend(describe_groups(&after, restarted, &groups, before.group));
-    if let FaultCommand::Chaos { behaviour, .. } = command {
+    if let Some(behaviour) = chaos {
         prediction.says = vec![format!("{}.", behaviour.description())];
     }
     if !flags.json {
-        print_expected(&plan.words, &prediction);
+        print_expected(&plan.description, &prediction);
     }
     let (done, observation) = if flags.dry_run {
         (Outcome::default(), None)
     } else if flags.no_watch {
-        (act(&target, &before, &plan).await?, None)
+        (act(&target, &before, &plan, lasts).await?, None)
     } else {
         let watch = Watch::begin(&target, before.group)?;
-        let acting = act(&target, &before, &plan);
-        let watched = watch.watch_during(&before, &after, &prediction.leadership, lasts, acting);
+        let acting = act(&target, &before, &plan, lasts);
+        let watched = watch.watch_during(&before, &after, &prediction.leadership, duration, acting);
         let (done, observation) = watched.await?;
         (done, Some(observation))
     };
     let output = ChangeOutput {
-        fault: &plan.words,
+        fault: &plan.description,
         number: done.number,
-        for_millis: plan.lasts.map(plan::millis),
-        lasts: plan.lasts,
+        for_millis: lasts.map(plan::millis),
+        lasts,
         unreached: done.unreached,
         prediction: &prediction,
         observation,
@@ -221,8 +227,8 @@ async fn change(
     Ok(())
 }
 
-fn print_expected(words: &str, prediction: &Prediction) {
-    print_line!("{words}");
+fn print_expected(description: &str, prediction: &Prediction) {
+    print_line!("{description}");
     for (number, sentence) in prediction.says.iter().enumerate() {
         let margin = if number == 0 { "Expected:" } else { "" };
         print_line!("{}", labelled(margin, sentence));
@@ -260,6 +266,7 @@ async fn act(
     target: &TargetCluster,
     before: &ClusterState,
     plan: &Plan,
+    lasts: Option<DurationArg>,
 ) -> Result<Outcome, Failure> {
     let _alone = target.lock_for_change().await?;
     match &plan.action {
@@ -268,9 +275,9 @@ async fn act(
             let number = target.next_number(before).await?;
             let fault = Fault {
                 number,
-                words: plan.words.clone(),
+                words: plan.description.clone(),
                 effects: effects.clone(),
-                left_millis: plan.lasts.map(plan::millis),
+                left_millis: lasts.map(plan::millis),
             };
             let mut unreached = target.inject(&fault, &running).await?;
             unreached.extend(before.topology.ids().filter(|id| !running.contains(id)));
@@ -280,8 +287,8 @@ async fn act(
                 unreached,
             })
         }
-        Action::Pause(ids) => stop(target, before, plan, StopKind::Paused, ids).await,
-        Action::Kill(ids) => stop(target, before, plan, StopKind::Killed, ids).await,
+        Action::Pause(ids) => stop(target, before, plan, lasts, StopKind::Paused, ids).await,
+        Action::Kill(ids) => stop(target, before, plan, lasts, StopKind::Killed, ids).await,
         Action::Resume(ids) => {
             let processes = target.processes()?;
             processes.signal(ids, Signal::SIGCONT)?;
@@ -302,6 +309,7 @@ async fn stop(
     target: &TargetCluster,
     before: &ClusterState,
     plan: &Plan,
+    lasts: Option<DurationArg>,
     how: StopKind,
     ids: &[u64],
 ) -> Result<Outcome, Failure> {
@@ -311,7 +319,7 @@ async fn stop(
         StopKind::Killed => processes.kill(ids).await?,
     }
     let least = before.last_number();
-    let until = plan.lasts.map(|lasts| stopped_nodes::until(lasts.0));
+    let until = lasts.map(|lasts| stopped_nodes::until(lasts.0));
     let number = stopped_nodes::change(&processes.folder, |record| {
         let number = record.next_number(least);
         // An earlier fault that stopped the same nodes has nothing left to undo.
@@ -320,7 +328,7 @@ async fn stop(
         }
         record.stopped.push(Stopped {
             number,
-            words: plan.words.clone(),
+            words: plan.description.clone(),
             how,
             nodes: ids.to_vec(),
             until_unix_millis: until,

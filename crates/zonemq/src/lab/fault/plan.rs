@@ -2,10 +2,11 @@
 
 use zonemq_node::Effect;
 use zonemq_node::prediction::{ClusterView, ProcessState, names};
-use zonemq_scenario::{Member, Members, Target};
+use zonemq_scenario::{Links, Member, Members, Target};
 use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
 
-use super::args::{self, FaultCommand, FaultOptions, Slowdown};
+use super::args::{Injection, Slowdown};
+use super::sides::Sides;
 use crate::client::chaos;
 use crate::failure::Failure;
 use crate::options::DurationArg;
@@ -13,9 +14,15 @@ use crate::options::DurationArg;
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     /// Description, with the affected nodes.
-    pub(super) words: String,
+    pub(super) description: String,
     pub(super) action: Action,
-    pub(super) lasts: Option<DurationArg>,
+}
+
+impl Plan {
+    fn with_detail(mut self, detail: &str) -> Plan {
+        self.description += detail;
+        self
+    }
 }
 
 /// What happens to which nodes.
@@ -89,62 +96,109 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
     }
 }
 
-/// Plans a command that changes the cluster, according to its current state.
-pub(super) fn plan(command: &FaultCommand, topology: &ClusterView) -> Result<Plan, Failure> {
-    let members = &members(topology);
-    let (words, action, lasts) = match command {
-        FaultCommand::Pause { target, options } => {
-            let nodes = target.resolve(members)?;
-            let words = with_nodes("pause", target, &nodes);
-            (words, Action::Pause(nodes), options.lasts)
+/// Plans a fault for the current state of the cluster. Descriptions are part of the JSON output, so they begin with
+/// the same word whichever name of the fault was used.
+pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure> {
+    let on_links = |verb: &str, links: &Links, rule: LinkRule| -> Result<Plan, Failure> {
+        Ok(Plan {
+            description: format!("{verb} {links}"),
+            action: on(&links.resolve(members)?, rule),
+        })
+    };
+    let on_each = |verb: &str, target: &Target, effect: &dyn Fn(u64) -> Effect| {
+        let inject = |nodes: Vec<u64>| Action::Inject(nodes.into_iter().map(effect).collect());
+        on_nodes(verb, target, members, inject)
+    };
+    let on_disks = |verb, target, rule| on_each(verb, target, &|node| Effect::Disk { node, rule });
+    let on_clients = |verb, target, requests, answers| {
+        let rule = ClientRule { requests, answers };
+        on_each(verb, target, &|node| Effect::Clients { node, rule })
+    };
+    let mut disk = DiskRule::default();
+    match fault {
+        Injection::Pause { target } => on_nodes("pause", target, members, Action::Pause),
+        Injection::Kill { target } => on_nodes("kill", target, members, Action::Kill),
+        Injection::Partition { sides } => {
+            let text = sides.join("|");
+            let sides: Sides = text.parse().map_err(Failure::Usage)?;
+            Ok(Plan {
+                description: format!("partition {text}"),
+                action: between_sides(&sides.resolve(members)?),
+            })
         }
-        FaultCommand::Kill { target, options } => {
-            let nodes = target.resolve(members)?;
-            (
-                with_nodes("kill", target, &nodes),
-                Action::Kill(nodes),
-                options.lasts,
-            )
+        Injection::Isolate { target } => isolate(target, members),
+        Injection::Cut { links } => on_links("cut", links, LinkRule::passing(Passage::Held)),
+        Injection::HalfOpen { links } => {
+            on_links("half-open", links, LinkRule::passing(Passage::Swallowed))
         }
-        FaultCommand::Resume { target, .. } => {
-            let nodes = target.resolve(members)?;
-            (
-                with_nodes("resume", target, &nodes),
-                Action::Resume(nodes),
-                None,
-            )
+        Injection::Refuse { links } => {
+            on_links("refuse", links, LinkRule::passing(Passage::Refused))
         }
-        FaultCommand::Restart { target, .. } => {
-            let nodes = target.resolve(members)?;
-            (
-                with_nodes("restart", target, &nodes),
-                Action::Restart(nodes),
-                None,
-            )
+        Injection::Slow { links, slowdown } => {
+            Ok(on_links("slow", links, slow(*slowdown))?.with_detail(&described(*slowdown)))
         }
-        FaultCommand::Chaos {
-            behaviour,
-            name,
-            options,
+        Injection::SlowDisk { target, fsync } => {
+            disk.fsync_millis = millis(*fsync);
+            Ok(on_disks("slow-disk", target, disk)?.with_detail(&format!(" by {fsync}")))
+        }
+        Injection::ThrottleDisk {
+            target,
+            bytes_per_second,
         } => {
-            let (words, effects) = chaos::fault(
-                *behaviour,
-                name.as_deref().or(options.about.queue.as_deref()),
-            );
-            (words, Action::Inject(effects), options.lasts)
+            disk.bytes_per_second = Some(*bytes_per_second);
+            let detail = format!(" to {bytes_per_second} bytes/s");
+            Ok(on_disks("throttle-disk", target, disk)?.with_detail(&detail))
         }
-        _ => {
-            let (words, effects, options) = match on_links(command, members)? {
-                Some(broken) => broken,
-                None => on_nodes(command, members)?,
-            };
-            (words, Action::Inject(effects), options.lasts)
+        Injection::FullDisk { target } => {
+            disk.is_full = true;
+            on_disks("full-disk", target, disk)
         }
+        Injection::ClientsOnly { target } => {
+            on_clients("clients-only", target, Passage::Held, Passage::Held)
+        }
+        Injection::LoseResponses { target } => {
+            on_clients("lose-responses", target, Passage::Open, Passage::Swallowed)
+        }
+        Injection::Chaos { behaviour, name } => {
+            let (description, effects) = chaos::fault(*behaviour, name.as_deref());
+            Ok(Plan {
+                description,
+                action: Action::Inject(effects),
+            })
+        }
+    }
+}
+
+/// Plans an action on the nodes of a target. The description names them, as in `kill leader (n2)`, unless the target
+/// consists of their names.
+pub(super) fn on_nodes(
+    verb: &str,
+    target: &Target,
+    members: &Members,
+    action: impl FnOnce(Vec<u64>) -> Action,
+) -> Result<Plan, Failure> {
+    let nodes = target.resolve(members)?;
+    let description = if target.to_string().replace(',', ", ") == names(&nodes) {
+        format!("{verb} {target}")
+    } else {
+        format!("{verb} {target} ({})", names(&nodes))
     };
     Ok(Plan {
-        words,
-        action,
-        lasts,
+        description,
+        action: action(nodes),
+    })
+}
+
+fn isolate(target: &Target, members: &Members) -> Result<Plan, Failure> {
+    let inside = target.resolve(members)?;
+    let outside: Vec<u64> = members.ids().filter(|id| !inside.contains(id)).collect();
+    if outside.is_empty() {
+        return Err(Failure::Usage(format!(
+            "{target} is the whole cluster: there is no other node to disconnect it from"
+        )));
+    }
+    on_nodes("isolate", target, members, |inside| {
+        between_sides(&[inside, outside])
     })
 }
 
@@ -163,146 +217,16 @@ pub(super) fn members(topology: &ClusterView) -> Members {
     }
 }
 
-type Broken<'w> = (String, Vec<Effect>, &'w FaultOptions);
-
-/// The effects on links, if the command has any.
-fn on_links<'w>(
-    command: &'w FaultCommand,
-    members: &Members,
-) -> Result<Option<Broken<'w>>, Failure> {
-    let (verb, links, rule, options) = match command {
-        FaultCommand::Partition { sides, options } => {
-            let words = format!("partition {}", sides.join("|"));
-            let sides = args::sides(sides).map_err(Failure::Usage)?;
-            let effects = between_sides(&sides.resolve(members)?);
-            return Ok(Some((words, effects, options)));
-        }
-        FaultCommand::Isolate { target, options } => {
-            let inside = target.resolve(members)?;
-            let outside = members.ids().filter(|id| !inside.contains(id)).collect();
-            let words = with_nodes("isolate", target, &inside);
-            let effects = between_sides(&[inside, outside]);
-            if effects.is_empty() {
-                return Err(Failure::Usage(format!(
-                    "{target} is the whole cluster: there is no other node to disconnect it from"
-                )));
-            }
-            return Ok(Some((words, effects, options)));
-        }
-        FaultCommand::Cut { links, options } => {
-            ("cut", links, LinkRule::passing(Passage::Held), options)
-        }
-        FaultCommand::HalfOpen { links, options } => {
-            let rule = LinkRule::passing(Passage::Swallowed);
-            ("half-open", links, rule, options)
-        }
-        FaultCommand::Refuse { links, options } => {
-            let rule = LinkRule::passing(Passage::Refused);
-            ("refuse", links, rule, options)
-        }
-        FaultCommand::Slow {
-            links,
-            slowdown,
-            options,
-        } => {
-            let words = format!("slow {links}{}", described(*slowdown));
-            let effects = on(&links.resolve(members)?, slow(*slowdown));
-            return Ok(Some((words, effects, options)));
-        }
-        _ => return Ok(None),
-    };
-    let effects = on(&links.resolve(members)?, rule);
-    Ok(Some((format!("{verb} {links}"), effects, options)))
-}
-
-/// The effects on disks and clients of nodes.
-fn on_nodes<'w>(command: &'w FaultCommand, members: &Members) -> Result<Broken<'w>, Failure> {
-    let on_disk = |verb: &str, target: &Target, rule: DiskRule| {
-        let nodes = target.resolve(members)?;
-        let effects = nodes.iter().map(|node| Effect::Disk { node: *node, rule });
-        Ok::<_, Failure>((with_nodes(verb, target, &nodes), effects.collect()))
-    };
-    let on_clients = |verb: &str, target: &Target, rule: ClientRule| {
-        let nodes = target.resolve(members)?;
-        let effects = nodes
-            .iter()
-            .map(|node| Effect::Clients { node: *node, rule });
-        Ok::<_, Failure>((with_nodes(verb, target, &nodes), effects.collect()))
-    };
-    let ((words, effects), options) = match command {
-        FaultCommand::SlowDisk {
-            target,
-            fsync,
-            options,
-        } => {
-            let rule = DiskRule {
-                fsync_millis: millis(*fsync),
-                ..DiskRule::default()
-            };
-            let (words, effects) = on_disk("slow-disk", target, rule)?;
-            ((format!("{words} by {fsync}"), effects), options)
-        }
-        FaultCommand::ThrottleDisk {
-            target,
-            bytes_per_second,
-            options,
-        } => {
-            let rule = DiskRule {
-                bytes_per_second: Some(*bytes_per_second),
-                ..DiskRule::default()
-            };
-            let (words, effects) = on_disk("throttle-disk", target, rule)?;
-            (
-                (format!("{words} to {bytes_per_second} bytes/s"), effects),
-                options,
-            )
-        }
-        FaultCommand::FullDisk { target, options } => {
-            let rule = DiskRule {
-                is_full: true,
-                ..DiskRule::default()
-            };
-            (on_disk("full-disk", target, rule)?, options)
-        }
-        FaultCommand::ClientsOnly { target, options } => {
-            let rule = ClientRule {
-                requests: Passage::Held,
-                answers: Passage::Held,
-            };
-            (on_clients("clients-only", target, rule)?, options)
-        }
-        FaultCommand::LoseResponses { target, options } => {
-            let rule = ClientRule {
-                requests: Passage::Open,
-                answers: Passage::Swallowed,
-            };
-            (on_clients("lose-responses", target, rule)?, options)
-        }
-        _ => return Err(Failure::Usage("this command injects no fault".to_owned())),
-    };
-    Ok((words, effects, options))
-}
-
-/// Adds the names of the nodes, as in `kill leader (n2)`, unless the target consists of them.
-fn with_nodes(verb: &str, target: &Target, nodes: &[u64]) -> String {
-    let (target, nodes) = (target.to_string(), names(nodes));
-    if target.replace(',', ", ") == nodes {
-        format!("{verb} {target}")
-    } else {
-        format!("{verb} {target} ({nodes})")
-    }
-}
-
-fn on<'a>(links: impl IntoIterator<Item = &'a (u64, u64)>, rule: LinkRule) -> Vec<Effect> {
+fn on<'a>(links: impl IntoIterator<Item = &'a (u64, u64)>, rule: LinkRule) -> Action {
     let effect = |(from, to): &(u64, u64)| Effect::Link {
         from: *from,
         to: *to,
         rule,
     };
-    links.into_iter().map(effect).collect()
+    Action::Inject(links.into_iter().map(effect).collect())
 }
 
-fn between_sides(sides: &[Vec<u64>]) -> Vec<Effect> {
+fn between_sides(sides: &[Vec<u64>]) -> Action {
     let mut links = Vec::new();
     for (number, side) in sides.iter().enumerate() {
         let others = sides.iter().enumerate();

@@ -307,7 +307,7 @@ impl TargetCluster {
 
 impl ClusterState {
     /// The same for a queue group. Group 0 is the cluster's own, and changes nothing.
-    pub(super) fn about(mut self, group: u32) -> ClusterState {
+    pub(super) fn of_group(mut self, group: u32) -> ClusterState {
         if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
             self.topology = status::queue_groups::topology(found).seen_in(&self.topology);
             (self.group, self.term) = (group, found.leader.map(|_| found.term));

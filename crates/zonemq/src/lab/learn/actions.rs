@@ -1,6 +1,6 @@
 //! Carries out the steps of a lesson.
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use zonemq_lessons::{Action, EntryNode, Fault, MESSAGE_GROUP, Queue, Receive};
 use zonemq_scenario::Cut;
 use zonemq_workload::deduplication_id;
@@ -118,13 +118,14 @@ pub(super) async fn perform(act: &Action, runner: &mut LessonRunner) -> Result<(
                 fault::heal_quietly(&runner.data).await?;
             }
             FaultCommand::Undo { number, .. } => fault::undo_quietly(number, &runner.data).await?,
-            command => {
-                let injected = fault::inject(&command, Cut::Hold, &runner.data).await?;
+            FaultCommand::Inject(args) => {
+                let injected = fault::inject(&args.fault, None, Cut::Hold, &runner.data).await?;
                 if runner.first_fault.is_none() {
                     runner.first_fault = injected.number;
                     runner.notes.behind = injected.nodes.first().copied();
                 }
             }
+            _ => return Err(anyhow!("a lesson cannot run `zonemq fault {words}`").into()),
         }
     }
     match act {

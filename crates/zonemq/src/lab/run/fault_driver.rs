@@ -12,7 +12,8 @@ use zonemq_workload::{Recorder, Seeded};
 use super::steps::{self, Step};
 use super::test_cluster::TestCluster;
 use crate::failure::Failure;
-use crate::lab::fault::{self, FaultCommand, InjectedFault};
+use crate::lab::fault::{self, InjectedFault, Injection};
+use crate::options::DurationArg;
 
 /// A command with the fault that it belongs to.
 #[derive(Debug)]
@@ -43,7 +44,7 @@ impl ExecutedStep {
         match &self.done {
             Ok(set) => {
                 let lasts = self.lasts.as_secs_f64();
-                format!("[{}] {} for {lasts:.2} s", self.number, set.words)
+                format!("[{}] {} for {lasts:.2} s", self.number, set.description)
             }
             Err(why) => format!("[{}] {} was not possible: {why}", self.number, self.kind),
         }
@@ -66,12 +67,12 @@ impl<'d> FaultDriver<'d> {
         seed: u64,
         test_cluster: &'d TestCluster,
     ) -> Result<FaultDriver<'d>, Failure> {
-        let (members, data) = (test_cluster.members(), &test_cluster.data);
+        let members = test_cluster.members();
         let mut rng = Seeded::new(seed, "targets");
         let (mut schedule, mut hits) = (Vec::new(), FaultHits::default());
         for planned in plan(scenario, &mut Seeded::for_plan(seed)) {
             let (number, kind) = (planned.number, planned.fault.kind);
-            let steps = steps::steps(&planned, &members, &mut rng, data);
+            let steps = steps::steps(&planned, &members, &mut rng);
             let why = if planned.lasts.is_zero() && kind.needs_duration() {
                 Some(NO_DURATION)
             } else {
@@ -98,15 +99,19 @@ impl<'d> FaultDriver<'d> {
             executed: Vec::new(),
             hits,
         };
-        for command in steps::distances(&scenario.network, &test_cluster.places().zones, data) {
-            driver.inject(&command).await?;
+        for command in steps::distances(&scenario.network, &test_cluster.places().zones) {
+            driver.inject(&command, None).await?;
         }
         Ok(driver)
     }
 
-    async fn inject(&self, command: &FaultCommand) -> Result<InjectedFault, Failure> {
+    async fn inject(
+        &self,
+        command: &Injection,
+        lasts: Option<DurationArg>,
+    ) -> Result<InjectedFault, Failure> {
         let cut = self.scenario.network.cut.unwrap_or_default();
-        fault::inject(command, cut, &self.test_cluster.data).await
+        fault::inject(command, lasts, cut, &self.test_cluster.data).await
     }
 
     /// Executes each command at its time on the recorder's clock, and calls `announce` for it. Returns at the end of the
@@ -120,13 +125,13 @@ impl<'d> FaultDriver<'d> {
             sleep(step.at.saturating_sub(recorder.elapsed())).await;
             // This is no error: without a leader, `kill leader` has no target.
             let done = self
-                .inject(&step.command)
+                .inject(&step.command, Some(DurationArg(step.lasts)))
                 .await
                 .map_err(|it| it.to_string());
             match &done {
                 Ok(set) => {
                     self.hits.hit(*number);
-                    let text = set.words.clone();
+                    let text = set.description.clone();
                     recorder.note(EventKind::Note { text });
                 }
                 Err(why) => self.hits.miss(*number, &kind.to_string(), why),

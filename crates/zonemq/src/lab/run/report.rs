@@ -182,7 +182,7 @@ fn shown(
     let fault = Fault {
         number: step.number,
         kind: step.kind.to_string(),
-        words: format!("{} for {:.2} s", set.words, step.lasts.as_secs_f64()),
+        words: format!("{} for {:.2} s", set.description, step.lasts.as_secs_f64()),
         nodes,
         from: micros(step.at),
         to,

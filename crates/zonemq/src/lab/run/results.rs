@@ -102,7 +102,7 @@ fn print_json(args: &RunArgs, timeline: &Timeline, all: &[ExecutedStep]) -> anyh
         planned_at_millis: millis(step.planned_at),
         at_millis: millis(step.at),
         for_millis: millis(step.lasts),
-        words: step.done.as_ref().ok().map(|set| set.words.as_str()),
+        words: step.done.as_ref().ok().map(|set| set.description.as_str()),
         problem: step.done.as_ref().err().map(String::as_str),
     });
     let output = RunOutput {

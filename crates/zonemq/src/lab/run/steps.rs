@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use zonemq_scenario::{Kind, Links, Member, Network, Planned, RandomSource, Target};
 
-use crate::lab::fault::{ChangeFlags, FaultCommand, FaultOptions, GroupArgs, Slowdown};
-use crate::options::{DataArgs, DurationArg};
+use crate::lab::fault::{Injection, Slowdown};
+use crate::options::DurationArg;
 
 /// Minimum duration of a fault.
 const MIN_DURATION: Duration = Duration::from_millis(1);
@@ -20,7 +20,7 @@ const MIN_RESTART_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Step {
     pub(super) at: Duration,
     pub(super) lasts: Duration,
-    pub(super) command: FaultCommand,
+    pub(super) command: Injection,
 }
 
 /// The commands for one fault. Random targets are chosen here; the leader is determined when the command runs.
@@ -28,56 +28,35 @@ pub(super) fn steps(
     planned: &Planned,
     members: &[Member],
     rng: &mut impl RandomSource,
-    data: &DataArgs,
 ) -> Vec<Step> {
     let fault = &planned.fault;
     let lasts = planned.lasts.max(MIN_DURATION);
     let links = resolve_random_links(&fault.target, members, rng);
-    let target = links.nodes();
-    let step = |after: Duration, lasts: Duration, command: FaultCommand| Step {
+    let step = |after: Duration, lasts: Duration, command: Injection| Step {
         at: planned.at + after,
         lasts,
         command,
     };
-    let options = FaultOptions {
-        lasts: Some(DurationArg(lasts)),
-        about: GroupArgs::default(),
-        flags: ChangeFlags::quiet(data),
-    };
-    let killed = |target: Target, lasts: Duration| FaultCommand::Kill {
-        target,
-        options: FaultOptions {
-            lasts: Some(DurationArg(lasts)),
-            ..options.clone()
-        },
-    };
+    let kill = |target| Injection::Kill { target };
     let pause = millis(fault.amount).max(MIN_RESTART_INTERVAL);
     match fault.kind {
         Kind::RestartStorm => start_times(lasts, pause)
-            .map(|after| step(after, MIN_DURATION, killed(target.clone(), MIN_DURATION)))
+            .map(|after| step(after, MIN_DURATION, kill(links.nodes())))
             .collect(),
         Kind::RollingRestart => start_times(lasts, pause)
             .zip(members)
-            .map(|(after, member)| step(after, pause, killed(Target::Node(member.id), pause)))
+            .map(|(after, member)| step(after, pause, kill(Target::Node(member.id))))
             .collect(),
-        kind => {
-            let words = targeted_commands(kind, fault.amount, target, links, &options);
-            let words = words
-                .into_iter()
-                .chain(partition_commands(kind, members, rng, &options));
-            words
-                .map(|command| step(Duration::ZERO, lasts, command))
-                .collect()
-        }
+        kind => targeted_commands(kind, fault.amount, links)
+            .into_iter()
+            .chain(partition_commands(kind, members, rng))
+            .map(|command| step(Duration::ZERO, lasts, command))
+            .collect(),
     }
 }
 
 /// The commands that put the distances of the scenario between the zones, until all faults are undone.
-pub(super) fn distances(
-    network: &Network,
-    zones: &BTreeSet<String>,
-    data: &DataArgs,
-) -> Vec<FaultCommand> {
+pub(super) fn distances(network: &Network, zones: &BTreeSet<String>) -> Vec<Injection> {
     let time = |millis: u64| (millis > 0).then(|| DurationArg(Duration::from_millis(millis)));
     let pairs = zones.iter().flat_map(|one| {
         zones
@@ -90,17 +69,12 @@ pub(super) fn distances(
             time(network.latency_millis(one, other)),
             time(network.jitter_millis),
         );
-        (latency.is_some() || jitter.is_some()).then(|| FaultCommand::Slow {
+        (latency.is_some() || jitter.is_some()).then(|| Injection::Slow {
             links: Links::BothWays(Target::Zone(one.clone()), Target::Zone(other.clone())),
             slowdown: Slowdown {
                 latency,
                 jitter,
                 ..Slowdown::default()
-            },
-            options: FaultOptions {
-                lasts: None,
-                about: GroupArgs::default(),
-                flags: ChangeFlags::quiet(data),
             },
         })
     });
@@ -108,99 +82,54 @@ pub(super) fn distances(
 }
 
 /// The commands of faults with a target.
-fn targeted_commands(
-    kind: Kind,
-    amount: f64,
-    target: Target,
-    links: Links,
-    options: &FaultOptions,
-) -> Vec<FaultCommand> {
-    let options = options.clone();
-    let slow = |slowdown: Slowdown, links: Links| FaultCommand::Slow {
-        links,
-        slowdown,
-        options: options.clone(),
+fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
+    let target = links.nodes();
+    let time = |amount| DurationArg(millis(amount).max(MIN_DURATION));
+    let slow_disk = |target| Injection::SlowDisk {
+        target,
+        fsync: time(amount),
     };
-    let late = Some(DurationArg(millis(amount).max(MIN_DURATION)));
-    let even = Slowdown::default();
+    let slow = |links| {
+        let mut slowdown = Slowdown::default();
+        match kind {
+            Kind::Delay => slowdown.latency = Some(time(amount)),
+            Kind::Jitter => slowdown.jitter = Some(time(amount)),
+            Kind::Loss => slowdown.loss = Some(amount.clamp(0.0, 1.0)),
+            Kind::SlowLink => slowdown.bytes_per_second = Some(rate(amount).get()),
+            // The latency of a slow node is half fixed, and half random.
+            _ => [slowdown.latency, slowdown.jitter] = [Some(time(amount / 2.0)); 2],
+        }
+        Injection::Slow { links, slowdown }
+    };
+    let one_way = |from, to| Injection::Cut {
+        links: Links::OneWay(from, to),
+    };
     match kind {
-        Kind::Kill => vec![FaultCommand::Kill { target, options }],
-        Kind::Pause => vec![FaultCommand::Pause { target, options }],
+        Kind::Kill => vec![Injection::Kill { target }],
+        Kind::Pause => vec![Injection::Pause { target }],
         Kind::Isolate => match links {
-            Links::Of(_) => vec![FaultCommand::Isolate { target, options }],
-            Links::OneWay(..) | Links::BothWays(..) => vec![FaultCommand::Cut { links, options }],
+            Links::Of(_) => vec![Injection::Isolate { target }],
+            Links::OneWay(..) | Links::BothWays(..) => vec![Injection::Cut { links }],
         },
-        Kind::IsolateFromAll => {
-            let clients = FaultCommand::ClientsOnly {
+        Kind::IsolateFromAll => vec![
+            Injection::Isolate {
                 target: target.clone(),
-                options: options.clone(),
-            };
-            vec![FaultCommand::Isolate { target, options }, clients]
-        }
-        Kind::CutInbound => {
-            let links = Links::OneWay(Target::All, target);
-            vec![FaultCommand::Cut { links, options }]
-        }
-        Kind::CutOutbound => {
-            let links = Links::OneWay(target, Target::All);
-            vec![FaultCommand::Cut { links, options }]
-        }
-        Kind::CutClients => vec![FaultCommand::ClientsOnly { target, options }],
-        Kind::LoseResponses => vec![FaultCommand::LoseResponses { target, options }],
-        Kind::HalfOpen => vec![FaultCommand::HalfOpen { links, options }],
-        Kind::Delay => {
-            let latency = late;
-            vec![slow(Slowdown { latency, ..even }, links)]
-        }
-        Kind::Jitter => {
-            let jitter = late;
-            vec![slow(Slowdown { jitter, ..even }, links)]
-        }
-        Kind::Loss => {
-            let loss = Some(amount.clamp(0.0, 1.0));
-            vec![slow(Slowdown { loss, ..even }, links)]
-        }
-        Kind::SlowLink => {
-            let bytes_per_second = Some(rate(amount).get());
-            let slowdown = Slowdown {
-                bytes_per_second,
-                ..even
-            };
-            vec![slow(slowdown, links)]
-        }
-        Kind::SlowNode => {
-            let half = Some(DurationArg(millis(amount / 2.0).max(MIN_DURATION)));
-            let slowdown = Slowdown {
-                latency: half,
-                jitter: half,
-                ..even
-            };
-            let fsync = millis(amount).max(MIN_DURATION);
-            let links = slow(slowdown, links);
-            let fsync = DurationArg(fsync);
-            vec![
-                links,
-                FaultCommand::SlowDisk {
-                    target,
-                    fsync,
-                    options,
-                },
-            ]
-        }
-        Kind::ThrottledDisk => vec![FaultCommand::ThrottleDisk {
+            },
+            Injection::ClientsOnly { target },
+        ],
+        Kind::CutInbound => vec![one_way(Target::All, target)],
+        Kind::CutOutbound => vec![one_way(target, Target::All)],
+        Kind::CutClients => vec![Injection::ClientsOnly { target }],
+        Kind::LoseResponses => vec![Injection::LoseResponses { target }],
+        Kind::HalfOpen => vec![Injection::HalfOpen { links }],
+        Kind::Delay | Kind::Jitter | Kind::Loss | Kind::SlowLink => vec![slow(links)],
+        Kind::SlowNode => vec![slow(links), slow_disk(target)],
+        Kind::SlowDisk => vec![slow_disk(target)],
+        Kind::ThrottledDisk => vec![Injection::ThrottleDisk {
             target,
             bytes_per_second: rate(amount),
-            options,
         }],
-        Kind::DiskFull => vec![FaultCommand::FullDisk { target, options }],
-        Kind::SlowDisk => {
-            let fsync = DurationArg(millis(amount).max(MIN_DURATION));
-            vec![FaultCommand::SlowDisk {
-                target,
-                fsync,
-                options,
-            }]
-        }
+        Kind::DiskFull => vec![Injection::FullDisk { target }],
         // Restarts have their own times, `partition_commands` handles faults of the whole cluster, and all others need
         // the simulator.
         _ => Vec::new(),
@@ -212,8 +141,7 @@ fn partition_commands(
     kind: Kind,
     members: &[Member],
     rng: &mut impl RandomSource,
-    options: &FaultOptions,
-) -> Vec<FaultCommand> {
+) -> Vec<Injection> {
     let nodes = match kind {
         Kind::Halves | Kind::Bridge | Kind::Ring => shuffled(members, rng),
         _ => members.iter().map(|member| member.id).collect(),
@@ -223,17 +151,14 @@ fn partition_commands(
         let groups: Vec<Target> = groups
             .map(|ids| Target::List(ids.iter().copied().map(Target::Node).collect()))
             .collect();
-        let options = options.clone();
         match &groups[..] {
             // The cluster is too small for the fault.
             [] | [_] => None,
-            [one, other] if kind == Kind::Ring => Some(FaultCommand::Cut {
+            [one, other] if kind == Kind::Ring => Some(Injection::Cut {
                 links: Links::BothWays(one.clone(), other.clone()),
-                options,
             }),
-            _ => Some(FaultCommand::Partition {
+            _ => Some(Injection::Partition {
                 sides: groups.iter().map(Target::to_string).collect(),
-                options,
             }),
         }
     };

@@ -1,7 +1,5 @@
 //! Tests of the translation of scenario faults into `zonemq fault` commands.
 
-use std::path::PathBuf;
-
 use zonemq_scenario::{Fault, Origin};
 use zonemq_workload::Seeded;
 
@@ -32,11 +30,8 @@ fn planned(kind: Kind, target: &str, amount: f64) -> Planned {
 }
 
 fn done(kind: Kind, target: &str, amount: f64) -> Vec<Step> {
-    let data = DataArgs {
-        data: PathBuf::from("nowhere"),
-    };
     let planned = planned(kind, target, amount);
-    steps(&planned, &three(), &mut Seeded::new(1, "steps"), &data)
+    steps(&planned, &three(), &mut Seeded::new(1, "steps"))
 }
 
 #[test]
@@ -49,24 +44,23 @@ fn every_fault_kind_for_real_processes_maps_to_a_command() {
 }
 
 #[test]
-fn scenario_fault_starts_on_schedule_and_expires_by_itself() {
+fn scenario_fault_has_its_planned_time_and_duration() {
     let [step] = done(Kind::Kill, "leader", 0.0)
         .try_into()
         .expect("one step");
     let Step { at, lasts, command } = step;
     assert_eq!((at.as_secs(), lasts.as_secs()), (2, 3));
-    let FaultCommand::Kill { target, options } = command else {
+    let Injection::Kill { target } = command else {
         panic!("{command:?}");
     };
     assert_eq!(target, Target::Leader);
-    assert_eq!(options.lasts, Some(DurationArg(Duration::from_secs(3))));
 }
 
 #[test]
 fn isolate_fault_with_a_link_as_target_cuts_that_link() {
     let words = |target| done(Kind::Isolate, target, 0.0).remove(0).command;
-    assert!(matches!(words("n2"), FaultCommand::Isolate { .. }));
-    let FaultCommand::Cut { links, .. } = words("n1->n3") else {
+    assert!(matches!(words("n2"), Injection::Isolate { .. }));
+    let Injection::Cut { links } = words("n1->n3") else {
         panic!("a link is cut");
     };
     assert_eq!(links.to_string(), "n1->n3");
@@ -78,7 +72,7 @@ fn rolling_restart_cycles_through_the_nodes_until_the_fault_ends() {
     let actual: Vec<(u64, String)> = steps
         .iter()
         .map(|step| match &step.command {
-            FaultCommand::Kill { target, .. } => (step.at.as_secs(), target.to_string()),
+            Injection::Kill { target } => (step.at.as_secs(), target.to_string()),
             other => panic!("{other:?}"),
         })
         .collect();
@@ -89,7 +83,7 @@ fn rolling_restart_cycles_through_the_nodes_until_the_fault_ends() {
 #[test]
 fn random_partition_into_halves_is_determined_by_the_seed() {
     let sides = || match done(Kind::Halves, "all", 0.0).remove(0).command {
-        FaultCommand::Partition { sides, .. } => sides,
+        Injection::Partition { sides } => sides,
         other => panic!("{other:?}"),
     };
     assert_eq!(sides(), sides());
