@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, Parser, Subcommand};
 use zonemq_node::chaos::Behaviour;
-use zonemq_scenario::{Links, Target};
+use zonemq_scenario::{Kind, Links, Target};
 
 use crate::client::chaos;
 use crate::failure::Failure;
@@ -43,10 +43,11 @@ pub(crate) enum Injection {
         sides: Vec<String>,
     },
     /// Disconnect nodes from all other nodes. Their clients still reach them
-    Isolate { target: Target },
+    Isolate { target: Links },
     /// Disconnect links. As with TCP, data that is sent meanwhile arrives when the link works again
     Cut { links: Links },
     /// Slow links down, in each given direction
+    #[command(aliases = ["delay", "jitter", "loss", "slow-link"])]
     Slow {
         links: Links,
         #[command(flatten)]
@@ -64,16 +65,19 @@ pub(crate) enum Injection {
         fsync: DurationArg,
     },
     /// Limit how much the disk writes
-    ThrottleDisk {
+    #[command(aliases = Kind::ThrottledDisk.aliases())]
+    ThrottledDisk {
         target: Target,
         /// Bandwidth of each node's disk
         #[arg(long, value_name = "BYTES")]
         bytes_per_second: NonZero<u64>,
     },
     /// Leave no space on the disk
-    FullDisk { target: Target },
+    #[command(aliases = Kind::DiskFull.aliases())]
+    DiskFull { target: Target },
     /// Disconnect nodes from their clients, but not from other nodes
-    ClientsOnly { target: Target },
+    #[command(aliases = Kind::CutClients.aliases())]
+    CutClients { target: Target },
     /// Process requests of clients, and lose the responses
     LoseResponses { target: Target },
     /// Do one thing that AWS is allowed to do, in a cluster of `zonemq with` or `zonemq test`
@@ -87,6 +91,7 @@ pub(crate) enum Injection {
     /// Pause the process with SIGSTOP; its connections stay open
     Pause { target: Target },
     /// Kill the process with SIGKILL
+    #[command(aliases = Kind::Kill.aliases())]
     Kill { target: Target },
 }
 
@@ -257,6 +262,41 @@ mod tests {
         assert_eq!(lasts("24h"), Ok(DurationArg(Duration::from_hours(24))));
         for wrong in ["25h", "0s", "10", "s"] {
             assert!(lasts(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn command_line_accepts_every_name_of_the_faults_that_it_has() {
+        let slow = "n1-n2 --latency 5ms";
+        for (kind, arguments, command) in [
+            (Kind::Kill, "n1", "Kill"),
+            (Kind::Pause, "n1", "Pause"),
+            (Kind::CutClients, "n1", "CutClients"),
+            (Kind::LoseResponses, "n1", "LoseResponses"),
+            (Kind::HalfOpen, "n1-n2", "HalfOpen"),
+            (Kind::Delay, slow, "Slow"),
+            (Kind::Jitter, slow, "Slow"),
+            (Kind::Loss, slow, "Slow"),
+            (Kind::SlowLink, slow, "Slow"),
+            (Kind::DiskFull, "n1", "DiskFull"),
+            (Kind::SlowDisk, "n1 --fsync 5ms", "SlowDisk"),
+            (
+                Kind::ThrottledDisk,
+                "n1 --bytes-per-second 5",
+                "ThrottledDisk",
+            ),
+        ] {
+            for name in kind.names() {
+                let parsed = FaultArgs::parse_words(&format!("{name} {arguments} --for 1s"));
+                let parsed = format!("{:?}", parsed.expect(&name));
+                assert!(parsed.contains(&format!("fault: {command} {{")), "{parsed}");
+            }
+        }
+        // These are two subcommands, because only `cut` takes the whole cluster.
+        for name in Kind::Isolate.names() {
+            for target in ["n1", "n1-n2"] {
+                FaultArgs::parse_words(&format!("{name} {target}")).expect(&name);
+            }
         }
     }
 

@@ -126,8 +126,12 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
                 action: between_sides(&sides.resolve(members)?),
             })
         }
-        Injection::Isolate { target } => isolate(target, members),
-        Injection::Cut { links } => on_links("cut", links, LinkRule::passing(Passage::Held)),
+        Injection::Isolate {
+            target: Links::Of(target),
+        } => isolate(target, members),
+        Injection::Isolate { target: links } | Injection::Cut { links } => {
+            on_links("cut", links, LinkRule::passing(Passage::Held))
+        }
         Injection::HalfOpen { links } => {
             on_links("half-open", links, LinkRule::passing(Passage::Swallowed))
         }
@@ -141,7 +145,7 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
             disk.fsync_millis = millis(*fsync);
             Ok(on_disks("slow-disk", target, disk)?.with_detail(&format!(" by {fsync}")))
         }
-        Injection::ThrottleDisk {
+        Injection::ThrottledDisk {
             target,
             bytes_per_second,
         } => {
@@ -149,11 +153,11 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
             let detail = format!(" to {bytes_per_second} bytes/s");
             Ok(on_disks("throttle-disk", target, disk)?.with_detail(&detail))
         }
-        Injection::FullDisk { target } => {
+        Injection::DiskFull { target } => {
             disk.is_full = true;
             on_disks("full-disk", target, disk)
         }
-        Injection::ClientsOnly { target } => {
+        Injection::CutClients { target } => {
             on_clients("clients-only", target, Passage::Held, Passage::Held)
         }
         Injection::LoseResponses { target } => {
@@ -266,4 +270,18 @@ fn described(slowdown: Slowdown) -> String {
             .map(|rate| format!(" at {rate} bytes/s")),
     ];
     parts.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn isolating_a_link_cuts_only_that_link() {
+        let three = members(&ClusterView::of_zones(["a", "b", "c"], Some(1)));
+        let target = "n1->n3".parse().expect("a link");
+        let plan = plan(&Injection::Isolate { target }, &three).expect("a plan");
+        assert_eq!(plan.description, "cut n1->n3");
+        assert_eq!(plan.action.nodes(), [1, 3]);
+    }
 }

@@ -107,29 +107,24 @@ fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
     match kind {
         Kind::Kill => vec![Injection::Kill { target }],
         Kind::Pause => vec![Injection::Pause { target }],
-        Kind::Isolate => match links {
-            Links::Of(_) => vec![Injection::Isolate { target }],
-            Links::OneWay(..) | Links::BothWays(..) => vec![Injection::Cut { links }],
-        },
+        Kind::Isolate => vec![Injection::Isolate { target: links }],
         Kind::IsolateFromAll => vec![
-            Injection::Isolate {
-                target: target.clone(),
-            },
-            Injection::ClientsOnly { target },
+            Injection::Isolate { target: links },
+            Injection::CutClients { target },
         ],
         Kind::CutInbound => vec![one_way(Target::All, target)],
         Kind::CutOutbound => vec![one_way(target, Target::All)],
-        Kind::CutClients => vec![Injection::ClientsOnly { target }],
+        Kind::CutClients => vec![Injection::CutClients { target }],
         Kind::LoseResponses => vec![Injection::LoseResponses { target }],
         Kind::HalfOpen => vec![Injection::HalfOpen { links }],
         Kind::Delay | Kind::Jitter | Kind::Loss | Kind::SlowLink => vec![slow(links)],
         Kind::SlowNode => vec![slow(links), slow_disk(target)],
         Kind::SlowDisk => vec![slow_disk(target)],
-        Kind::ThrottledDisk => vec![Injection::ThrottleDisk {
+        Kind::ThrottledDisk => vec![Injection::ThrottledDisk {
             target,
             bytes_per_second: rate(amount),
         }],
-        Kind::DiskFull => vec![Injection::FullDisk { target }],
+        Kind::DiskFull => vec![Injection::DiskFull { target }],
         // Restarts have their own times, `partition_commands` handles faults of the whole cluster, and all others need
         // the simulator.
         _ => Vec::new(),

@@ -57,13 +57,13 @@ fn scenario_fault_has_its_planned_time_and_duration() {
 }
 
 #[test]
-fn isolate_fault_with_a_link_as_target_cuts_that_link() {
-    let words = |target| done(Kind::Isolate, target, 0.0).remove(0).command;
-    assert!(matches!(words("n2"), Injection::Isolate { .. }));
-    let Injection::Cut { links } = words("n1->n3") else {
-        panic!("a link is cut");
-    };
-    assert_eq!(links.to_string(), "n1->n3");
+fn isolate_fault_keeps_its_node_or_link() {
+    for text in ["n2", "n1->n3"] {
+        let Injection::Isolate { target } = done(Kind::Isolate, text, 0.0).remove(0).command else {
+            panic!("{text} is not isolated");
+        };
+        assert_eq!(target.to_string(), text);
+    }
 }
 
 #[test]
