@@ -82,7 +82,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &["zonemq-keys", "zonemq-plot", "zonemq-signature"],
     ),
     ("zonemq-history", &[]),
-    ("zonemq-lessons", &[]),
+    ("zonemq-lessons", &["zonemq-scenario"]),
     ("zonemq-report", &["zonemq-plot", "zonemq-recording"]),
     ("zonemq-scenario", &["zonemq-history"]),
     (

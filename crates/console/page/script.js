@@ -28,6 +28,8 @@ export function nextBody(steps) {
 }
 
 const VERBS = {
+  "power-loss": "Cut the power of",
+  "power-loss-after-vote": "Cut the power after the vote of",
   "cut-power": "Cut the power of",
   "cut-power-after-vote": "Cut the power after the vote of",
   cut: "Cut the link",

@@ -87,7 +87,7 @@ mod tests {
     use serde::de::IgnoredAny;
 
     use super::*;
-    use crate::{Action, Check, Fault, RecordedStep, Step, Story};
+    use crate::{Action, Check, RecordedStep, Step, Story, Timing};
 
     fn lessons() -> Vec<Lesson> {
         BUNDLED
@@ -188,7 +188,7 @@ mod tests {
                 match step.act {
                     // The power returns by itself.
                     Action::Fault { fault, .. } => {
-                        is_broken = !matches!(fault, Fault::PowerFailure { .. });
+                        is_broken = !matches!(fault.timing, Timing::Brief { .. });
                     }
                     Action::Heal => is_broken = false,
                     _ => {}

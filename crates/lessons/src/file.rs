@@ -135,7 +135,58 @@ pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_scenario::Kind;
+
     use super::*;
+
+    #[test]
+    fn every_name_of_a_fault_gives_the_action_that_pages_know() {
+        let names = |kind: Kind| kind.names().collect::<Vec<_>>();
+        let after_vote = ["power-loss-after-vote", "cut-power-after-vote"].map(String::from);
+        for (names, keys, expected) in [
+            (
+                names(Kind::Kill),
+                "target = 'n2'",
+                r#""take_away","who":"n2""#,
+            ),
+            (
+                names(Kind::Isolate),
+                "target = 'all'",
+                r#""cut_off","who":"all""#,
+            ),
+            (
+                names(Kind::Isolate),
+                "target = 'n1-n2'",
+                r#""cut","one":"n1","other":"n2""#,
+            ),
+            (names(Kind::LoseResponses), "", r#""lose_answers""#),
+            (
+                names(Kind::PowerLoss),
+                "target = 'n2'",
+                r#""cut_power","who":"n2""#,
+            ),
+            (
+                names(Kind::PowerLoss),
+                "machines = 2",
+                r#""power_failure","machines":2"#,
+            ),
+            (
+                after_vote.into(),
+                "target = 'n2'",
+                r#""cut_power_after_vote","who":"n2""#,
+            ),
+            (vec!["swap-sides".to_owned()], "", r#""swap_sides""#),
+        ] {
+            for name in names {
+                let lesson = parse("script", &format!("[[step]]\ndo = '{name}'\n{keys}"));
+                let json = serde_json::to_string(&lesson.expect(&name).steps[0].act).unwrap();
+                assert!(
+                    json.contains(&format!(r#"{{"kind":{expected}}}"#)),
+                    "{json}"
+                );
+            }
+        }
+    }
 
     #[test]
     fn malformed_or_endless_script_is_rejected_with_its_place_and_remedy() {
@@ -162,7 +213,7 @@ mod tests {
                 "step 2 names n4, but the nodes are n1 to n3",
             ),
             (
-                after_wait("do = \"cut\"\ntarget = \"n1\""),
+                after_wait("do = \"cut\"\ntarget = \"n1-n1\""),
                 "two nodes, such as",
             ),
             (after_wait("do = \"wait\"\nseconds = inf"), "at most 10"),

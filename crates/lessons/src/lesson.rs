@@ -1,8 +1,8 @@
 //! The parts of a lesson.
 
-use std::fmt;
-
+use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
+use zonemq_scenario::{Kind, Links, Target};
 
 use crate::Rule;
 
@@ -103,7 +103,7 @@ pub struct Step {
 pub enum Action {
     /// Injects a fault.
     Fault {
-        fault: Fault,
+        fault: FaultStep,
         /// A message that a client sends at the same moment.
         send: Option<Message>,
     },
@@ -135,60 +135,54 @@ pub enum Action {
     Delete { queue: Queue, body: String },
 }
 
-/// A fault of a lesson.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
+/// A fault as in a scenario, with the timing that a step gives it. Roles are those at the time of the step.
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
-pub enum Fault {
-    /// Kills the process of a node. The console cannot, and cuts its links instead.
-    #[serde(rename = "take_away")]
-    Kill { who: Target },
-    /// Cuts a node off from all others. Clients still reach it.
-    #[serde(rename = "cut_off")]
-    Isolate { who: Target },
-    /// Cuts the leader off, and connects the follower again that was cut off before.
-    SwapSides,
-    /// Loses the responses of the leader to clients.
-    #[serde(rename = "lose_answers")]
-    LoseResponses,
-    /// Cuts the power of this many machines, the leader's first, and returns it a moment later. Only the simulator can
-    /// do this.
-    PowerFailure { machines: usize },
-    /// Cuts the link between two nodes.
-    Cut { one: Target, other: Target },
-    /// Cuts the power of machines until they are restarted.
-    CutPower { who: Target },
-    /// Cuts the power of a machine right after its next vote. Its disk is slow until then.
-    CutPowerAfterVote { who: Target },
+pub struct FaultStep {
+    pub kind: Kind,
+    pub target: Links,
+    pub timing: Timing,
 }
 
-/// The nodes that an action concerns. Roles are those at the time of the action.
+/// When the fault of a step begins and ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
-    /// The leader.
-    Leader,
-    /// A follower without faults.
-    Follower,
-    /// The node with this id.
-    Node(u64),
-    /// All nodes.
-    All,
+#[allow(missing_docs, reason = "plain data")]
+pub enum Timing {
+    /// It begins now, and lasts until a step undoes it.
+    Now,
+    /// The same, but the nodes that were isolated before are connected again.
+    SwapSides,
+    /// It begins right after the next vote of its node, whose disk is slow until then.
+    AfterVote,
+    /// It ends after a moment, and hits only this many machines, the leader's first.
+    Brief { machines: usize },
 }
 
-impl fmt::Display for Target {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Target::Leader => f.write_str("leader"),
-            Target::Follower => f.write_str("follower"),
-            Target::Node(id) => write!(f, "n{id}"),
-            Target::All => f.write_str("all"),
-        }
-    }
-}
-
-impl Serialize for Target {
+/// Pages read a fault under these names.
+impl Serialize for FaultStep {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
+        let name = match (self.timing, self.kind, &self.target) {
+            (Timing::SwapSides, ..) => "swap_sides",
+            (Timing::AfterVote, ..) => "cut_power_after_vote",
+            (Timing::Brief { .. }, ..) => "power_failure",
+            (_, Kind::Kill, _) => "take_away",
+            (_, Kind::PowerLoss, _) => "cut_power",
+            (_, Kind::LoseResponses, _) => "lose_answers",
+            (.., Links::Of(_)) => "cut_off",
+            _ => "cut",
+        };
+        let mut map = serializer.serialize_map(None)?;
+        map.serialize_entry("kind", name)?;
+        match (self.timing, self.kind, &self.target) {
+            (Timing::SwapSides, ..) | (_, Kind::LoseResponses, _) => {}
+            (Timing::Brief { machines }, ..) => map.serialize_entry("machines", &machines)?,
+            (.., Links::Of(who)) => map.serialize_entry("who", who)?,
+            (.., Links::OneWay(one, other) | Links::BothWays(one, other)) => {
+                map.serialize_entry("one", one)?;
+                map.serialize_entry("other", other)?;
+            }
+        }
+        map.end()
     }
 }
 
@@ -318,15 +312,10 @@ impl Action {
     /// Whether the terminal and the console cannot carry it out.
     pub(crate) fn needs_simulator(&self) -> bool {
         match self {
-            Action::Fault { fault, .. } => !matches!(
-                fault,
-                Fault::Kill {
-                    who: Target::Leader | Target::Follower
-                } | Fault::Isolate {
-                    who: Target::Leader | Target::Follower
-                } | Fault::SwapSides
-                    | Fault::LoseResponses
-            ),
+            Action::Fault { fault, .. } => {
+                !fault.kind.runs_on_processes()
+                    || !matches!(fault.target, Links::Of(Target::Leader | Target::Follower))
+            }
             Action::Restart { .. } | Action::Reconnect { .. } | Action::Wait { .. } => true,
             _ => false,
         }

@@ -18,8 +18,8 @@ pub use self::course::{
 };
 pub use self::file::{FileError, MAX_FILE_BYTES, parse};
 pub use self::lesson::{
-    Action, Check, Contrast, EntryNode, Fault, Lesson, Message, Picture, Question, Queue, Receive,
-    Step, Target,
+    Action, Check, Contrast, EntryNode, FaultStep, Lesson, Message, Picture, Question, Queue,
+    Receive, Step, Timing,
 };
 pub use self::outcome::{
     Answer, Asked, Change, ChangeKind, ClientNotes, NodeView, Notes, Outcome, Received, Sent,

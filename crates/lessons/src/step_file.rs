@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use zonemq_scenario::{Kind, Links, Target};
 
-use crate::{Action, Check, EntryNode, Fault, Message, Question, Queue, Receive, Step, Target};
+use crate::{Action, Check, EntryNode, FaultStep, Message, Question, Queue, Receive, Step, Timing};
 
 /// The longest wait of a step. Long polls of SQS allow 20 seconds.
 const MAX_WAIT: Duration = Duration::from_secs(10);
@@ -14,8 +15,9 @@ const MAX_BODY_CHARACTERS: usize = 40;
 const MAX_BODIES: usize = 10;
 /// Long enough for the visibility timeout to expire, also on a busy machine.
 const REDELIVERY_WAIT_SECONDS: u64 = 6;
+const LEADER: Links = Links::Of(Target::Leader);
 
-/// The values of `do`.
+/// The values of `do`. Faults have the name of their [`Kind`].
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Verb {
@@ -28,14 +30,13 @@ enum Verb {
     Delete,
     Wait,
     Isolate,
-    Cut,
     Reconnect,
     SwapSides,
     LoseResponses,
-    Crash,
-    CutPower,
-    CutPowerAfterVote,
-    PowerFailure,
+    Kill,
+    PowerLoss,
+    #[serde(alias = "cut-power-after-vote")]
+    PowerLossAfterVote,
     Restart,
     Heal,
     AddNode,
@@ -119,6 +120,11 @@ impl Keys {
     }
 
     fn action(&mut self) -> Result<Action, String> {
+        if let Some(verb) = self.table.get_mut("do")
+            && let Some(kind) = verb.as_str().and_then(Kind::named)
+        {
+            *verb = kind.to_string().into();
+        }
         Ok(match self.required("do")? {
             Verb::Send if self.table.contains_key("bodies") => {
                 self.via_node()?;
@@ -155,23 +161,23 @@ impl Keys {
                     millis: time.as_secs() * 1000 + u64::from(time.subsec_millis()),
                 }
             }
-            Verb::Isolate => self.fault_of(|who| Fault::Isolate { who })?,
-            Verb::Crash => self.fault_of(|who| Fault::Kill { who })?,
-            Verb::CutPower => self.fault_of(|who| Fault::CutPower { who })?,
-            Verb::CutPowerAfterVote => self.fault_of(|who| Fault::CutPowerAfterVote { who })?,
-            Verb::Cut => {
-                let link = self.link()?;
-                self.fault(link)?
+            Verb::Isolate => {
+                let target = self.nodes_or_link()?;
+                self.fault(Kind::Isolate, target, Timing::Now)?
             }
-            Verb::SwapSides => self.fault(Fault::SwapSides)?,
-            Verb::LoseResponses => self.fault(Fault::LoseResponses)?,
-            Verb::PowerFailure => {
-                let machines = self.required("machines")?;
-                if machines == 0 {
-                    return Err("`machines` must be at least 1".to_owned());
-                }
-                self.fault(Fault::PowerFailure { machines })?
-            }
+            Verb::SwapSides => self.fault(Kind::Isolate, LEADER, Timing::SwapSides)?,
+            Verb::LoseResponses => self.fault(Kind::LoseResponses, LEADER, Timing::Now)?,
+            Verb::Kill => self.fault_of_nodes(Kind::Kill, Timing::Now)?,
+            Verb::PowerLoss => match self.optional("machines")? {
+                None => self.fault_of_nodes(Kind::PowerLoss, Timing::Now)?,
+                Some(0) => return Err("`machines` must be at least 1".to_owned()),
+                Some(machines) => self.fault(
+                    Kind::PowerLoss,
+                    Links::Of(Target::All),
+                    Timing::Brief { machines },
+                )?,
+            },
+            Verb::PowerLossAfterVote => self.fault_of_nodes(Kind::PowerLoss, Timing::AfterVote)?,
             Verb::Reconnect => Action::Reconnect {
                 who: self.target()?,
             },
@@ -239,7 +245,12 @@ impl Keys {
     }
 
     /// Any fault can have a message that is sent at the same moment.
-    fn fault(&mut self, fault: Fault) -> Result<Action, String> {
+    fn fault(&mut self, kind: Kind, target: Links, timing: Timing) -> Result<Action, String> {
+        let fault = FaultStep {
+            kind,
+            target,
+            timing,
+        };
         let send = self
             .table
             .contains_key("body")
@@ -248,9 +259,9 @@ impl Keys {
         Ok(Action::Fault { fault, send })
     }
 
-    fn fault_of(&mut self, fault: fn(Target) -> Fault) -> Result<Action, String> {
-        let who = self.target()?;
-        self.fault(fault(who))
+    fn fault_of_nodes(&mut self, kind: Kind, timing: Timing) -> Result<Action, String> {
+        let target = Links::Of(self.target()?);
+        self.fault(kind, target, timing)
     }
 
     fn receive(&mut self, how: impl FnOnce(Queue) -> Receive) -> Result<Action, String> {
@@ -313,14 +324,15 @@ impl Keys {
         self.named(&name)
     }
 
-    fn link(&mut self) -> Result<Fault, String> {
-        let link: String = self.required("target")?;
-        let ends = link.split_once('-').filter(|(one, other)| one != other);
-        let (one, other) = ends.ok_or("the `target` of cut is two nodes, such as \"n1-n2\"")?;
-        Ok(Fault::Cut {
-            one: self.named(one)?,
-            other: self.named(other)?,
-        })
+    fn nodes_or_link(&mut self) -> Result<Links, String> {
+        let name: String = self.required("target")?;
+        match name.split_once('-') {
+            None => self.named(&name).map(Links::Of),
+            Some((one, other)) if one == other => {
+                Err("a link is two nodes, such as \"n1-n2\"".to_owned())
+            }
+            Some((one, other)) => Ok(Links::BothWays(self.named(one)?, self.named(other)?)),
+        }
     }
 
     fn queue(&mut self) -> Result<Queue, String> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rand::Rng;
 use rand::seq::SliceRandom;
 use zonemq_scenario::{Cut, Fault, Kind, Links, Members, NO_DURATION, Network};
+use zonemq_world::World;
 use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::injector::Injector;
@@ -17,6 +18,36 @@ use crate::world::disk::DiskFaults;
 pub(super) type LinkFault = (Vec<IpAddr>, Vec<IpAddr>, LinkRule);
 
 impl Injector {
+    /// Sets all links and disks as the active faults require.
+    pub(super) fn apply_effects(&mut self, cluster: &Cluster) {
+        if std::mem::take(&mut self.links_are_stale) {
+            self.apply_links(cluster);
+        }
+        for index in cluster.indexes() {
+            let active = self.active.iter().filter(|it| it.hosts.contains(&index));
+            let mut faults = active.fold(DiskFaults::default(), |all, it| all.and(it.disk));
+            cluster.host(index).world.disk().set_faults(|now| {
+                faults.misdirects_next_write = now.misdirects_next_write;
+                *now = faults;
+            });
+        }
+    }
+
+    fn apply_links(&self, cluster: &Cluster) {
+        let addresses: Vec<IpAddr> = cluster.node_ips().chain(cluster.client_ips()).collect();
+        for &from in &addresses {
+            for &to in addresses.iter().filter(|to| **to != from) {
+                let mut rule = healthy_link(&self.network, cluster, from, to);
+                for (senders, receivers, more) in self.active.iter().flat_map(|a| &a.links) {
+                    if senders.contains(&from) && receivers.contains(&to) {
+                        rule = rule.and(*more);
+                    }
+                }
+                cluster.fabric.set(from, to, rule);
+            }
+        }
+    }
+
     /// The links that a fault changes, with their rules.
     pub(super) fn links(
         &self,
@@ -129,12 +160,7 @@ pub(super) fn why_no_effect(
 }
 
 /// A link without faults. Clients are not affected by the distances between zones.
-pub(super) fn healthy_link(
-    network: &Network,
-    cluster: &Cluster,
-    from: IpAddr,
-    to: IpAddr,
-) -> LinkRule {
+fn healthy_link(network: &Network, cluster: &Cluster, from: IpAddr, to: IpAddr) -> LinkRule {
     let zone = |ip| {
         cluster
             .hosts

@@ -1,16 +1,15 @@
 //! Injects each fault of the plan at its time, undoes it, and restarts nodes that no fault keeps down.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::IpAddr;
 use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
 use zonemq_report::FaultHits;
-use zonemq_scenario::{Kind, Network, Planned};
+use zonemq_scenario::{Fault, Kind, Network, Planned};
 use zonemq_world::World;
 
-use super::effects::{LinkFault, disk_faults, healthy_link, millis, whole, why_no_effect};
+use super::effects::{LinkFault, disk_faults, millis, whole, why_no_effect};
 use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::observer::micros;
@@ -31,14 +30,14 @@ pub(crate) struct LogLine {
 /// An active fault.
 #[derive(Debug)]
 pub(super) struct Active {
-    number: usize,
+    pub(super) number: usize,
     pub(super) kind: Kind,
     pub(super) hosts: Vec<HostIndex>,
     until: Duration,
     pub(super) links: Vec<LinkFault>,
-    disk: DiskFaults,
+    pub(super) disk: DiskFaults,
     /// Hosts that must not run now.
-    down: Vec<HostIndex>,
+    pub(super) down: Vec<HostIndex>,
     /// The time of its next restart.
     next_restart: Option<Duration>,
     pause: Duration,
@@ -69,7 +68,7 @@ pub(crate) struct Injector {
     pub(crate) faults: Vec<zonemq_report::Fault>,
     pub(crate) hits: FaultHits,
     pub(crate) violations: Vec<String>,
-    links_are_stale: bool,
+    pub(super) links_are_stale: bool,
     /// The links between zones without faults.
     pub(super) network: Network,
     /// Earlier states of disks, if one will be rolled back.
@@ -199,7 +198,6 @@ impl Injector {
         }
     }
 
-    #[expect(clippy::too_many_lines, reason = "one arm for each kind")]
     fn begin(&mut self, cluster: &mut Cluster, planned: Planned) {
         let now = cluster.now();
         let Planned {
@@ -246,6 +244,20 @@ impl Injector {
             None => self.hits.hit(number),
         }
         cluster.coverage.add(&format!("fault: {kind}"), 1);
+        self.activate(cluster, (number, now + lasts), &fault, hosts, links);
+    }
+
+    /// Makes a fault take effect on these hosts and links, under its number and until its end.
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind")]
+    pub(super) fn activate(
+        &mut self,
+        cluster: &mut Cluster,
+        (number, until): (usize, Duration),
+        fault: &Fault,
+        hosts: Vec<HostIndex>,
+        links: Vec<LinkFault>,
+    ) {
+        let now = cluster.now();
         let mut active = Active {
             number,
             kind: fault.kind,
@@ -254,7 +266,7 @@ impl Injector {
             down: Vec::new(),
             next_restart: None,
             pause: millis(fault.amount),
-            until: now + lasts,
+            until,
             hosts,
         };
         self.links_are_stale |= !active.links.is_empty();
@@ -421,54 +433,29 @@ impl Injector {
         }
     }
 
-    /// Applies the effects of all active faults to links and disks.
+    /// Applies the effects of all active faults, and restarts the nodes that nothing keeps down.
     pub(super) fn apply(&mut self, cluster: &mut Cluster, now: Duration) {
-        if std::mem::take(&mut self.links_are_stale) {
-            self.apply_links(cluster);
-        }
+        self.apply_effects(cluster);
         for index in cluster.indexes() {
-            let mut faults = DiskFaults::default();
-            for active in self
-                .active
-                .iter()
-                .filter(|active| active.hosts.contains(&index))
-            {
-                faults = faults.and(active.disk);
-            }
-            cluster.host(index).world.disk().set_faults(|now| {
-                let mut faults = faults;
-                faults.misdirects_next_write = now.misdirects_next_write;
-
-                *now = faults;
-            });
-            let is_kept_down = self
-                .active
-                .iter()
-                .any(|active| active.down.contains(&index))
-                || self.refused.contains(&index)
-                || self.dead.contains(&index)
-                || self.restarts.get(&index).is_some_and(|at| *at > now);
-            if !is_kept_down {
-                self.restarts.remove(&index);
-                cluster.restart(index);
-            }
+            self.restart_unless_kept_down(cluster, index, now);
             let host = cluster.host(index);
             cluster.fabric.set_closed(host.api, !host.is_up);
         }
     }
 
-    fn apply_links(&self, cluster: &Cluster) {
-        let addresses: Vec<IpAddr> = cluster.node_ips().chain(cluster.client_ips()).collect();
-        for &from in &addresses {
-            for &to in addresses.iter().filter(|to| **to != from) {
-                let mut rule = healthy_link(&self.network, cluster, from, to);
-                for (senders, receivers, more) in self.active.iter().flat_map(|a| &a.links) {
-                    if senders.contains(&from) && receivers.contains(&to) {
-                        rule = rule.and(*more);
-                    }
-                }
-                cluster.fabric.set(from, to, rule);
-            }
+    pub(super) fn restart_unless_kept_down(
+        &mut self,
+        cluster: &mut Cluster,
+        index: HostIndex,
+        now: Duration,
+    ) {
+        let is_kept_down = self.active.iter().any(|it| it.down.contains(&index))
+            || self.refused.contains(&index)
+            || self.dead.contains(&index)
+            || self.restarts.get(&index).is_some_and(|at| *at > now);
+        if !is_kept_down {
+            self.restarts.remove(&index);
+            cluster.restart(index);
         }
     }
 }

@@ -6,6 +6,7 @@ mod injector;
 mod members;
 mod recovery;
 mod rollback;
+mod scripted;
 
 use zonemq_scenario::{Planned, Scenario};
 use zonemq_workload::Seeded;

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use serde_json::json;
-use zonemq_lessons::{Action, Fault, Step, Target};
+use zonemq_lessons::{Action, FaultStep, Step, Timing};
+use zonemq_scenario::{Kind, Links, Target};
 use zonemq_workload::CallError;
 
 use super::client::Task;
-use super::faults::{Effect, lose_answers};
+use super::faults::{AWAITS_VOTE, HostFault};
 use super::runner::{LessonRunner, SHORT_WAIT};
 use crate::cluster::HostIndex;
 use crate::joining::JoinRequest;
@@ -23,7 +24,7 @@ const FAULT_LEAD: Duration = Duration::from_millis(5);
 impl LessonRunner {
     /// The inner error says why the step had no effect, or why its request failed.
     pub(super) fn perform(&mut self, step: &Step) -> anyhow::Result<Result<(), String>> {
-        let is_possible = match step.act {
+        let is_possible = match &step.act {
             Action::Fault { fault, .. } => self.inject(fault)?,
             Action::Restart { who } => {
                 let hosts = self.resolve(who);
@@ -34,10 +35,10 @@ impl LessonRunner {
             }
             Action::Reconnect { who } => {
                 let hosts = self.resolve(who);
-                self.faults.end(&mut self.cluster, |effect| match effect {
-                    Effect::Isolated(host) | Effect::Mute(host) => hosts.contains(&host),
-                    Effect::Cut(one, other) => hosts.contains(&one) || hosts.contains(&other),
-                    _ => false,
+                self.faults.end(&mut self.cluster, |effect| {
+                    let is_end =
+                        |host: &HostIndex| effect.host == *host || effect.peer == Some(*host);
+                    effect.is_of_links() && hosts.iter().any(is_end)
                 });
                 !hosts.is_empty()
             }
@@ -45,11 +46,15 @@ impl LessonRunner {
                 self.faults.end(&mut self.cluster, |_| true);
                 true
             }
-            Action::Wait { millis } => self.pass(Duration::from_millis(millis)).map(|()| true)?,
+            Action::Wait { millis } => self.pass(Duration::from_millis(*millis)).map(|()| true)?,
             Action::AddNode => {
                 self.cluster
                     .join(self.cluster.new_zone(), JoinRequest::Stay);
-                self.faults.apply(&self.cluster);
+                // An isolated node must not reach the new one either.
+                for (number, _) in self.faults.active(HostFault::is_of_links) {
+                    self.faults.suspend(number, &mut self.cluster);
+                    self.faults.resume(number, &mut self.cluster);
+                }
                 true
             }
             Action::ReplaceNode => {
@@ -78,13 +83,11 @@ impl LessonRunner {
             return Ok(Ok(()));
         }
         let contacts = self.contacts(step.via)?;
-        for effect in self.faults.active().collect::<Vec<_>>() {
-            if let Effect::Mute(host) = effect {
-                // A connection needs answers as well. Only those to requests get lost.
-                lose_answers(host, false, &self.cluster);
-                let _ = self.ask(Task::Connect(self.cluster.host(host).api))?;
-                lose_answers(host, true, &self.cluster);
-            }
+        for (number, mute) in self.faults.active(|it| it.kind == Kind::LoseResponses) {
+            // A connection needs answers as well. Only those to requests get lost.
+            self.faults.suspend(number, &mut self.cluster);
+            let _ = self.ask(Task::Connect(self.cluster.host(mute.host).api))?;
+            self.faults.resume(number, &mut self.cluster);
         }
         Ok(self
             .ask(Task::Perform(step.act.clone(), contacts))?
@@ -95,63 +98,52 @@ impl LessonRunner {
     }
 
     /// The nodes of a target; none if no node has the role.
-    fn resolve(&self, who: Target) -> Vec<HostIndex> {
-        match who {
-            Target::Leader => self.cluster.leader().into_iter().collect(),
-            Target::Follower => self.cluster.hosts_of(
-                self.followers()
-                    .first()
-                    .map(std::slice::from_ref)
-                    .unwrap_or_default(),
-            ),
-            Target::Node(id) => self.cluster.hosts_of(&[id]),
-            Target::All => self.members_since(self.now()),
-        }
+    fn resolve(&self, target: &Target) -> Vec<HostIndex> {
+        let ids = match target {
+            // These two also exist without a leader, and leave out nodes that a lesson has cut off or removed.
+            Target::All => return self.members_since(self.now()),
+            Target::Follower => self.followers().into_iter().take(1).collect(),
+            _ => target.resolve(&self.cluster.members()).unwrap_or_default(),
+        };
+        self.cluster.hosts_of(&ids)
     }
 
     /// Returns whether the fault had a target.
-    fn inject(&mut self, fault: Fault) -> anyhow::Result<bool> {
-        let each = |who, effect: fn(HostIndex) -> Effect| {
-            self.resolve(who).into_iter().map(effect).collect()
-        };
-        let effects: Vec<Effect> = match fault {
-            Fault::Kill { who } => each(who, Effect::Crashed),
-            Fault::Isolate { who } => each(who, Effect::Isolated),
-            Fault::CutPower { who } => each(who, Effect::Dark),
-            Fault::CutPowerAfterVote { who } => each(who, Effect::AwaitsVote),
-            Fault::SwapSides => each(Target::Leader, Effect::Isolated),
-            Fault::LoseResponses => each(Target::Leader, Effect::Mute),
-            Fault::Cut { one, other } => {
-                let ends = |one| {
-                    self.resolve(other)
-                        .into_iter()
-                        .map(move |other| Effect::Cut(one, other))
-                };
-                self.resolve(one).into_iter().flat_map(ends).collect()
-            }
-            Fault::PowerFailure { machines } => {
-                let mut hosts = self.resolve(Target::Leader);
-                hosts.extend(
-                    self.resolve(Target::All)
-                        .into_iter()
-                        .rev()
-                        .filter(|host| Some(*host) != self.cluster.leader()),
-                );
-                hosts.into_iter().take(machines).map(Effect::Dark).collect()
+    fn inject(&mut self, fault: &FaultStep) -> anyhow::Result<bool> {
+        let (mut hosts, peers) = match &fault.target {
+            Links::Of(target) => (self.resolve(target), vec![None]),
+            Links::OneWay(one, other) | Links::BothWays(one, other) => {
+                let peers = self.resolve(other).into_iter().map(Some);
+                (self.resolve(one), peers.collect())
             }
         };
-        if fault == Fault::SwapSides {
-            self.faults.end(&mut self.cluster, |effect| {
-                matches!(effect, Effect::Isolated(_))
-            });
+        let mut kind = fault.kind;
+        match fault.timing {
+            Timing::Now => {}
+            Timing::AfterVote => kind = AWAITS_VOTE,
+            Timing::SwapSides => self
+                .faults
+                .end(&mut self.cluster, |it| it.kind == kind && it.peer.is_none()),
+            Timing::Brief { machines } => {
+                hosts.reverse();
+                hosts.sort_by_key(|host| Some(*host) != self.cluster.leader());
+                hosts.truncate(machines);
+            }
         }
+        let of_host = |host| {
+            peers
+                .iter()
+                .map(move |&peer| HostFault { kind, host, peer })
+        };
+        let effects: Vec<HostFault> = hosts.into_iter().flat_map(of_host).collect();
         for effect in &effects {
             self.faults.begin(*effect, &mut self.cluster);
-            if let Effect::Isolated(host) | Effect::Crashed(host) = effect {
-                self.notes.behind.get_or_insert(self.cluster.host(*host).id);
+            if matches!(kind, Kind::Isolate | Kind::Kill) && effect.peer.is_none() {
+                let id = self.cluster.host(effect.host).id;
+                self.notes.behind.get_or_insert(id);
             }
         }
-        if let Fault::PowerFailure { .. } = fault {
+        if let Timing::Brief { .. } = fault.timing {
             self.pass(WITHOUT_POWER)?;
             self.faults
                 .end(&mut self.cluster, |effect| effects.contains(&effect));

@@ -1,69 +1,80 @@
-//! The faults of lessons.
+//! The faults that the steps of a lesson have given to the injector, and how its recordings show them.
 
 use std::time::Duration;
 
 use zonemq_recording::{Fault as RecordedFault, Recording, Role, RoleChange, micros};
-use zonemq_world::World;
-use zonemq_world::faulty::{LinkRule, Passage};
+use zonemq_scenario::{Fault, Kind, Links, Target};
 
-use crate::cluster::{Cluster, Crash, HostIndex};
-use crate::world::disk::PowerLoss;
+use crate::cluster::{Cluster, HostIndex};
+use crate::faults::Injector;
 
 /// The delay of a disk whose power is cut after a vote. Otherwise, it would store the vote before the vote has reached
 /// the candidate, whether or not its node waits for it.
-const SLOW_DISK: Duration = Duration::from_millis(10);
+const SLOW_DISK_MILLIS: f64 = 10.0;
 /// The time in which a vote reaches the candidate.
 const VOTE_TRAVELS: Duration = Duration::from_millis(3);
+/// The fault that a node has until it votes, and loses power.
+pub(super) const AWAITS_VOTE: Kind = Kind::SlowDisk;
 
-/// What a fault does.
+/// The fault of one host, or of its link to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Effect {
-    Isolated(HostIndex),
-    Cut(HostIndex, HostIndex),
-    /// The responses of this node to clients get lost.
-    Mute(HostIndex),
-    Crashed(HostIndex),
-    Dark(HostIndex),
-    /// The power is cut after the next vote of this node.
-    AwaitsVote(HostIndex),
+pub(super) struct HostFault {
+    pub(super) kind: Kind,
+    pub(super) host: HostIndex,
+    pub(super) peer: Option<HostIndex>,
 }
 
-impl Effect {
+impl HostFault {
+    pub(super) fn new(kind: Kind, host: HostIndex) -> HostFault {
+        let peer = None;
+        HostFault { kind, host, peer }
+    }
+
     /// The node that does not run.
     pub(super) fn stopped(self) -> Option<HostIndex> {
-        match self {
-            Effect::Crashed(host) | Effect::Dark(host) => Some(host),
-            _ => None,
-        }
+        matches!(self.kind, Kind::Kill | Kind::PowerLoss).then_some(self.host)
+    }
+
+    pub(super) fn is_of_links(self) -> bool {
+        matches!(self.kind, Kind::Isolate | Kind::LoseResponses)
     }
 
     /// Whether it cuts the link between two nodes.
-    pub(super) fn cuts(self, one: HostIndex, other: HostIndex) -> bool {
-        let ends = [one, other];
-        one != other
-            && match self {
-                Effect::Isolated(host) => ends.contains(&host),
-                Effect::Cut(from, to) => ends.contains(&from) && ends.contains(&to) && from != to,
-                _ => false,
-            }
+    fn cuts(self, one: HostIndex, other: HostIndex) -> bool {
+        let is_link = |from, to| from == self.host && self.peer.is_none_or(|peer| peer == to);
+        self.kind == Kind::Isolate && one != other && (is_link(one, other) || is_link(other, one))
     }
 
-    fn words(self, cluster: &Cluster) -> String {
-        let name = |host| &cluster.host(host).name;
-        match self {
-            Effect::Isolated(host) => format!("isolate {}", name(host)),
-            Effect::Cut(one, other) => format!("cut {}-{}", name(one), name(other)),
-            Effect::Mute(host) => format!("lose-responses {}", name(host)),
-            Effect::Crashed(host) => format!("kill {}", name(host)),
-            Effect::Dark(host) => format!("power failure on {}", name(host)),
-            Effect::AwaitsVote(host) => format!("power failure after the vote of {}", name(host)),
+    fn in_scenario(self, cluster: &Cluster) -> Fault {
+        let node = |host| Target::Node(cluster.host(host).id);
+        let target = match self.peer {
+            Some(peer) => Links::BothWays(node(self.host), node(peer)),
+            None => Links::Of(node(self.host)),
+        };
+        let (kind, is_slow) = (self.kind, self.kind == AWAITS_VOTE);
+        let amount = if is_slow { SLOW_DISK_MILLIS } else { 0.0 };
+        Fault {
+            kind,
+            target,
+            amount,
+        }
+    }
+
+    /// Pages recognize the fault by this text.
+    fn description(self, cluster: &Cluster) -> String {
+        let name = &cluster.host(self.host).name;
+        match (self.kind, self.peer) {
+            (_, Some(peer)) => format!("cut {name}-{}", cluster.host(peer).name),
+            (Kind::PowerLoss, _) => format!("power failure on {name}"),
+            (AWAITS_VOTE, _) => format!("power failure after the vote of {name}"),
+            (kind, _) => format!("{kind} {name}"),
         }
     }
 }
 
 #[derive(Clone, Debug)]
 struct Injected {
-    effect: Effect,
+    effect: HostFault,
     from: Duration,
     to: Option<Duration>,
     /// The term of its node when it began.
@@ -71,130 +82,81 @@ struct Injected {
 }
 
 /// All faults since the start of a lesson.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Faults {
+    injector: Injector,
+    /// The index of a fault is its number in the injector.
     all: Vec<Injected>,
     /// Nodes that have voted, with the times at which they lose power.
     doomed: Vec<(HostIndex, Duration)>,
 }
 
-/// Loses the answers of a node to clients, or lets them pass.
-pub(super) fn lose_answers(host: HostIndex, are_lost: bool, cluster: &Cluster) {
-    let rule = LinkRule::passing(if are_lost {
-        Passage::Swallowed
-    } else {
-        Passage::Open
-    });
-    for client in cluster.client_ips() {
-        cluster.fabric.set(cluster.host(host).ip, client, rule);
-    }
-}
-
 impl Faults {
-    pub(super) fn active(&self) -> impl Iterator<Item = Effect> {
-        self.all
-            .iter()
-            .filter(|fault| fault.to.is_none())
-            .map(|fault| fault.effect)
+    pub(super) fn new(seed: u64) -> Faults {
+        Faults {
+            injector: Injector::for_script(seed),
+            all: Vec::new(),
+            doomed: Vec::new(),
+        }
     }
 
-    pub(super) fn has(&self, effect: Effect) -> bool {
-        self.active().any(|active| active == effect)
+    /// The active faults that `selects` accepts, with their numbers.
+    pub(super) fn active(&self, selects: impl Fn(HostFault) -> bool) -> Vec<(usize, HostFault)> {
+        let all = self.all.iter().enumerate();
+        let active = all.filter(|(_, fault)| fault.to.is_none() && selects(fault.effect));
+        active.map(|(number, it)| (number, it.effect)).collect()
+    }
+
+    pub(super) fn has(&self, effect: HostFault) -> bool {
+        !self.active(|active| active == effect).is_empty()
     }
 
     /// Injects a fault, unless it is active.
-    pub(super) fn begin(&mut self, effect: Effect, cluster: &mut Cluster) {
+    pub(super) fn begin(&mut self, effect: HostFault, cluster: &mut Cluster) {
         if self.has(effect) {
             return;
         }
-        let term = |host| cluster.status(host).map(|status| status.vote_term);
-        let term = match effect {
-            Effect::Crashed(host) | Effect::Dark(host) | Effect::AwaitsVote(host) => {
-                let earlier = self
-                    .all
-                    .iter()
-                    .rfind(|fault| fault.effect.stopped() == Some(host));
-                term(host).or(earlier.map(|fault| fault.term))
-            }
-            _ => None,
-        };
+        let term = cluster.status(effect.host).map(|status| status.vote_term);
+        let stopped_it = |fault: &&Injected| fault.effect.stopped() == Some(effect.host);
+        let earlier = self.all.iter().rfind(stopped_it).map(|fault| fault.term);
         self.all.push(Injected {
             effect,
             from: cluster.now(),
             to: None,
-            term: term.unwrap_or(0),
+            term: term.or(earlier).unwrap_or(0),
         });
-        match effect {
-            Effect::Crashed(host) => cluster.crash(host, Crash::Process),
-            Effect::Dark(host) => {
-                // The writes of a process that has crashed before are still in the memory of its machine.
-                let was_up = cluster.host(host).is_up;
-                cluster.crash(host, Crash::Power(PowerLoss::LosesUnsynced));
-                if !was_up {
-                    cluster
-                        .host(host)
-                        .world
-                        .disk()
-                        .lose_power(PowerLoss::LosesUnsynced);
-                }
-            }
-            _ => {}
-        }
-        self.apply(cluster);
+        self.resume(self.all.len() - 1, cluster);
+    }
+
+    /// Lifts an active fault of links, although recordings go on to show it.
+    pub(super) fn suspend(&mut self, number: usize, cluster: &mut Cluster) {
+        self.injector.undo(cluster, &[number]);
+    }
+
+    /// Lets a fault take effect in the cluster as it is now.
+    pub(super) fn resume(&mut self, number: usize, cluster: &mut Cluster) {
+        let effect = self.all[number].effect;
+        let fault = effect.in_scenario(cluster);
+        self.injector.inject(cluster, number, &fault, effect.host);
     }
 
     /// Undoes the active faults that `ends` selects.
-    pub(super) fn end(&mut self, cluster: &mut Cluster, ends: impl Fn(Effect) -> bool) {
-        let mut stopped = Vec::new();
-        for fault in self
-            .all
-            .iter_mut()
-            .filter(|fault| fault.to.is_none() && ends(fault.effect))
-        {
-            fault.to = Some(cluster.now());
-            match fault.effect {
-                Effect::Crashed(host) | Effect::Dark(host) => stopped.push(host),
-                Effect::Mute(host) => lose_answers(host, false, cluster),
-                Effect::AwaitsVote(host) => self.doomed.retain(|(doomed, _)| *doomed != host),
-                Effect::Isolated(_) | Effect::Cut(..) => {}
-            }
+    pub(super) fn end(&mut self, cluster: &mut Cluster, ends: impl Fn(HostFault) -> bool) {
+        let mut numbers = Vec::new();
+        for (number, effect) in self.active(ends) {
+            self.all[number].to = Some(cluster.now());
+            self.doomed
+                .retain(|(host, _)| effect != HostFault::new(AWAITS_VOTE, *host));
+            numbers.push(number);
         }
-        // A node that had crashed before its power failed needs both faults to end.
-        for host in stopped {
-            if self.active().all(|effect| effect.stopped() != Some(host)) {
-                cluster.restart(host);
-            }
-        }
-        self.apply(cluster);
-    }
-
-    /// Sets all links and disks as the active faults require.
-    pub(super) fn apply(&self, cluster: &Cluster) {
-        for one in cluster.indexes() {
-            for other in cluster.indexes() {
-                let is_cut = self.active().any(|effect| effect.cuts(one, other));
-                let rule = LinkRule::passing(if is_cut { Passage::Held } else { Passage::Open });
-                cluster
-                    .fabric
-                    .set(cluster.host(one).ip, cluster.host(other).ip, rule);
-            }
-            let delay = if self.has(Effect::AwaitsVote(one)) {
-                SLOW_DISK
-            } else {
-                Duration::ZERO
-            };
-            cluster
-                .host(one)
-                .world
-                .disk()
-                .set_faults(|faults| faults.delay = delay);
-        }
+        self.injector.undo(cluster, &numbers);
     }
 
     /// Cuts the power of the machines that have just voted.
     pub(super) fn watch_votes(&mut self, cluster: &mut Cluster) {
         for fault in self.all.iter().filter(|fault| fault.to.is_none()) {
-            if let Effect::AwaitsVote(host) = fault.effect
+            let HostFault { kind, host, .. } = fault.effect;
+            if kind == AWAITS_VOTE
                 && cluster
                     .status(host)
                     .is_some_and(|status| status.vote_term > fault.term)
@@ -204,8 +166,10 @@ impl Faults {
             }
         }
         while let Some(&(host, _)) = self.doomed.first().filter(|(_, at)| *at <= cluster.now()) {
-            self.begin(Effect::Dark(host), cluster);
-            self.end(cluster, |effect| effect == Effect::AwaitsVote(host));
+            self.begin(HostFault::new(Kind::PowerLoss, host), cluster);
+            self.end(cluster, |effect| {
+                effect == HostFault::new(AWAITS_VOTE, host)
+            });
         }
     }
 
@@ -228,7 +192,7 @@ impl Faults {
                 .flat_map(|one| cluster.indexes().map(move |other| (one, other)));
             let cut = links.filter(|(one, other)| fault.effect.cuts(*one, *other));
             recording.faults.push(RecordedFault {
-                words: fault.effect.words(cluster),
+                words: fault.effect.description(cluster),
                 cut: cut
                     .filter_map(|(one, other)| place(one).zip(place(other)))
                     .collect(),

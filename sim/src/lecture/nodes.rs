@@ -92,7 +92,7 @@ pub(super) fn recorded(
         election_timeout: timing::ELECTION_TIMEOUT.released_millis() * 1000,
         ..merge(&buffers, micros(start), micros(end))
     };
-    runner.complete(&mut recording, start);
+    runner.faults.add_to(&mut recording, start, &runner.cluster);
     runner.logs.continue_in(&mut recording);
     Ok(recording)
 }

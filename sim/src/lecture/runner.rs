@@ -10,12 +10,12 @@ use zonemq_lessons::{
     BrokenGuarantee, Check, Lesson, NodeView, Notes, Outcome, Queue, RecordedStep, Step,
 };
 use zonemq_recording::{KEPT, Recording, micros};
-use zonemq_scenario::{Size, Store};
+use zonemq_scenario::{Kind, Size, Store};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{CallError, Contacts, Recorder};
 
 use super::client::{self, Order, Task};
-use super::faults::{Effect, Faults};
+use super::faults::{Faults, HostFault};
 use super::{BadScript, nodes};
 use crate::builds::Builds;
 use crate::cluster::{Cluster, HostIndex};
@@ -80,7 +80,8 @@ impl Scripted for LessonRunner {
                     "a node goes on: {name} has stopped: {}",
                     end.reason
                 ));
-                self.faults.begin(Effect::Crashed(index), &mut self.cluster);
+                self.faults
+                    .begin(HostFault::new(Kind::Kill, index), &mut self.cluster);
             }
         }
         Ok(())
@@ -111,7 +112,7 @@ impl LessonRunner {
             orders,
             history,
             notes: Notes::default(),
-            faults: Faults::default(),
+            faults: Faults::new(lesson.seed),
             has_all_rules: lesson.without.is_none(),
             removed: Vec::new(),
             logs: nodes::Logs::default(),
@@ -314,7 +315,7 @@ impl LessonRunner {
         self.cluster
             .hosts_of(&[id])
             .into_iter()
-            .any(|host| self.faults.has(Effect::Isolated(host)))
+            .any(|host| self.faults.has(HostFault::new(Kind::Isolate, host)))
     }
 
     /// The followers that vote and are not cut off, the last one first.
@@ -374,10 +375,5 @@ impl LessonRunner {
             .indexes()
             .filter(|index| !is_gone(index))
             .collect()
-    }
-
-    /// Completes a recording with what only the simulator knows.
-    pub(super) fn complete(&self, recording: &mut Recording, start: Duration) {
-        self.faults.add_to(recording, start, &self.cluster);
     }
 }

@@ -1,7 +1,7 @@
 //! Carries out the steps of a lesson.
 
 use anyhow::{Context, anyhow};
-use zonemq_lessons::{Action, EntryNode, Fault, MESSAGE_GROUP, Queue, Receive};
+use zonemq_lessons::{Action, EntryNode, MESSAGE_GROUP, Queue, Receive, Timing};
 use zonemq_scenario::Cut;
 use zonemq_workload::deduplication_id;
 
@@ -93,7 +93,7 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
 /// Whether another terminal can carry out the step. Sent and received messages must be seen here.
 pub(super) fn works_elsewhere(act: &Action) -> bool {
     match act {
-        Action::Fault { fault, send } => send.is_none() && *fault != Fault::SwapSides,
+        Action::Fault { fault, send } => send.is_none() && fault.timing != Timing::SwapSides,
         Action::Heal | Action::AddNode | Action::ReplaceNode => true,
         _ => false,
     }
@@ -148,18 +148,12 @@ pub(super) async fn perform(act: &Action, runner: &mut LessonRunner) -> Result<(
 /// The arguments of `zonemq fault` for the step, which the learner can also use.
 pub(super) fn fault_commands(act: &Action, first_fault: Option<u64>) -> Vec<String> {
     match act {
-        Action::Fault { fault, .. } => match fault {
-            // The other nodes lose their connections to a dead process.
-            Fault::Kill { who } => vec![format!("kill {who}")],
-            Fault::Isolate { who } => vec![format!("isolate {who}")],
-            Fault::SwapSides => {
-                let number = first_fault.unwrap_or(1);
-                vec!["isolate leader".to_owned(), format!("undo {number}")]
-            }
-            Fault::LoseResponses => vec!["lose-responses leader".to_owned()],
-            // Only the simulator runs such a lesson.
-            _ => Vec::new(),
-        },
+        Action::Fault { fault, .. } => {
+            let swaps = fault.timing == Timing::SwapSides;
+            let undo = swaps.then(|| format!("undo {}", first_fault.unwrap_or(1)));
+            let inject = format!("{} {}", fault.kind, fault.target);
+            [inject].into_iter().chain(undo).collect()
+        }
         Action::Heal => vec!["heal".to_owned()],
         _ => Vec::new(),
     }
