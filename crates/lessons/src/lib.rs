@@ -24,7 +24,5 @@ pub use self::lesson::{
 pub use self::outcome::{
     Answer, Asked, Change, ChangeKind, ClientNotes, NodeView, Notes, Outcome, Received, Sent,
 };
-pub use self::recorded::{
-    BrokenGuarantee, RecordedChange, RecordedReceive, RecordedSend, RecordedStep, Story,
-};
+pub use self::recorded::{BrokenGuarantee, RecordedStep, Story};
 pub use self::rule::{Definition, Rule};

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::recorded::micros;
 use crate::{Action, Check, EntryNode, Message};
 
 /// What is known before and after a step.
@@ -41,7 +42,7 @@ pub struct ClientNotes {
 }
 
 /// A sent message.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Sent {
     /// The name of its queue in requests.
@@ -51,13 +52,15 @@ pub struct Sent {
     pub through: u64,
     pub answer: Answer,
     /// When the request was sent, on the clock of the client.
+    #[serde(with = "micros")]
     pub began: Duration,
     /// When the response arrived, or the client gave up.
+    #[serde(with = "micros")]
     pub ended: Duration,
 }
 
 /// A request for messages.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Asked {
     /// The name of its queue in requests.
     pub queue: String,
@@ -68,13 +71,15 @@ pub struct Asked {
     /// The bodies of the received messages.
     pub bodies: Vec<String>,
     /// When the request was sent, on the clock of the client.
+    #[serde(with = "micros")]
     pub began: Duration,
     /// When the response arrived.
+    #[serde(with = "micros")]
     pub ended: Duration,
 }
 
 /// A successful request about a received message.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Change {
     pub kind: ChangeKind,
@@ -82,6 +87,7 @@ pub struct Change {
     pub queue: String,
     pub body: String,
     /// When the response arrived.
+    #[serde(with = "micros")]
     pub ended: Duration,
 }
 
@@ -96,14 +102,16 @@ pub enum ChangeKind {
 }
 
 /// The response that a sender received.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Answer {
     /// Status 200.
     Acknowledged,
-    /// An error: the message was certainly not stored.
-    Refused(String),
     /// No response in time, or one that does not say what happened.
     Unknown,
+    /// An error: the message was certainly not stored.
+    #[serde(untagged)]
+    Refused(String),
 }
 
 /// A received message.

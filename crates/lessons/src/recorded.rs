@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ChangeKind;
+use crate::{Asked, Change, Sent};
 
 /// A run of a lesson or script. `R` is the recording of the nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub struct BrokenGuarantee {
     pub step: Option<usize>,
 }
 
-/// A recorded step of a lesson. `R` is the recording of the nodes.
+/// A recorded step of a lesson. `R` is the recording of the nodes, from whose start the times of requests count.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecordedStep<R> {
     /// What was seen, in one sentence.
@@ -34,55 +34,26 @@ pub struct RecordedStep<R> {
     /// The start of its recording, in microseconds since the start of the simulation.
     pub start: u64,
     /// The messages that were sent during the step.
-    pub sends: Vec<RecordedSend>,
+    pub sends: Vec<Sent>,
     /// The requests for messages during the step.
-    pub receives: Vec<RecordedReceive>,
+    pub receives: Vec<Asked>,
     /// The deletes and extensions during the step.
-    pub changes: Vec<RecordedChange>,
+    pub changes: Vec<Change>,
     /// What the nodes did.
     pub recording: R,
 }
 
-/// A message that was sent during a step. Times are microseconds since the start of its recording.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "plain data")]
-pub struct RecordedSend {
-    pub queue: String,
-    pub body: String,
-    /// The id of the node that received the request.
-    pub through: u64,
-    /// `acknowledged`, `unknown`, or the error.
-    pub answer: String,
-    /// When the request was sent.
-    pub began: u64,
-    /// When the response arrived, or the client gave up.
-    pub ended: u64,
-}
+/// Times in a recording are microseconds.
+pub(crate) mod micros {
+    use std::time::Duration;
 
-/// A request for messages during a step. Times are microseconds since the start of its recording.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct RecordedReceive {
-    /// The name of the queue.
-    pub queue: String,
-    /// Whether the request failed.
-    pub failed: bool,
-    /// The id of the node that received the request.
-    pub through: u64,
-    /// The bodies of the received messages.
-    pub bodies: Vec<String>,
-    /// When the request was sent.
-    pub began: u64,
-    /// When the response arrived.
-    pub ended: u64,
-}
+    use serde::{Deserialize, Deserializer, Serializer};
 
-/// A received message was deleted, or its visibility timeout was extended.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "plain data")]
-pub struct RecordedChange {
-    pub kind: ChangeKind,
-    pub queue: String,
-    pub body: String,
-    /// When the response arrived, in microseconds since the start of the recording.
-    pub ended: u64,
+    pub(crate) fn serialize<S: Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_u64(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
+        u64::deserialize(from).map(Duration::from_micros)
+    }
 }

@@ -6,10 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
-use zonemq_lessons::{
-    Action, Answer, ClientNotes, Queue, RecordedChange, RecordedReceive, RecordedSend,
-};
-use zonemq_recording::micros;
+use zonemq_lessons::{Action, ClientNotes, Queue};
 use zonemq_workload::{CallError, Contacts, LessonClient, Names, Recorder, Stopwatch};
 
 use crate::cluster::Cluster;
@@ -68,43 +65,22 @@ pub(super) fn start(
 }
 
 /// The requests that were made since `before`, for a recording that begins at `start`.
-pub(super) fn requests(
-    before: &ClientNotes,
-    now: &ClientNotes,
-    start: Duration,
-) -> (Vec<RecordedSend>, Vec<RecordedReceive>, Vec<RecordedChange>) {
-    let at = |time: Duration| micros(time.saturating_sub(start));
-    let sends = now.sent[before.sent.len()..]
-        .iter()
-        .map(|sent| RecordedSend {
-            queue: sent.queue.clone(),
-            body: sent.body.clone(),
-            through: sent.through,
-            answer: match &sent.answer {
-                Answer::Acknowledged => "acknowledged".to_owned(),
-                Answer::Unknown => "unknown".to_owned(),
-                Answer::Refused(why) => why.clone(),
-            },
-            began: at(sent.began),
-            ended: at(sent.ended),
-        });
-    let receives = now.asked[before.asked.len()..]
-        .iter()
-        .map(|asked| RecordedReceive {
-            queue: asked.queue.clone(),
-            failed: asked.failed,
-            through: asked.through,
-            bodies: asked.bodies.clone(),
-            began: at(asked.began),
-            ended: at(asked.ended),
-        });
-    let changes = now.changes[before.changes.len()..]
-        .iter()
-        .map(|change| RecordedChange {
-            kind: change.kind,
-            queue: change.queue.clone(),
-            body: change.body.clone(),
-            ended: at(change.ended),
-        });
-    (sends.collect(), receives.collect(), changes.collect())
+pub(super) fn requests(before: &ClientNotes, mut now: ClientNotes, start: Duration) -> ClientNotes {
+    now.sent.drain(..before.sent.len());
+    now.asked.drain(..before.asked.len());
+    now.changes.drain(..before.changes.len());
+    let times = (now
+        .sent
+        .iter_mut()
+        .flat_map(|it| [&mut it.began, &mut it.ended]))
+    .chain(
+        now.asked
+            .iter_mut()
+            .flat_map(|it| [&mut it.began, &mut it.ended]),
+    )
+    .chain(now.changes.iter_mut().map(|it| &mut it.ended));
+    for time in times {
+        *time = time.saturating_sub(start);
+    }
+    now
 }

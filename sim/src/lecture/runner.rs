@@ -177,14 +177,14 @@ impl LessonRunner {
         let recording = nodes::recorded(self, start, self.now() + PAUSE)?;
         self.pass(MARGIN)?;
         self.note_violations(Some(number));
-        let (sends, receives, changes) = client::requests(&before, &self.notes.client, start);
+        let requests = client::requests(&before, self.notes.client.clone(), start);
         Ok(RecordedStep {
             missed: seen.is_err() && !matches!(step.check, Check::Done),
             seen: seen.unwrap_or_else(|seen| seen),
             start: micros(start),
-            sends,
-            receives,
-            changes,
+            sends: requests.sent,
+            receives: requests.asked,
+            changes: requests.changes,
             recording,
         })
     }
