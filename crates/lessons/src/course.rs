@@ -172,10 +172,7 @@ mod tests {
     fn every_lesson_step_that_sends_a_message_checks_the_acknowledgement() {
         for step in steps() {
             let looks = matches!(step.check, Check::Acknowledged | Check::NotAcknowledged);
-            let sends = matches!(
-                step.act,
-                Action::Send(_) | Action::SendAll { .. } | Action::Fault { send: Some(_), .. }
-            );
+            let sends = !step.act.messages().is_empty();
             assert_eq!(sends, looks, "{step:?}");
         }
     }

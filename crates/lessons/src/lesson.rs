@@ -295,17 +295,29 @@ pub enum Check {
 }
 
 impl Action {
+    /// The messages that the action sends, in their order.
+    pub fn messages(&self) -> Vec<Message> {
+        match self {
+            Action::Send(message) => vec![message.clone()],
+            Action::Fault { send, .. } => send.iter().cloned().collect(),
+            Action::SendAll { queue, bodies } => {
+                let message = |body: &String| Message {
+                    queue: *queue,
+                    body: body.clone(),
+                    through: EntryNode::FormerLeader,
+                };
+                bodies.iter().map(message).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// The queue that the action uses, if it makes a request.
     pub fn queue(&self) -> Option<Queue> {
         match self {
-            Action::Send(message)
-            | Action::Fault {
-                send: Some(message),
-                ..
-            } => Some(message.queue),
             Action::Receive(how) => Some(how.queue()),
-            Action::SendAll { queue, .. } | Action::Delete { queue, .. } => Some(*queue),
-            _ => None,
+            Action::Delete { queue, .. } => Some(*queue),
+            _ => self.messages().first().map(|message| message.queue),
         }
     }
 

@@ -149,6 +149,17 @@ pub enum Outcome {
     Missed(String),
 }
 
+impl Outcome {
+    /// What was seen, and whether it was expected. `None` if the step has time left to show it.
+    pub fn settle(self, is_time_over: bool) -> Option<Result<String, String>> {
+        match self {
+            Outcome::Seen(seen) => Some(Ok(seen)),
+            Outcome::Missed(seen) => Some(Err(seen)),
+            Outcome::NotYet(seen) => is_time_over.then_some(Err(seen)),
+        }
+    }
+}
+
 fn seconds(time: Duration) -> String {
     match time.as_millis() {
         millis @ ..100 => format!("{} ms", millis.max(1)),
@@ -205,13 +216,8 @@ impl Notes {
 
     /// Records the state before a step.
     pub fn begin(&mut self, act: &Action, nodes: &[NodeView]) {
-        if let Action::Fault { .. }
-        | Action::SendAll { .. }
-        | Action::Send(Message {
-            through: EntryNode::FormerLeader,
-            ..
-        }) = act
-        {
+        let is_to_leader = |message: &Message| message.through == EntryNode::FormerLeader;
+        if matches!(act, Action::Fault { .. }) || act.messages().iter().any(is_to_leader) {
             self.note_leader(nodes);
         }
         self.committed = committed(nodes);
@@ -220,9 +226,7 @@ impl Notes {
     /// Describes the result of a step that expects nothing in particular.
     pub fn describe(&self, act: &Action, nodes: &[NodeView]) -> String {
         let check = match act {
-            Action::Send(_) | Action::SendAll { .. } | Action::Fault { send: Some(_), .. } => {
-                Check::Acknowledged
-            }
+            _ if !act.messages().is_empty() => Check::Acknowledged,
             Action::Receive(_) => Check::ReceivedAtLeast { bodies: Vec::new() },
             Action::Delete { .. } => Check::Done,
             _ => {

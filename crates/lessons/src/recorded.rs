@@ -13,6 +13,14 @@ pub struct Story<R> {
     pub broken: Vec<BrokenGuarantee>,
 }
 
+impl<R> Story<R> {
+    /// The number of the first step that did not have its expected result, and what it showed instead.
+    pub fn first_miss(&self) -> Option<(usize, &str)> {
+        let index = self.steps.iter().position(|step| step.missed)?;
+        Some((index + 1, &self.steps[index].seen))
+    }
+}
+
 /// A guarantee of the queue or an invariant of Raft that was broken.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BrokenGuarantee {

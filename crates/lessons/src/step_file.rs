@@ -195,10 +195,7 @@ impl Keys {
             return Ok(Check::Done);
         };
         let receives = matches!(act, Action::Receive(_));
-        let sends = matches!(
-            act,
-            Action::Send(_) | Action::SendAll { .. } | Action::Fault { send: Some(_), .. }
-        );
+        let sends = !act.messages().is_empty();
         Ok(match expectation {
             Expectation::NewLeader => Check::NewLeader,
             Expectation::UpToDateLeader => Check::UpToDateLeader,

@@ -75,8 +75,8 @@ fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
             .with_context(|| format!("{} cannot be written", path.display()))
     };
     let story = played(lesson, None)?;
-    if let Some((step, number)) = story.steps.iter().zip(1..).find(|(step, _)| step.missed) {
-        bail!("step {number} does not show what it says: {}", step.seen);
+    if let Some((number, seen)) = story.first_miss() {
+        bail!("step {number} does not show what it says: {seen}");
     }
     ensure!(
         story.broken.is_empty(),

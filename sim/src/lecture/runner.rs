@@ -6,9 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use tokio::sync::{mpsc, oneshot};
 use zonemq_history::{Verdict, judge};
-use zonemq_lessons::{
-    BrokenGuarantee, Check, Lesson, NodeView, Notes, Outcome, Queue, RecordedStep, Step,
-};
+use zonemq_lessons::{BrokenGuarantee, Check, Lesson, NodeView, Notes, Queue, RecordedStep, Step};
 use zonemq_recording::{KEPT, Recording, micros};
 use zonemq_scenario::{Kind, Size, Store};
 use zonemq_sim_determinism as determinism;
@@ -219,13 +217,10 @@ impl LessonRunner {
         let end = self.cluster.now() + self.expected_within();
         loop {
             let is_over = self.cluster.now() > end;
-            match self.notes.look(check, &self.views()) {
-                // The leader of a new term writes some entries. What is said must be what is shown.
-                Outcome::Seen(_)
-                    if matches!(check, Check::Converged) && !self.is_quiet() && !is_over => {}
-                Outcome::Seen(words) => return Ok(Ok(words)),
-                Outcome::NotYet(_) if !is_over => {}
-                Outcome::Missed(words) | Outcome::NotYet(words) => return Ok(Err(words)),
+            // The leader of a new term writes some entries. What is said must be what is shown.
+            let is_early = matches!(check, Check::Converged) && !self.is_quiet() && !is_over;
+            if !is_early && let Some(seen) = self.notes.look(check, &self.views()).settle(is_over) {
+                return Ok(seen);
             }
             self.step()?;
         }
@@ -328,26 +323,18 @@ impl LessonRunner {
 
     /// The nodes to send requests to, unless the step names one.
     pub(super) fn contacts(&self, via: Option<u64>) -> anyhow::Result<Contacts> {
-        let at = |id: u64| {
-            Some((
-                id,
+        let former = via.unwrap_or(self.notes.former);
+        let mut others = self.views();
+        others.retain(|node| via.is_none() && !self.is_away(node.id));
+        let address = |id| {
+            Some(
                 self.cluster
                     .host(*self.cluster.hosts_of(&[id]).first()?)
                     .api,
-            ))
+            )
         };
-        let former = via.unwrap_or(self.notes.former);
-        let views = self.views();
-        let is_other = |node: &&NodeView| {
-            via.is_none() && !node.role.is_empty() && node.id != former && !self.is_away(node.id)
-        };
-        let other = views.iter().find(is_other).and_then(|node| at(node.id));
-        let former = at(former)
-            .with_context(|| BadScript(format!("n{former} has not joined the cluster yet")))?;
-        Ok(Contacts {
-            former,
-            other: other.unwrap_or(former),
-        })
+        Contacts::choose(former, &others, address)
+            .with_context(|| BadScript(format!("n{former} has not joined the cluster yet")))
     }
 
     /// Fails if what the nodes have recorded is not what the simulator has seen of them.

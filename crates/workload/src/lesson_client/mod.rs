@@ -9,8 +9,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use zonemq_history::event::{EventKind, NewMessage, Operation, Outcome, Settings};
 use zonemq_lessons::{
-    Action, Answer, ClientNotes, EntryNode, MESSAGE_GROUP, Message, Queue, SENDER_WAITS_SECONDS,
-    Sent,
+    Action, Answer, ClientNotes, EntryNode, MESSAGE_GROUP, Message, NodeView, Queue,
+    SENDER_WAITS_SECONDS, Sent,
 };
 use zonemq_world::Network;
 
@@ -36,6 +36,21 @@ pub struct Contacts {
 }
 
 impl Contacts {
+    /// The former leader, and the first other one of these nodes that responds. If only one of the two has an
+    /// address, it stands for both.
+    pub fn choose(
+        former: u64,
+        nodes: &[NodeView],
+        address: impl Fn(u64) -> Option<SocketAddr>,
+    ) -> Option<Contacts> {
+        let at = |id| Some((id, address(id)?));
+        let is_other = |node: &&NodeView| !node.role.is_empty() && node.id != former;
+        let other = nodes.iter().find(is_other).and_then(|node| at(node.id));
+        let former = at(former).or(other)?;
+        let other = other.unwrap_or(former);
+        Some(Contacts { former, other })
+    }
+
     fn of(self, through: EntryNode) -> (u64, SocketAddr) {
         match through {
             EntryNode::FormerLeader => self.former,
@@ -200,22 +215,10 @@ impl<N: Network> LessonClient<N> {
     /// Carries out the part of a step that is a request. Sends without a response are no errors.
     pub async fn perform(&mut self, act: &Action, contacts: Contacts) -> Result<(), CallError> {
         let mut began = self.stopwatch.elapsed();
+        for message in act.messages() {
+            self.send(message, contacts).await;
+        }
         match act {
-            Action::Send(message)
-            | Action::Fault {
-                send: Some(message),
-                ..
-            } => self.send(message, contacts).await,
-            Action::SendAll { queue, bodies } => {
-                for body in bodies {
-                    let message = Message {
-                        queue: *queue,
-                        body: body.clone(),
-                        through: EntryNode::FormerLeader,
-                    };
-                    self.send(&message, contacts).await;
-                }
-            }
             Action::Receive(how) => began = self.receive(how, contacts).await?.unwrap_or(began),
             Action::Delete { queue, body } => self.delete(*queue, body, contacts).await?,
             _ => {}
@@ -241,12 +244,12 @@ impl<N: Network> LessonClient<N> {
         label
     }
 
-    async fn send(&mut self, message: &Message, contacts: Contacts) {
+    async fn send(&mut self, message: Message, contacts: Contacts) {
         let Message {
             queue,
             body,
             through,
-        } = message.clone();
+        } = message;
         let mut new = NewMessage {
             body: self.label(queue, &body),
             ..NewMessage::default()

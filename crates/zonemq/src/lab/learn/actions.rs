@@ -1,7 +1,7 @@
 //! Carries out the steps of a lesson.
 
 use anyhow::{Context, anyhow};
-use zonemq_lessons::{Action, EntryNode, MESSAGE_GROUP, Queue, Receive, Timing};
+use zonemq_lessons::{Action, EntryNode, MESSAGE_GROUP, Message, Queue, Receive, Timing};
 use zonemq_scenario::Cut;
 use zonemq_workload::deduplication_id;
 
@@ -27,45 +27,31 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
         let endpoint = api.map(|api| format!(" --endpoint-url http://{api}"));
         format!("aws{} sqs", endpoint.unwrap_or_default())
     };
-    let send = |queue: Queue, body: &str, through: EntryNode| {
+    for Message {
+        queue,
+        body,
+        through,
+    } in act.messages()
+    {
         let order = match queue {
             Queue::Standard => String::new(),
             Queue::Fifo => format!(
                 " --message-group-id {MESSAGE_GROUP} --message-deduplication-id {}",
-                shell_word(&deduplication_id(body))
+                shell_word(&deduplication_id(&body))
             ),
         };
         let url = names.url(queue.name());
-        format!(
+        commands.push(format!(
             "{} send-message --queue-url {url} --message-body {}{order}",
             aws(through),
-            shell_word(body)
-        )
-    };
+            shell_word(&body)
+        ));
+    }
     match act {
-        Action::Fault { send: None, .. }
-        | Action::Heal
-        | Action::Restart { .. }
-        | Action::Reconnect { .. }
-        | Action::Wait { .. } => {}
         Action::AddNode => commands.push(format!("zonemq member add --zone {NEW_ZONE}{data}")),
         Action::ReplaceNode => {
             let node = runner.notes.leaving.unwrap_or_default();
             commands.push(format!("zonemq member replace n{node}{data}"));
-        }
-        Action::Send(message)
-        | Action::Fault {
-            send: Some(message),
-            ..
-        } => {
-            commands.push(send(message.queue, &message.body, message.through));
-        }
-        Action::SendAll { queue, bodies } => {
-            commands.extend(
-                bodies
-                    .iter()
-                    .map(|body| send(*queue, body, EntryNode::FormerLeader)),
-            );
         }
         Action::Receive(how) => {
             let most = if matches!(how, Receive::All { .. }) {
@@ -86,6 +72,7 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
                 aws(EntryNode::Other)
             ));
         }
+        _ => {}
     }
     commands
 }

@@ -64,15 +64,9 @@ async fn record(file: &str, script: &Script) -> Result<(Option<String>, Option<S
         return Err(wrong("a lesson needs at least one [[step]]".to_owned()));
     }
     let story = read(&script.record(None).await?)?;
-    if let Some((step, number)) = story
-        .steps
-        .iter()
-        .zip(1_u32..)
-        .find(|(step, _)| step.missed)
-    {
+    if let Some((number, seen)) = story.first_miss() {
         return Err(wrong(format!(
-            "step {number} does not have the result of its `expect`: {}",
-            step.seen
+            "step {number} does not have the result of its `expect`: {seen}"
         )));
     }
     let mut without = None;

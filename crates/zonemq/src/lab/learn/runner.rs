@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow};
-use zonemq_lessons::{Check, EntryNode, LEAST_NODES, Lesson, NodeView, Notes, Outcome};
+use anyhow::{Context, ensure};
+use zonemq_lessons::{Check, EntryNode, LEAST_NODES, Lesson, NodeView, Notes};
 use zonemq_workload::{Contacts, LessonClient, Names, Stopwatch};
 use zonemq_world::real::{RealWorld, Tcp};
 use zonemq_world::{Random, World};
@@ -140,12 +140,11 @@ impl LessonRunner {
     pub(super) async fn evaluate(&self, check: &Check) -> anyhow::Result<Result<String, String>> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            match self.notes.look(check, &self.views().await?) {
-                Outcome::Seen(words) => return Ok(Ok(words)),
-                Outcome::Missed(words) => return Ok(Err(words)),
-                Outcome::NotYet(words) if Instant::now() > deadline => return Ok(Err(words)),
-                Outcome::NotYet(_) => tokio::time::sleep(POLL_INTERVAL).await,
+            let outcome = self.notes.look(check, &self.views().await?);
+            if let Some(seen) = outcome.settle(Instant::now() > deadline) {
+                return Ok(seen);
             }
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -159,22 +158,13 @@ impl LessonRunner {
 
     /// The nodes to send requests to.
     pub(super) async fn contacts(&self) -> anyhow::Result<Contacts> {
-        let former = self.notes.former;
-        let nodes = self.nodes();
-        let at = |id: u64| {
-            let node = nodes.iter().find(|node| node.id == id);
-            node.map(|node| (id, node.api))
-        };
-        let views = self.views().await?;
-        let is_other = |node: &&NodeView| !node.role.is_empty() && node.id != former;
-        let other = views.iter().find(is_other);
-        let other = other.or_else(|| views.iter().find(|node| !node.role.is_empty()));
-        let other = other.and_then(|node| at(node.id));
-        let other = other.ok_or_else(|| anyhow!("no node responds"))?;
-        Ok(Contacts {
-            former: at(former).unwrap_or(other),
-            other,
-        })
+        let (nodes, views) = (self.nodes(), self.views().await?);
+        ensure!(
+            views.iter().any(|node| !node.role.is_empty()),
+            "no node responds"
+        );
+        let address = |id| Some(nodes.iter().find(|node| node.id == id)?.api);
+        Contacts::choose(self.notes.former, &views, address).context("no node has an address")
     }
 
     /// Undoes all faults, and deletes the queues of the lesson.
