@@ -6,6 +6,8 @@ use std::time::Duration;
 use zonemq_history::event::{Event, EventKind, Operation, Outcome};
 use zonemq_history::{EventOrderError, History};
 
+use crate::client::CallError;
+
 /// The time since the start of a run. It is monotonic.
 #[derive(Clone)]
 pub struct Stopwatch(Arc<dyn Fn() -> Duration + Send + Sync>);
@@ -102,6 +104,20 @@ impl Recorder {
     /// Records a successful call.
     pub fn ok(&self, call: u64, outcome: Outcome) {
         self.note(EventKind::Ok { call, outcome });
+    }
+
+    /// Records the end of a call. `read` extracts the outcome from its response.
+    pub(crate) fn end<T>(
+        &self,
+        call: u64,
+        result: &Result<T, CallError>,
+        read: impl FnOnce(&T) -> Outcome,
+    ) {
+        match result {
+            Ok(response) => self.ok(call, read(response)),
+            Err(CallError::Failed(why)) => self.failed(call, why.clone()),
+            Err(CallError::Unknown(why)) => self.unknown(call, why.clone()),
+        }
     }
 
     /// Records a rejected call.

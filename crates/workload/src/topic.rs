@@ -162,21 +162,17 @@ impl<N: Network, C> RecordedClient<N, C> {
             Err(CallError::Unknown(_)) => CallResult::Unknown,
         };
         for (call, (_, queue)) in calls.into_iter().zip(queues) {
-            match &answer {
-                Ok(answer) => {
-                    let id = element(answer, "MessageId").unwrap_or_default();
-                    let accepted = Accepted {
-                        message_id: copy_in(queue, id),
-                        sequence_number: element(answer, "SequenceNumber")
-                            .filter(|_| !message.published)
-                            .map(str::to_owned),
-                    };
-                    let messages = vec![Ok(accepted)];
-                    self.recorder.ok(call, Outcome::Sent { messages });
-                }
-                Err(CallError::Failed(why)) => self.recorder.failed(call, why.clone()),
-                Err(CallError::Unknown(why)) => self.recorder.unknown(call, why.clone()),
-            }
+            self.recorder.end(call, &answer, |answer| {
+                let id = element(answer, "MessageId").unwrap_or_default();
+                let accepted = Accepted {
+                    message_id: copy_in(queue, id),
+                    sequence_number: element(answer, "SequenceNumber")
+                        .filter(|_| !message.published)
+                        .map(str::to_owned),
+                };
+                let messages = vec![Ok(accepted)];
+                Outcome::Sent { messages }
+            });
         }
         result
     }

@@ -23,6 +23,8 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(SENDER_WAITS_SECONDS);
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of messages in an SQS response.
 const MAX_BATCH: u64 = 10;
+/// Its name in the history.
+const CLIENT: &str = "a client";
 /// The message attribute with the label of a message, if that is not its body.
 const LABEL: &str = "label";
 
@@ -123,20 +125,17 @@ impl<N: Network> LessonClient<N> {
             .or_insert_with(|| Client::new(network.clone(), vec![at], 0, credentials.clone()))
     }
 
-    /// Adds a call to the history, from which `read` extracts the outcome.
-    async fn recorded(
-        history: Recorder,
+    /// Makes a call at a node, and adds it to the history. `read` extracts the outcome from the response.
+    async fn call(
+        &mut self,
+        at: SocketAddr,
+        (name, input, timeout): (&str, &Value, Duration),
         operation: Operation,
-        call: impl Future<Output = Result<Value, CallError>>,
         read: impl FnOnce(&Value) -> Outcome,
     ) -> Result<Value, CallError> {
-        let number = history.invoke("a client", operation);
-        let result = call.await;
-        match &result {
-            Ok(answer) => history.ok(number, read(answer)),
-            Err(CallError::Failed(why)) => history.failed(number, why.clone()),
-            Err(CallError::Unknown(why)) => history.unknown(number, why.clone()),
-        }
+        let number = self.history.invoke(CLIENT, operation);
+        let result = self.client(at).call(name, input, timeout).await;
+        self.history.end(number, &result, read);
         result
     }
 
@@ -163,12 +162,9 @@ impl<N: Network> LessonClient<N> {
                 queue: queue.name().to_owned(),
                 settings,
             };
-            Self::recorded(
-                self.history.clone(),
-                operation,
-                self.client(at).call("CreateQueue", &input, TIMEOUT),
-                |_| Outcome::Done,
-            )
+            self.call(at, ("CreateQueue", &input, TIMEOUT), operation, |_| {
+                Outcome::Done
+            })
             .await?;
             self.queues.push(*queue);
         }
@@ -192,14 +188,13 @@ impl<N: Network> LessonClient<N> {
         // A receive that a cut link has held back can hide a message during the first round.
         for _ in 0..2 {
             let millis = (Queue::Fifo.visibility_seconds() + 1) * 1000;
-            let (input, history) = (json!({ "millis": millis }), self.history.clone());
-            let call = self
-                .client(contacts.other.1)
-                .post("/admin/clock/advance", &input, TIMEOUT);
-            Self::recorded(history, Operation::AdvanceClock { millis }, call, |_| {
-                Outcome::Done
-            })
-            .await?;
+            let number = self
+                .history
+                .invoke(CLIENT, Operation::AdvanceClock { millis });
+            let (input, client) = (json!({ "millis": millis }), self.client(contacts.other.1));
+            let result = client.post("/admin/clock/advance", &input, TIMEOUT).await;
+            self.history.end(number, &result, |_| Outcome::Done);
+            result?;
             for queue in self.queues.clone() {
                 while !self.take(queue, MAX_BATCH, 0, contacts).await?.is_empty() {}
             }
@@ -276,13 +271,9 @@ impl<N: Network> LessonClient<N> {
         let read = |answer: &Value| Outcome::Sent {
             messages: vec![Ok(accepted(answer))],
         };
-        let answer = Self::recorded(
-            self.history.clone(),
-            operation,
-            self.client(at).call("SendMessage", &input, SEND_TIMEOUT),
-            read,
-        )
-        .await;
+        let answer = self
+            .call(at, ("SendMessage", &input, SEND_TIMEOUT), operation, read)
+            .await;
         self.notes.sent.push(Sent {
             queue: self.names.name(queue.name()),
             body,

@@ -128,13 +128,9 @@ impl<N: Network> LessonClient<N> {
         let read = |answer: &Value| Outcome::Received {
             messages: messages(answer).map(labelled).collect(),
         };
-        let answer = Self::recorded(
-            self.history.clone(),
-            operation,
-            self.client(at).call("ReceiveMessage", &input, within),
-            read,
-        )
-        .await;
+        let answer = self
+            .call(at, ("ReceiveMessage", &input, within), operation, read)
+            .await;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let mut all = Vec::new();
         for message in answer.iter().flat_map(messages) {
@@ -191,11 +187,10 @@ impl<N: Network> LessonClient<N> {
         let read = |_: &Value| Outcome::Deleted {
             refusals: vec![None],
         };
-        Self::recorded(
-            self.history.clone(),
+        self.call(
+            contacts.other.1,
+            ("DeleteMessage", &input, TIMEOUT),
             operation,
-            self.client(contacts.other.1)
-                .call("DeleteMessage", &input, TIMEOUT),
             read,
         )
         .await?;
@@ -222,11 +217,9 @@ impl<N: Network> LessonClient<N> {
             handle,
             visibility_millis: seconds * 1000,
         };
-        let history = self.history.clone();
-        let call = self
-            .client(contacts.other.1)
-            .call("ChangeMessageVisibility", &input, TIMEOUT);
-        Self::recorded(history, operation, call, |_| Outcome::Done).await?;
+        let request = ("ChangeMessageVisibility", &input, TIMEOUT);
+        self.call(contacts.other.1, request, operation, |_| Outcome::Done)
+            .await?;
         self.note_change(ChangeKind::Extend, queue, body);
         Ok(())
     }
