@@ -4,20 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zonemq_history::event::Event;
-use zonemq_report::{Fault, Measurements, Node, RoleChange, Violation};
+use zonemq_report::{Fault, Measurements, Node, RoleChange, Verdict};
 use zonemq_workload::{ClientPool, calls};
 
 use crate::faults::LogLine;
-
-/// The verdict of a run.
-#[derive(Debug)]
-pub(crate) enum Verdict {
-    Pass,
-    /// Guarantees were broken.
-    Violation(Vec<Violation>),
-    /// The verdict is unknown.
-    Unknown(String),
-}
 
 /// What has happened in a run.
 pub(crate) struct Finished {

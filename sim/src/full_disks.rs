@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zonemq_history::event::{Event, EventKind, Operation};
+use zonemq_recording::micros;
 use zonemq_report::Fault;
 use zonemq_scenario::Kind;
-
-use crate::observer::micros;
 
 /// Maximum time until a call of each kind succeeds, and until other faults have no more effects.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -153,5 +153,5 @@ fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
         let (hash, bytes) = trace.finish()?;
         println!("trace {hash} over {bytes} bytes");
     }
-    Ok(ExitCode::from(report::exit_code(&finished.verdict)))
+    Ok(ExitCode::from(finished.verdict.exit_code()))
 }

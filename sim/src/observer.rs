@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
@@ -14,7 +13,7 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::Context;
 use tracing_subscriber::registry::LookupSpan;
 use zonemq_raft::message_trace;
-use zonemq_recording::{MessageStep, Messages, Transfer};
+use zonemq_recording::{MessageStep, Messages, Transfer, micros};
 use zonemq_report::{GroupLeaders, LogLine, Progress, Role, RoleChange, Rpc};
 
 use crate::cluster::{Cluster, HostIndex};
@@ -39,10 +38,6 @@ pub(crate) struct Seen {
     last_roles: BTreeMap<usize, (Role, u64)>,
     last_progress: BTreeMap<usize, Progress>,
     messages: Messages,
-}
-
-pub(crate) fn micros(at: Duration) -> u64 {
-    u64::try_from(at.as_micros()).unwrap_or(u64::MAX)
 }
 
 impl Observer {

@@ -5,25 +5,16 @@ use std::time::Duration;
 
 use anyhow::Context;
 use zonemq_history::event::Event;
-use zonemq_report::Timeline;
+use zonemq_report::{Timeline, Verdict};
 
 use crate::args::RunArgs;
 use crate::case::Case;
-use crate::finished::{Finished, Verdict};
+use crate::finished::Finished;
 
 /// Maximum number of violations in the output.
 const SHOWN: usize = 10;
 /// The exit code if the simulator failed.
 pub(crate) const HARNESS_FAILED: u8 = 3;
-
-/// The exit code of a run.
-pub(crate) fn exit_code(verdict: &Verdict) -> u8 {
-    match verdict {
-        Verdict::Pass => 0,
-        Verdict::Violation(_) => 1,
-        Verdict::Unknown(_) => 2,
-    }
-}
 
 /// Writes the report for the browser.
 pub(crate) fn write_page(path: &Path, timeline: &Timeline) -> anyhow::Result<()> {
@@ -74,10 +65,10 @@ pub(crate) fn print(args: &RunArgs, case: &Case, finished: &Finished) {
     let title = case.title();
     match &finished.verdict {
         Verdict::Pass => println!("pass: {title}"),
-        Verdict::Unknown(reason) => {
+        Verdict::Unknown { reason } => {
             println!("unknown: {title}: {reason}");
         }
-        Verdict::Violation(violations) => {
+        Verdict::Violation { violations } => {
             println!("violation: {title}");
             for violation in violations.iter().take(SHOWN) {
                 println!("  {}: {}", violation.promise, violation.story);

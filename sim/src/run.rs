@@ -10,10 +10,10 @@ use zonemq_history::event::{Event, EventKind};
 use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::{Cooldown, RulesVersion};
 use zonemq_raft::GroupId;
-use zonemq_report::{Node, Violation};
+use zonemq_report::{Node, Verdict, Violation};
 use zonemq_scenario::{Application, DiskSettings, Load, Scenario};
 use zonemq_sim_determinism as determinism;
-use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, NOT_SET_UP, QUIET, SET_UP_TIMEOUT};
+use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, NOT_SET_UP, QUIET, SET_UP_TIMEOUT, verdict};
 use zonemq_world::World;
 
 use crate::application;
@@ -22,7 +22,7 @@ use crate::case::Case;
 use crate::cluster::{Cluster, Host, HostIndex};
 use crate::faults::{self, Injector};
 use crate::features;
-use crate::finished::{Finished, Verdict};
+use crate::finished::Finished;
 use crate::full_disks;
 use crate::invariants::Invariants;
 use crate::limits;
@@ -150,14 +150,13 @@ pub(crate) fn run(
         } else {
             QUIET
         },
-        lost: 0,
         steps: 0,
     };
     let is_set_up = run.set_up()?;
     let origin = run.cluster.now();
-    let (verdict, summary) = run.drive(origin + busy, scenario.run.surprises)?;
+    let (verdict, summary, lost) = run.drive(origin + busy, scenario.run.surprises)?;
     let verdict = match (verdict, run.injector.hits.why_untested()) {
-        (Verdict::Pass, Some(why)) if wants_faults => Verdict::Unknown(why),
+        (Verdict::Pass, Some(reason)) if wants_faults => Verdict::Unknown { reason },
         (verdict, _) => verdict,
     };
     let mut warnings = run.injector.hits.warnings();
@@ -170,7 +169,7 @@ pub(crate) fn run(
         verdict,
         happened: run.injector.log,
         summary,
-        lost: run.lost,
+        lost,
         warnings,
         events,
         coverage: run.cluster.coverage.counts(),
@@ -256,8 +255,6 @@ struct Run {
     progress: Option<Progress>,
     /// A queue is empty if nothing arrives for so long.
     quiet: Duration,
-    /// Acknowledged messages that the judge has found lost.
-    lost: u64,
     steps: u64,
 }
 
@@ -350,7 +347,11 @@ impl Run {
         Ok(self.pool.start.is_set_up())
     }
 
-    fn drive(&mut self, until: Duration, surprises: bool) -> anyhow::Result<(Verdict, String)> {
+    fn drive(
+        &mut self,
+        until: Duration,
+        surprises: bool,
+    ) -> anyhow::Result<(Verdict, String, u64)> {
         while self.cluster.now() < until {
             self.step()?;
         }
@@ -362,7 +363,7 @@ impl Run {
         if lost * 2 >= self.cluster.hosts.len() && self.injector.violations.is_empty() {
             let reason =
                 format!("{lost} nodes refuse their damaged data: there is no majority left");
-            return Ok((Verdict::Unknown(reason), String::new()));
+            return Ok((Verdict::Unknown { reason }, String::new(), 0));
         }
         let mut violations: Vec<String> = Vec::new();
         if !self.wait_until_settled()? {
@@ -378,22 +379,9 @@ impl Run {
         } else {
             self.pool.note_drained();
         }
-        let mut summary = String::new();
-        let mut judged = Vec::new();
-        match judge(&self.pool.recorder.history()?) {
-            Judged::Pass(counts) => summary = counts.to_string(),
-            Judged::Violated(counts, broken) => {
-                (summary, self.lost) = (counts.to_string(), counts.lost);
-                judged.extend(broken.into_iter().map(|broken| Violation {
-                    promise: broken.invariant.as_str().to_owned(),
-                    story: broken.story,
-                    at: Some(broken.at),
-                }));
-            }
-            Judged::Unknown(why) if violations.is_empty() => {
-                return Ok((Verdict::Unknown(why), summary));
-            }
-            Judged::Unknown(_) => {}
+        let judged = judge(&self.pool.recorder.history()?);
+        if matches!(judged, Judged::Unknown(_)) && violations.is_empty() {
+            return Ok(verdict(judged, Vec::new()));
         }
         let events = self.pool.recorder.events();
         violations.extend(workload::missed_queue(&events));
@@ -405,19 +393,11 @@ impl Run {
         );
         violations.extend(full_disks::broken(&events, &self.injector.faults));
         self.invariants.check_states(&self.cluster);
-        // Violations by nodes come before those that clients noticed.
         violations.splice(0..0, panics().iter().map(|panic| format!("panic: {panic}")));
         violations.splice(0..0, self.injector.violations.drain(..));
         violations.splice(0..0, self.invariants.violations.drain(..));
-        let mut violations: Vec<Violation> =
-            violations.iter().map(|text| violation(text)).collect();
-        violations.append(&mut judged);
-        let verdict = if violations.is_empty() {
-            Verdict::Pass
-        } else {
-            Verdict::Violation(violations)
-        };
-        Ok((verdict, summary))
+        let violations = violations.iter().map(|text| violation(text));
+        Ok(verdict(judged, violations.collect()))
     }
 
     /// Whether the nodes agree in time.

@@ -1,13 +1,14 @@
 //! Collects the data of a finished run for its report.
 
 use zonemq_history::event::EventKind;
-use zonemq_report::{Timeline, Verdict as Shown};
+use zonemq_recording::micros;
+use zonemq_report::Timeline;
 use zonemq_scenario::Scenario;
 use zonemq_workload::calls;
 
 use crate::case::Case;
-use crate::finished::{Finished, Verdict};
-use crate::observer::{Seen, micros};
+use crate::finished::Finished;
+use crate::observer::Seen;
 
 /// Maximum number of items, because more make the page slow.
 const MAX_CALLS: usize = 30_000;
@@ -50,15 +51,7 @@ pub(crate) fn timeline(
         teaches: scenario.teaches.trim().to_owned(),
         seed: Some(case.seed),
         replay: Some(case.replay_line()),
-        verdict: match &finished.verdict {
-            Verdict::Pass => Shown::Pass,
-            Verdict::Violation(violations) => Shown::Violation {
-                violations: violations.clone(),
-            },
-            Verdict::Unknown(reason) => Shown::Unknown {
-                reason: reason.clone(),
-            },
-        },
+        verdict: finished.verdict.clone(),
         summary: finished.summary.clone(),
         end: micros(finished.simulated),
         healed,

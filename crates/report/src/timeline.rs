@@ -110,6 +110,15 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// The exit code of a command with this verdict.
+    pub fn exit_code(&self) -> u8 {
+        match self {
+            Verdict::Pass => 0,
+            Verdict::Violation { .. } => 1,
+            Verdict::Unknown { .. } => 2,
+        }
+    }
+
     /// `pass`, `violation` or `unknown`.
     pub fn name(&self) -> &'static str {
         match self {

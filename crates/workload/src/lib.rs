@@ -17,6 +17,7 @@ mod schedule;
 mod seeded;
 mod start;
 mod topic;
+mod verdict;
 mod worker;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +37,7 @@ pub use recorded_client::{CallResult, Names, Permits, RecordedClient};
 pub use recorder::{Recorder, Stopwatch};
 pub use seeded::Seeded;
 pub use start::{NOT_SET_UP, SET_UP_TIMEOUT, Start};
+pub use verdict::verdict;
 pub use worker::Worker;
 
 use schedule::{Schedules, micros};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
+use zonemq_recording::micros;
 use zonemq_report::FaultHits;
 use zonemq_scenario::{Fault, Kind, Network, Planned};
 use zonemq_world::World;
@@ -12,7 +13,6 @@ use zonemq_world::World;
 use super::effects::{LinkFault, disk_faults, millis, whole, why_no_effect};
 use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
-use crate::observer::micros;
 use crate::software::End;
 use crate::world::SimRandom;
 use crate::world::disk::{DiskFaults, PowerLoss};

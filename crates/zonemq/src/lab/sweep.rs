@@ -175,7 +175,7 @@ async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
             Verdict::Unknown { .. } => 1,
             Verdict::Violation { .. } => 2,
         });
-    Ok(worst.map_or(ExitCode::SUCCESS, run::exit_code))
+    Ok(worst.map_or(0, Verdict::exit_code).into())
 }
 
 /// Checks all variants before the first one runs.

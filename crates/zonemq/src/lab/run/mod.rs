@@ -23,10 +23,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use tokio::time::timeout;
-use zonemq_history::{Verdict as Judged, judge};
+use zonemq_history::judge;
 use zonemq_report::{Timeline, Verdict, Violation};
 use zonemq_scenario::{BUNDLED, Scenario, ScenarioError};
-use zonemq_workload::{NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Stopwatch};
+use zonemq_workload::{NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Stopwatch, verdict};
 use zonemq_world::{Random, World, real::RealWorld};
 
 pub(crate) use self::args::{DEFAULT_SEED, Engine, PlantArgs, RunArgs};
@@ -34,7 +34,6 @@ use self::clients::Clients;
 use self::fault_driver::{ExecutedStep, FaultDriver};
 use self::observer::Observer;
 use self::report::FinishedRun;
-pub(crate) use self::results::exit_code;
 pub(crate) use self::supported::check_possible;
 use self::test_cluster::TestCluster;
 pub(crate) use super::simulator::NO_VERDICT;
@@ -228,13 +227,7 @@ async fn play(
         report_file::write(file, &lines)?;
     }
     let history = recorder.history().context("the history is out of order")?;
-    let verdict = judge(&history);
-    let lost = if let Judged::Violated(counts, _) = &verdict {
-        counts.lost
-    } else {
-        0
-    };
-    let (verdict, summary) = judged(verdict, violations);
+    let (verdict, summary, lost) = verdict(judge(&history), violations);
     let verdict = match faults.hits.why_untested() {
         Some(reason) if verdict == Verdict::Pass && scenario.has_faults() => {
             Verdict::Unknown { reason }
@@ -294,27 +287,4 @@ fn liveness(story: String) -> Violation {
         story,
         at: None,
     }
-}
-
-/// Violations by nodes come before those that clients noticed.
-fn judged(judged: Judged, mut violations: Vec<Violation>) -> (Verdict, String) {
-    let summary = match judged {
-        Judged::Pass(counts) => counts.to_string(),
-        Judged::Violated(counts, broken) => {
-            violations.extend(broken.into_iter().map(|broken| Violation {
-                promise: broken.invariant.as_str().to_owned(),
-                story: broken.story,
-                at: Some(broken.at),
-            }));
-            counts.to_string()
-        }
-        Judged::Unknown(reason) if violations.is_empty() => {
-            return (Verdict::Unknown { reason }, String::new());
-        }
-        Judged::Unknown(_) => String::new(),
-    };
-    if violations.is_empty() {
-        return (Verdict::Pass, summary);
-    }
-    (Verdict::Violation { violations }, summary)
 }

@@ -11,10 +11,6 @@ use super::args::RunArgs;
 use super::fault_driver::ExecutedStep;
 use crate::terminal::output::print_line;
 
-/// Exit code if guarantees were broken.
-const VIOLATED: u8 = 1;
-/// Exit code if the verdict is unknown.
-const UNKNOWN: u8 = 2;
 /// The output of `--json`, which is a stable format.
 #[derive(Debug, Serialize)]
 struct RunOutput<'t> {
@@ -61,15 +57,7 @@ pub(super) fn print_results(
     } else {
         print_text(args, timeline);
     }
-    Ok(exit_code(&timeline.verdict))
-}
-
-pub(crate) fn exit_code(verdict: &Verdict) -> ExitCode {
-    match verdict {
-        Verdict::Pass => ExitCode::SUCCESS,
-        Verdict::Violation { .. } => VIOLATED.into(),
-        Verdict::Unknown { .. } => UNKNOWN.into(),
-    }
+    Ok(timeline.verdict.exit_code().into())
 }
 
 fn print_text(args: &RunArgs, timeline: &Timeline) {

@@ -9,7 +9,6 @@ use tokio::process::Command;
 use zonemq_report::Timeline;
 
 use super::args::RunArgs;
-use super::results::exit_code;
 use crate::failure::Failure;
 use crate::files::report_file;
 use crate::lab::simulator;
@@ -32,7 +31,7 @@ pub(super) async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
         "report": args.report,
     });
     print_line!("{output:#}");
-    Ok(exit_code(&timeline.verdict))
+    Ok(timeline.verdict.exit_code().into())
 }
 
 /// Runs the simulator. Returns the run, which is read from its report, and what the simulator printed.
