@@ -2,8 +2,8 @@
 //!
 //! A lesson is a file ([`parse`]), and the bundled ones are in `course/`. A script of the sandbox has the same format.
 //! `zonemq learn` shows lessons in the terminal, the console shows them in a browser, and the simulator records them.
-//! Each carries out the actions of a [`Step`] itself. [`Notes::look`] checks the results for the terminal and the
-//! simulator.
+//! Each carries out the actions of a [`Step`] itself. [`Notes::evaluate`] checks the results for the terminal and
+//! the simulator.
 
 mod course;
 mod file;

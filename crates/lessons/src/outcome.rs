@@ -36,7 +36,7 @@ pub struct ClientNotes {
     /// The messages that were received last, in their order.
     pub received: Vec<Received>,
     /// The messages that the second of two consumers received.
-    pub rival: Vec<Received>,
+    pub received_by_second: Vec<Received>,
     /// Duration of the last step, or of its part that matters.
     pub took: Duration,
 }
@@ -242,11 +242,11 @@ impl Notes {
                 };
             }
         };
-        self.client.look(&check).unwrap_or_else(|seen| seen)
+        self.client.evaluate(&check).unwrap_or_else(|seen| seen)
     }
 
     /// Checks a result.
-    pub fn look(&self, check: &Check, nodes: &[NodeView]) -> Outcome {
+    pub fn evaluate(&self, check: &Check, nodes: &[NodeView]) -> Outcome {
         match check {
             Check::Converged => converged(nodes, self.committed),
             Check::Done => Outcome::Seen(format!("done in {}.", seconds(self.client.took))),
@@ -260,7 +260,7 @@ impl Notes {
                 }
                 (outcome, _) => outcome,
             },
-            _ => match self.client.look(check) {
+            _ => match self.client.evaluate(check) {
                 Ok(seen) => Outcome::Seen(seen),
                 Err(seen) => Outcome::Missed(seen),
             },
@@ -278,7 +278,7 @@ impl Notes {
     }
 
     fn acknowledged(&self, nodes: &[NodeView]) -> Outcome {
-        let sent = match self.client.look(&Check::Acknowledged) {
+        let sent = match self.client.evaluate(&Check::Acknowledged) {
             Ok(sent) => sent,
             Err(missed) => return Outcome::Missed(missed),
         };
@@ -295,8 +295,8 @@ impl Notes {
     fn another_leads(&self, nodes: &[NodeView]) -> Outcome {
         let (former, term) = (self.former, self.former_term);
         let before = format!("n{former} was the leader in term {term}");
-        let is_so = leader(nodes).is_some_and(|new| new.id != former && new.term > term);
-        if !is_so {
+        let has_new_leader = leader(nodes).is_some_and(|new| new.id != former && new.term > term);
+        if !has_new_leader {
             let now = leads(nodes);
             return Outcome::NotYet(format!("{before}, and there is no other one: {now}."));
         }
@@ -340,19 +340,20 @@ fn joined(nodes: &[NodeView]) -> Outcome {
 
 impl ClientNotes {
     /// Checks a result that does not depend on the nodes. Describes what was seen in both cases.
-    fn look(&self, check: &Check) -> Result<String, String> {
-        let is_expected = |is_so: bool, seen: String| if is_so { Ok(seen) } else { Err(seen) };
+    fn evaluate(&self, check: &Check) -> Result<String, String> {
+        let result =
+            |is_expected: bool, seen: String| if is_expected { Ok(seen) } else { Err(seen) };
         let received = self.received.as_slice();
         let description = format!("received {}.", listed(received));
         let has = |body: &String| received.iter().any(|it| it.body == *body);
         match check {
-            Check::Acknowledged => self.answer(true),
-            Check::NotAcknowledged => self.answer(false),
+            Check::Acknowledged => self.evaluate_last_send(true),
+            Check::NotAcknowledged => self.evaluate_last_send(false),
             Check::ReceivedExactly { bodies } => {
-                let is_so = received.iter().map(|it| &it.body).eq(bodies);
-                is_expected(is_so, description)
+                let is_equal = received.iter().map(|it| &it.body).eq(bodies);
+                result(is_equal, description)
             }
-            Check::ReceivedAtLeast { bodies } => is_expected(bodies.iter().all(has), description),
+            Check::ReceivedAtLeast { bodies } => result(bodies.iter().all(has), description),
             Check::ReceivedNothing => match received {
                 [] => Ok(format!(
                     "no message was received in {}.",
@@ -360,12 +361,13 @@ impl ClientNotes {
                 )),
                 _ => Err(description),
             },
-            Check::ReceivedByOne { body } => is_expected(
-                matches!(received, [one] if one.body == *body) && self.rival.is_empty(),
+            Check::ReceivedByOne { body } => result(
+                matches!(received, [one] if one.body == *body)
+                    && self.received_by_second.is_empty(),
                 format!(
                     "the first consumer received {}, and the second {}.",
                     listed(received),
-                    listed(&self.rival)
+                    listed(&self.received_by_second)
                 ),
             ),
             Check::Redelivered { body, times } => match received {
@@ -379,13 +381,13 @@ impl ClientNotes {
         }
     }
 
-    fn answer(&self, must_be_there: bool) -> Result<String, String> {
+    fn evaluate_last_send(&self, expects_acknowledgement: bool) -> Result<String, String> {
         let Some(sent) = self.sent.last() else {
             return Err("no message was sent.".to_owned());
         };
         let Sent { body, through, .. } = sent;
         let took = seconds(sent.ended.saturating_sub(sent.began));
-        let (is_there, description) = match &sent.answer {
+        let (is_acknowledged, description) = match &sent.answer {
             Answer::Acknowledged => (true, format!("n{through} acknowledged {body:?} in {took}.")),
             Answer::Unknown => (
                 false,
@@ -394,7 +396,7 @@ impl ClientNotes {
             // A rejected sender knows that the message was not stored. That is another lesson.
             Answer::Refused(why) => return Err(format!("{body:?} was rejected: {why}")),
         };
-        if is_there == must_be_there {
+        if is_acknowledged == expects_acknowledgement {
             Ok(description)
         } else {
             Err(description)
@@ -427,11 +429,11 @@ mod tests {
         };
         let led_by = |id: u64| {
             let cluster = [node(1, "leader", 2), node(id, "leader", 3)];
-            notes.look(&Check::UpToDateLeader, &cluster)
+            notes.evaluate(&Check::UpToDateLeader, &cluster)
         };
         assert!(matches!(led_by(3), Outcome::Seen(_)));
         assert!(matches!(led_by(2), Outcome::Missed(_)));
-        let alone = notes.look(&Check::UpToDateLeader, &[node(1, "leader", 2)]);
+        let alone = notes.evaluate(&Check::UpToDateLeader, &[node(1, "leader", 2)]);
         assert!(matches!(alone, Outcome::NotYet(_)));
     }
 
@@ -447,9 +449,9 @@ mod tests {
             ended: Duration::from_secs(5),
         });
         let seen = "n1 did not acknowledge \"hat\" within 2.00 s.";
-        let expected = client.look(&Check::NotAcknowledged);
+        let expected = client.evaluate(&Check::NotAcknowledged);
         assert_eq!(expected, Ok(seen.to_owned()));
-        let missed = client.look(&Check::Acknowledged);
+        let missed = client.evaluate(&Check::Acknowledged);
         assert_eq!(missed, Err(seen.to_owned()));
     }
 }

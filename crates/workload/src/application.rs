@@ -18,7 +18,7 @@ use crate::Phase;
 use crate::recorded_client::{CALL_TIMEOUT, CallResult, Poll, RecordedClient};
 use crate::seeded::Seeded;
 use crate::start::{SettingUp, Start};
-use crate::topic::copy_in;
+use crate::topic::text_in_queue;
 
 /// The account that gets and loses permissions.
 pub const GUEST_ACCOUNT: &str = "111111111111";
@@ -226,7 +226,7 @@ impl<N: Network> ApplicationClient<N> {
             if !body.ends_with(PUBLISHED) {
                 return delivery;
             }
-            let body = copy_in(&queue.chain, body);
+            let body = text_in_queue(&queue.chain, body);
             Delivery { body, ..delivery }
         };
         self.client.poll(&queue.name, poll, open).await

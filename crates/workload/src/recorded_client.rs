@@ -12,7 +12,7 @@ use zonemq_world::Network;
 use crate::Phase;
 use crate::client::{CallError, Client};
 use crate::recorder::Recorder;
-use crate::topic::opened;
+use crate::topic::unwrap_envelope;
 
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 const RECEIVE_WAIT_SECONDS: u64 = 1;
@@ -267,7 +267,8 @@ impl<N: Network, C> RecordedClient<N, C> {
             wait_seconds: RECEIVE_WAIT_SECONDS,
             attempt: None,
         };
-        self.poll(queue, &poll, |it| opened(queue, it)).await
+        self.poll(queue, &poll, |it| unwrap_envelope(queue, it))
+            .await
     }
 
     /// The same with more options. `open` turns a delivery into what the history has.

@@ -1,6 +1,7 @@
-//! Creates topics and subscriptions, and publishes messages, for the clients of a workload. For the judge a publish is
-//! a send to each queue, of a copy that is that queue's own: so it knows what must come out of which, as of any other
-//! queue.
+//! Creates topics and subscriptions, and publishes messages, for the clients of a workload.
+//!
+//! The history records a publish as one send to each subscribed queue, with the name of the queue added to the message.
+//! The judge can then check these queues like any other.
 
 use std::fmt::Write as _;
 
@@ -13,19 +14,19 @@ use crate::client::CallError;
 use crate::recorded_client::{CALL_TIMEOUT, CallResult, Names, RecordedClient, padded, unpadded};
 
 /// The message text as recorded for one of the queues.
-pub(crate) fn copy_in(queue: &str, text: &str) -> String {
+pub(crate) fn text_in_queue(queue: &str, text: &str) -> String {
     format!("{text} in {queue}")
 }
 
 /// The message text that the judge expects from this queue. Messages that were not published to a topic keep their
 /// text. Message numbers of a FIFO topic are shared by its queues, so all of them must keep the same order.
-pub(crate) fn opened(queue: &str, delivery: Delivery) -> Delivery {
+pub(crate) fn unwrap_envelope(queue: &str, delivery: Delivery) -> Delivery {
     let envelope: Value = serde_json::from_str(&delivery.body).unwrap_or_default();
     let text = |member: &str| envelope[member].as_str();
     match (text("Message"), text("MessageId")) {
         (Some(body), Some(message_id)) => Delivery {
-            body: copy_in(queue, unpadded(body)),
-            message_id: copy_in(queue, message_id),
+            body: text_in_queue(queue, unpadded(body)),
+            message_id: text_in_queue(queue, message_id),
             sequence_number: text("SequenceNumber").map(str::to_owned),
             ..delivery
         },
@@ -128,7 +129,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         self.publish_copies(topic, &copies, message).await
     }
 
-    /// The same for subscribers whose copies are named after something else.
+    /// The same for pairs of a queue and the name that the history adds to its copy of the message.
     pub(crate) async fn publish_copies(
         &mut self,
         topic: &str,
@@ -138,7 +139,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         let sends = queues.iter().map(|(queue, name)| Operation::Send {
             queue: (*queue).to_owned(),
             messages: vec![NewMessage {
-                body: copy_in(name, &message.body),
+                body: text_in_queue(name, &message.body),
                 ..message.clone()
             }],
         });
@@ -165,7 +166,7 @@ impl<N: Network, C> RecordedClient<N, C> {
             self.recorder.end(call, &answer, |answer| {
                 let id = element(answer, "MessageId").unwrap_or_default();
                 let accepted = Accepted {
-                    message_id: copy_in(queue, id),
+                    message_id: text_in_queue(queue, id),
                     sequence_number: element(answer, "SequenceNumber")
                         .filter(|_| !message.published)
                         .map(str::to_owned),

@@ -120,7 +120,7 @@ impl LessonRunner {
         };
         runner.pass(QUIET_AFTER)?;
         runner
-            .look(&Check::Converged)?
+            .evaluate(&Check::Converged)?
             .map_err(|seen| anyhow!("the cluster does not start: {seen}"))?;
         runner.notes.note_leader(&runner.views());
         // Always the standard queue too: a new step of a script must not change the earlier ones.
@@ -163,7 +163,7 @@ impl LessonRunner {
                 self.let_happen(&step.act)?;
                 Ok(self.notes.describe(&step.act, &self.views()))
             }
-            (Ok(()), check) => self.look(check)?.map_err(|missed| {
+            (Ok(()), check) => self.evaluate(check)?.map_err(|missed| {
                 // Without a rule, it matters what happened, and not what is missing.
                 if self.has_all_rules {
                     missed
@@ -213,13 +213,15 @@ impl LessonRunner {
     }
 
     /// Waits until the check is fulfilled. The inner result says what was seen, in both cases.
-    fn look(&mut self, check: &Check) -> anyhow::Result<Result<String, String>> {
+    fn evaluate(&mut self, check: &Check) -> anyhow::Result<Result<String, String>> {
         let end = self.cluster.now() + self.expected_within();
         loop {
             let is_over = self.cluster.now() > end;
             // The leader of a new term writes some entries. What is said must be what is shown.
             let is_early = matches!(check, Check::Converged) && !self.is_quiet() && !is_over;
-            if !is_early && let Some(seen) = self.notes.look(check, &self.views()).settle(is_over) {
+            if !is_early
+                && let Some(seen) = self.notes.evaluate(check, &self.views()).settle(is_over)
+            {
                 return Ok(seen);
             }
             self.step()?;

@@ -24,7 +24,7 @@ impl<N: Network> LessonClient<N> {
         contacts: Contacts,
     ) -> Result<Option<Duration>, CallError> {
         self.notes.received.clear();
-        self.notes.rival.clear();
+        self.notes.received_by_second.clear();
         match *how {
             Receive::One {
                 queue,
@@ -41,7 +41,7 @@ impl<N: Network> LessonClient<N> {
             }
             Receive::Competing { queue } => {
                 self.notes.received = self.ask(queue, 1, 1, contacts).await?;
-                self.notes.rival = self.ask(queue, 1, 0, contacts).await?;
+                self.notes.received_by_second = self.ask(queue, 1, 0, contacts).await?;
             }
             Receive::Extended { queue } => self.receive_slowly(queue, contacts).await?,
             Receive::All { queue } => {
@@ -92,8 +92,8 @@ impl<N: Network> LessonClient<N> {
             for body in &bodies {
                 self.extend(queue, body, contacts).await?;
             }
-            let rival = self.ask(queue, 1, 0, contacts).await?;
-            self.notes.rival.extend(rival);
+            let second = self.ask(queue, 1, 0, contacts).await?;
+            self.notes.received_by_second.extend(second);
         }
         for body in &bodies {
             self.delete(queue, body, contacts).await?;

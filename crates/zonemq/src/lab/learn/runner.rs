@@ -140,7 +140,7 @@ impl LessonRunner {
     pub(super) async fn evaluate(&self, check: &Check) -> anyhow::Result<Result<String, String>> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            let outcome = self.notes.look(check, &self.views().await?);
+            let outcome = self.notes.evaluate(check, &self.views().await?);
             if let Some(seen) = outcome.settle(Instant::now() > deadline) {
                 return Ok(seen);
             }
