@@ -1,5 +1,6 @@
 //! The command line.
 
+use std::num::NonZero;
 use std::path::PathBuf;
 
 use clap::Parser;
@@ -60,8 +61,11 @@ pub(crate) struct CaseArgs {
     /// Seed of all random choices [default: 1]
     #[arg(long)]
     pub(crate) seed: Option<u64>,
-    /// Let clients work for this time, instead of the time in the scenario
-    #[arg(long)]
+    /// Let clients work for this time, for example `10s`, instead of the time in the scenario
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub(crate) duration: Option<f64>,
+    /// The same as a number of seconds
+    #[arg(long, conflicts_with = "duration")]
     pub(crate) seconds: Option<f64>,
     /// Run only the faults with these numbers
     #[arg(long, value_delimiter = ',')]
@@ -308,6 +312,16 @@ pub(crate) struct PlayArgs {
 
 fn bug(name: &str) -> Result<Bug, String> {
     Bug::named(name).ok_or_else(|| "there is no bug with this name".to_owned())
+}
+
+/// A time with a unit, in seconds.
+fn duration(text: &str) -> Result<f64, &'static str> {
+    let units = [("ms", 1.0), ("s", 1e3), ("m", 6e4), ("h", 3.6e6)];
+    let seconds = units.into_iter().find_map(|(unit, millis)| {
+        let number: NonZero<u32> = text.strip_suffix(unit)?.parse().ok()?;
+        Some(f64::from(number.get()) * millis / 1e3)
+    });
+    seconds.ok_or("expected a time such as 10s, 500ms or 12h")
 }
 
 fn known_bugs() -> String {

@@ -97,7 +97,7 @@ impl Case {
                 plant: args.plant.map(|bug| bug.as_str().to_owned()),
                 queue_groups: args.groups.queue_groups,
                 spread: args.groups.spread,
-                seconds: args.seconds,
+                seconds: args.duration.or(args.seconds),
                 faults: args.only.clone(),
                 calls: None,
                 failing_sync: args.failing_sync.clone(),
@@ -108,7 +108,7 @@ impl Case {
             || args.only.is_some()
             || args.plant.is_some()
             || args.groups.queue_groups.is_some()
-            || args.seconds.is_some()
+            || args.duration.or(args.seconds).is_some()
             || args.failing_sync.is_some();
         if says_more {
             bail!(

@@ -44,6 +44,12 @@ fn short_script_breaks_a_guarantee_without_each_rule_and_none_with_it() {
 }
 
 #[test]
+fn duration_with_a_unit_gives_the_same_run_as_seconds() {
+    let run = |time| simulate(0, &["run", "smoke", "--brief", "--trace-hash", time]);
+    assert_eq!(run("--duration=1500ms"), run("--seconds=1.5"));
+}
+
+#[test]
 fn new_step_of_a_script_does_not_change_the_earlier_ones() {
     let first = "[[step]]\ndo = 'crash'\ntarget = 'leader'\n";
     let step_1 = |script: &str| {

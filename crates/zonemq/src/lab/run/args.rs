@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use zonemq_bug_injection::Bug;
 
 use crate::failure::Failure;
-use crate::options::queue_groups;
+use crate::options::{DurationArg, queue_groups};
 
 pub(crate) const DEFAULT_SEED: u64 = 1;
 
@@ -26,9 +26,12 @@ pub(crate) struct RunArgs {
     /// differ in detail
     #[arg(long)]
     pub(crate) seed: Option<u64>,
-    /// Let clients work for this time, instead of the time in the scenario
-    #[arg(long)]
-    pub(crate) seconds: Option<f64>,
+    /// Let clients work for this time, for example `10s`, instead of the time in the scenario
+    #[arg(long, value_name = "TIME")]
+    duration: Option<DurationArg>,
+    /// The same as a number of seconds
+    #[arg(long, conflicts_with = "duration")]
+    seconds: Option<f64>,
     /// Write a report for the browser to this file
     #[arg(long, value_name = "FILE")]
     pub(crate) report: Option<PathBuf>,
@@ -90,6 +93,7 @@ impl RunArgs {
             scenario: Some(scenario.display().to_string()),
             engine,
             seed: Some(seed),
+            duration: None,
             seconds: None,
             report: Some(report),
             history: None,
@@ -103,6 +107,11 @@ impl RunArgs {
 
     pub(super) fn seed(&self) -> u64 {
         self.seed.unwrap_or(DEFAULT_SEED)
+    }
+
+    /// The time for which clients work, if an option sets it.
+    pub(super) fn seconds(&self) -> Option<f64> {
+        self.duration.map(|it| it.0.as_secs_f64()).or(self.seconds)
     }
 
     pub(super) fn name(&self) -> &str {

@@ -173,7 +173,7 @@ fn scenario(args: &RunArgs) -> Result<Scenario, Failure> {
         )));
     }
     let (_, mut scenario) = load(args.name())?;
-    if let Some(seconds) = args.seconds {
+    if let Some(seconds) = args.seconds() {
         let wanted = Duration::try_from_secs_f64(seconds);
         scenario.run.seconds =
             wanted.map_err(|error| Failure::Usage(format!("--seconds {seconds}: {error}")))?;

@@ -59,7 +59,7 @@ fn command(args: &RunArgs, report: Option<&Path>) -> Result<Command, Failure> {
     if let Some(seed) = args.seed {
         command.args(["--seed", &seed.to_string()]);
     }
-    if let Some(seconds) = args.seconds {
+    if let Some(seconds) = args.seconds() {
         command.args(["--seconds", &seconds.to_string()]);
     }
     if let Some(count) = args.queue_groups {
