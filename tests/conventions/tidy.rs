@@ -100,6 +100,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq",
         &[
+            "zonemq-faults",
+            "zonemq-admin",
             "zonemq-console",
             "zonemq-bug-injection",
             "zonemq-bench",
@@ -120,6 +122,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq-sim",
         &[
+            "zonemq-faults",
+            "zonemq-admin",
             "zonemq-history",
             "zonemq-keys",
             "zonemq-lessons",

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::SliceRandom;
+use zonemq_faults::{LinkRule, Passage};
 use zonemq_scenario::{Cut, Fault, Kind, Links, Members, NO_DURATION, Network};
 use zonemq_world::World;
-use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::injector::Injector;
 use crate::cluster::{Cluster, HostIndex};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use serde_json::{Value, json};
+use zonemq_faults::{LinkRule, Passage};
 use zonemq_raft::GroupId;
-use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::operator::{Operator, arn, sqs};
 use crate::cluster::HostIndex;

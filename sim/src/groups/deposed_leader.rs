@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use rand::Rng;
 use serde_json::json;
-use zonemq_world::faulty::{LinkRule, Passage};
+use zonemq_faults::{LinkRule, Passage};
 
 use super::operator::{Operator, sqs};
 use crate::script::Scripted;

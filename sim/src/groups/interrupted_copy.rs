@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use serde_json::json;
+use zonemq_faults::LinkRule;
 use zonemq_raft::GroupId;
 use zonemq_world::World;
-use zonemq_world::faulty::LinkRule;
 
 use super::operator::Operator;
 use crate::cluster::HostIndex;

@@ -8,6 +8,7 @@ use anyhow::{Context, anyhow, ensure};
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
+use zonemq_faults::LinkRule;
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::spread::Spread;
@@ -16,7 +17,6 @@ use zonemq_raft::GroupId;
 use zonemq_scenario::{Size, Store};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{CallError, Client, Credentials, Names};
-use zonemq_world::faulty::LinkRule;
 
 use crate::builds::Builds;
 use crate::cluster::{Cluster, Crash, HostIndex};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
+use zonemq_faults::{LinkRule, Passage};
 use zonemq_raft::GroupId;
-use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::operator::{Operator, Pending, sqs};
 use crate::cluster::{Crash, HostIndex};

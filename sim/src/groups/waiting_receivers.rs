@@ -7,9 +7,9 @@ use std::time::Duration;
 use anyhow::Context;
 use rand::Rng;
 use serde_json::json;
+use zonemq_faults::{LinkRule, Passage};
 use zonemq_queue::ids::QueueKey;
 use zonemq_raft::GroupId;
-use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::operator::{Operator, Pending, Request, arn, sqs};
 use crate::cluster::HostIndex;

@@ -16,7 +16,8 @@ use std::time::Duration;
 use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
-use zonemq_world::faulty::{Latency, LinkRule, Passage};
+use zonemq_faults::{LinkRule, Passage};
+use zonemq_world::faulty::Latency;
 use zonemq_world::{Address, Host, Listener, Network};
 
 use super::{SimRandom, elapsed};

@@ -1,7 +1,7 @@
 //! Wraps a world so that faults can be injected: connections between nodes that lose or delay data, and slow or full
 //! disks. Raft and the log know nothing of it.
 //!
-//! Faults are data ([`FaultRules`]), which are changed through the [`SharedFaultRules`]. The node that has opened a
+//! Faults are data ([`FaultRules`](zonemq_faults::FaultRules)), which are changed through the [`SharedFaultRules`]. The node that has opened a
 //! connection knows both ends by the address, so it applies the rules for both directions. Therefore both nodes of a
 //! link need its rules, and the accepting side lets everything pass. Without any rules in force, a read or a write
 //! costs one check of a flag; without fault rules, not even that.
@@ -16,8 +16,6 @@ mod tests;
 mod transit;
 
 use std::sync::Arc;
-
-pub use zonemq_faults::{ClientRule, DiskRule, FaultRules, LinkRule, Passage};
 
 pub use self::disk::{FaultyDisk, FaultyFile};
 pub use self::latency::Latency;

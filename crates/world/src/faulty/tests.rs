@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
+use zonemq_faults::{FaultRules, LinkRule, Passage};
 
 use super::*;
 use crate::{Address, Listener, Network, Random};

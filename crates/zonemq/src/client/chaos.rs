@@ -3,8 +3,8 @@
 use ::http::Method;
 use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use zonemq_node::chaos::{Behaviour, FindingKind, Report};
-use zonemq_node::{Effect, Fault};
+use zonemq_faults::chaos::{Behaviour, FindingKind, Report};
+use zonemq_faults::{Effect, Fault};
 
 use super::operator::local_client;
 use crate::failure::Failure;

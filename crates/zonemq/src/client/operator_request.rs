@@ -7,9 +7,9 @@ use std::time::Duration;
 use ::http::{Method, StatusCode};
 use anyhow::anyhow;
 use serde_json::Value;
+use zonemq_admin::responses::Status;
 use zonemq_bench::Endpoint;
 use zonemq_keys::{AccessKey, ClusterKey};
-use zonemq_node::responses::Status;
 
 use crate::failure::Failure;
 use crate::files::key_file;

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::task::JoinSet;
-use zonemq_node::diagnosis::{Diagnosis, GroupState, diagnose};
-use zonemq_node::responses::{DiskSpace, QueueGroup, SpreadQueues, Status, StatusMember};
+use zonemq_admin::diagnosis::{Diagnosis, GroupState, diagnose};
+use zonemq_admin::responses::{DiskSpace, QueueGroup, SpreadQueues, Status, StatusMember};
 
 use crate::client::view::{Process, View, ViewedNode};
 use crate::failure::Failure;

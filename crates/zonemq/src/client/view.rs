@@ -3,7 +3,7 @@
 
 use anyhow::anyhow;
 use nix::unistd::Pid;
-use zonemq_node::responses::Status;
+use zonemq_admin::responses::Status;
 
 use crate::client::operator::{key_for_node, local_client};
 use crate::failure::Failure;

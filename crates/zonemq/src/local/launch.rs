@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
-use zonemq_node::Fault;
+use zonemq_faults::Fault;
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 

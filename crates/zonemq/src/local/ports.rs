@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use zonemq_node::responses::Status;
+use zonemq_admin::responses::Status;
 
 use crate::failure::Failure;
 use crate::http;

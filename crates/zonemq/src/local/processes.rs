@@ -7,8 +7,8 @@ use anyhow::{Context, anyhow};
 use nix::sys::signal::Signal;
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
-use zonemq_node::Fault;
-use zonemq_node::prediction::names;
+use zonemq_admin::prediction::names;
+use zonemq_faults::Fault;
 
 use crate::failure::Failure;
 use crate::http;

@@ -7,8 +7,8 @@ use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
-use zonemq_node::prediction::names;
-use zonemq_node::responses::{AcceptedChange, Joined};
+use zonemq_admin::prediction::names;
+use zonemq_admin::responses::{AcceptedChange, Joined};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 

@@ -3,8 +3,8 @@
 use anyhow::{Context, anyhow};
 use clap::Args;
 use serde_json::json;
+use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_node::Spreading;
-use zonemq_node::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 
 use crate::client::operator_request::ask_at;
 use crate::client::status::ask_all;

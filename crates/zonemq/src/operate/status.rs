@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use zonemq_node::prediction::names;
-
-use zonemq_node::diagnosis::GroupState;
+use zonemq_admin::diagnosis::GroupState;
+use zonemq_admin::prediction::names;
 
 use crate::client::status::queue_groups::{members, state};
 use crate::client::status::queue_names::add_queue_names;

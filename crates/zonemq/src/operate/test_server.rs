@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use zonemq_node::FaultError;
-use zonemq_node::chaos::Behaviour;
+use zonemq_faults::FaultError;
+use zonemq_faults::chaos::Behaviour;
 
 use crate::client::chaos;
 use crate::failure::Failure;

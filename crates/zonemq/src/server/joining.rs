@@ -1,15 +1,14 @@
 //! `zonemq node --join`: asks a running cluster for an id and its members, and stores them for later starts.
 
-use std::fs;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::{fs, io};
 
 use anyhow::{Context, anyhow};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::warn;
+use zonemq_admin::responses::{Joined, PeerInfo, Status};
 use zonemq_bench::Endpoint;
-use zonemq_node::responses::{Joined, PeerInfo, Status};
 use zonemq_node::{FolderMark, LinkKey};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, Random, World};

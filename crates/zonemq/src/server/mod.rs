@@ -15,12 +15,30 @@ use std::time::Duration;
 
 use anyhow::Context;
 use tracing::{error, info, warn};
+use zonemq_faults::Fault;
 use zonemq_keys::ClusterKey;
-use zonemq_node::{
-    ActiveFaults, Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand,
-    Cooldown, Fault, KmsKeys, LinkKey, Member, Node, NodeConfig, NodeFailure, PlainHttp, Progress,
-    Recorder, RulesVersion, StartError, TopicSignatures, ZoneRisk, zone_risk,
-};
+use zonemq_node::ActiveFaults;
+use zonemq_node::Authentication;
+use zonemq_node::Authorities;
+use zonemq_node::BodyEncryption;
+use zonemq_node::Build;
+use zonemq_node::ClientTls;
+use zonemq_node::ClockCommand;
+use zonemq_node::Cooldown;
+use zonemq_node::KmsKeys;
+use zonemq_node::LinkKey;
+use zonemq_node::Member;
+use zonemq_node::Node;
+use zonemq_node::NodeConfig;
+use zonemq_node::NodeFailure;
+use zonemq_node::PlainHttp;
+use zonemq_node::Progress;
+use zonemq_node::Recorder;
+use zonemq_node::RulesVersion;
+use zonemq_node::StartError;
+use zonemq_node::TopicSignatures;
+use zonemq_node::ZoneRisk;
+use zonemq_node::zone_risk;
 use zonemq_world::AnyWorld;
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};

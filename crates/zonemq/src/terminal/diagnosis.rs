@@ -1,6 +1,6 @@
 //! Prints a diagnosis, for `zonemq status`, `member status`, `peek` and `recover`.
 
-use zonemq_node::diagnosis::Diagnosis;
+use zonemq_admin::diagnosis::Diagnosis;
 
 use super::output::print_line;
 use super::paragraph::for_terminal;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use serde_json::json;
-use zonemq_node::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
+use zonemq_admin::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
 use zonemq_raft::GroupId;
 
 use super::{Outage, ZONES};

@@ -8,10 +8,10 @@ use anyhow::{Context, bail, ensure};
 use rand::Rng;
 use serde_json::json;
 use tokio::sync::oneshot;
+use zonemq_admin::diagnosis::RecoveryRequest;
+use zonemq_faults::{LinkRule, Passage};
 use zonemq_node::BackupReader;
-use zonemq_node::diagnosis::RecoveryRequest;
 use zonemq_world::World;
-use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::application::Received;
 use super::move_task::MoveTask;

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use zonemq_node::diagnosis::{Diagnosis, GroupDiagnosis, GroupState, RecoveryPlan, diagnose};
-use zonemq_node::responses::Status;
+use zonemq_admin::diagnosis::{Diagnosis, GroupDiagnosis, GroupState, RecoveryPlan, diagnose};
+use zonemq_admin::responses::Status;
 use zonemq_raft::{CopyState, GroupId};
 
 use super::{Outage, ledger};

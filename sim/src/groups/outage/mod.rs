@@ -15,10 +15,11 @@ use std::time::Duration;
 use anyhow::Context;
 use rand::Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use zonemq_node::diagnosis::NextStep;
+use zonemq_admin::diagnosis::NextStep;
+use zonemq_faults::LinkRule;
+use zonemq_faults::Passage;
 use zonemq_raft::GroupId;
 use zonemq_world::World;
-use zonemq_world::faulty::{LinkRule, Passage};
 
 use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rand::Rng;
+use zonemq_faults::DiskRule;
 use zonemq_world::DiskFile;
-use zonemq_world::faulty::DiskRule;
 
 use super::file::FileState;
 use super::{

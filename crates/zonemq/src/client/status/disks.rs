@@ -30,7 +30,7 @@ impl ClusterStatus {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_node::responses::DiskSpace;
+    use zonemq_admin::responses::DiskSpace;
 
     use super::super::tests::node;
     use super::*;

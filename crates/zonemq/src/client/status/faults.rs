@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tokio::task::JoinSet;
-use zonemq_node::responses::FaultList;
+use zonemq_admin::responses::FaultList;
 
 use crate::client::view::{Process, View};
 use crate::local::cluster::DataFolder;

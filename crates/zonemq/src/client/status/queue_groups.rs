@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use zonemq_node::prediction::{GroupView, names};
-use zonemq_node::responses::QueueGroup;
+use zonemq_admin::prediction::{GroupView, names};
+use zonemq_admin::responses::QueueGroup;
 
 /// What is happening to a group that is available, and why.
 pub(crate) fn state(group: &QueueGroup) -> String {

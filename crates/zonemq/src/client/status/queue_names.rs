@@ -1,6 +1,6 @@
 //! Adds the names of unavailable queues to a diagnosis, which the public status of nodes leaves out.
 
-use zonemq_node::diagnosis::{Diagnosis, GroupDiagnosis};
+use zonemq_admin::diagnosis::{Diagnosis, GroupDiagnosis};
 
 use super::{SURVEY_TIMEOUT, best_node};
 use crate::client::view::View;

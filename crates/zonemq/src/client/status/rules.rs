@@ -1,6 +1,6 @@
 //! What `zonemq status` says about the rules version.
 
-use zonemq_node::prediction::names;
+use zonemq_admin::prediction::names;
 
 use super::{ClusterStatus, NodeStatus};
 

@@ -1,9 +1,9 @@
 //! What `status` says about spread queues, and about nodes that add no capacity.
 
 use tokio::task::JoinSet;
+use zonemq_admin::diagnosis::diagnose;
+use zonemq_admin::responses::{SpreadQueues, Status};
 use zonemq_node::Spreading;
-use zonemq_node::diagnosis::diagnose;
-use zonemq_node::responses::{SpreadQueues, Status};
 
 use super::{ClusterStatus, best_node};
 use crate::client::view::View;

@@ -2,7 +2,7 @@
 
 use comfy_table::Table;
 use serde::Serialize;
-use zonemq_node::prediction::names;
+use zonemq_admin::prediction::names;
 
 use super::target_cluster::TargetCluster;
 use crate::failure::Failure;

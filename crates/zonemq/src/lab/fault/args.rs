@@ -4,7 +4,7 @@ use std::num::NonZero;
 use std::time::Duration;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, Parser, Subcommand};
-use zonemq_node::chaos::Behaviour;
+use zonemq_faults::chaos::Behaviour;
 use zonemq_scenario::{Kind, Links, Target};
 
 use crate::client::chaos;

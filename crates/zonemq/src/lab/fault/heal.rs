@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::anyhow;
 use nix::sys::signal::Signal;
 use serde::Serialize;
-use zonemq_node::prediction::names;
+use zonemq_admin::prediction::names;
 
 use super::args::ChangeFlags;
 use super::target_cluster::TargetCluster;
@@ -237,9 +237,10 @@ fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_admin::responses::QueueGroup;
+
     use super::*;
     use crate::client::status::tests::node;
-    use zonemq_node::responses::QueueGroup;
 
     #[test]
     fn a_cluster_has_recovered_only_when_all_its_queue_groups_have() {

@@ -1,6 +1,6 @@
 //! `zonemq fault`: injects faults into a cluster, and removes them.
 //!
-//! A command becomes a `plan` for the current state of the cluster, and `zonemq_node::prediction` predicts the effects.
+//! A command becomes a `plan` for the current state of the cluster, and `zonemq_admin::prediction` predicts the effects.
 //! Faults are sent to the nodes ([`target_cluster`]), or their processes are stopped ([`crate::local::processes`]).
 //! Then [`observe`] reports the real effects.
 
@@ -14,9 +14,13 @@ mod target_cluster;
 
 use nix::sys::signal::Signal;
 use serde::Serialize;
-use zonemq_node::Fault;
-use zonemq_node::chaos::Behaviour;
-use zonemq_node::prediction::{Prediction, describe_groups, describe_regional, names, predict};
+use zonemq_admin::prediction::Prediction;
+use zonemq_admin::prediction::describe_groups;
+use zonemq_admin::prediction::describe_regional;
+use zonemq_admin::prediction::names;
+use zonemq_admin::prediction::predict;
+use zonemq_faults::Fault;
+use zonemq_faults::chaos::Behaviour;
 use zonemq_scenario::{Cut, Members};
 
 use self::args::{ChangeFlags, InjectArgs};

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use tokio::task::JoinSet;
-use zonemq_node::prediction::{ClusterView, Leadership};
-use zonemq_node::responses::Status;
+use zonemq_admin::prediction::{ClusterView, Leadership};
+use zonemq_admin::responses::Status;
 
 use super::target_cluster::{ClusterState, TargetCluster};
 use crate::http;

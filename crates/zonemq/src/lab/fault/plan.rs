@@ -1,9 +1,8 @@
 //! Plans a fault: which nodes a command means, and what happens to them.
 
-use zonemq_node::Effect;
-use zonemq_node::prediction::{ClusterView, ProcessState, names};
+use zonemq_admin::prediction::{ClusterView, ProcessState, names};
+use zonemq_faults::{ClientRule, DiskRule, Effect, LinkRule, Passage};
 use zonemq_scenario::{Links, Member, Members, Target};
-use zonemq_world::faulty::{ClientRule, DiskRule, LinkRule, Passage};
 
 use super::args::{Injection, Slowdown};
 use super::sides::Sides;

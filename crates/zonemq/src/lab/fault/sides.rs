@@ -82,7 +82,7 @@ impl fmt::Display for Sides {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_node::prediction::ClusterView;
+    use zonemq_admin::prediction::ClusterView;
 
     use super::super::plan::members;
     use super::*;

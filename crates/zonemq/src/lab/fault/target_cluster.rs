@@ -7,9 +7,9 @@ use ::http::{Method, StatusCode};
 use anyhow::anyhow;
 use serde::Deserialize;
 use tokio::task::JoinSet;
-use zonemq_node::prediction::{ClusterView, ClusterViewNode, ProcessState, names};
-use zonemq_node::responses::{FaultList, QueueGroup};
-use zonemq_node::{Effect, Fault};
+use zonemq_admin::prediction::{ClusterView, ClusterViewNode, ProcessState, names};
+use zonemq_admin::responses::{FaultList, QueueGroup};
+use zonemq_faults::{Effect, Fault};
 
 use crate::client::status::{self, ClusterStatus, best_node};
 use crate::client::view::{Process, View, ViewedNode};

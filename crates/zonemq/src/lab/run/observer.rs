@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
+use zonemq_admin::responses::Status;
 use zonemq_history::event::EventKind;
-use zonemq_node::responses::Status;
 use zonemq_recording::micros;
 use zonemq_report::{GroupLeaders, Progress, Role, RoleChange};
 use zonemq_workload::Recorder;

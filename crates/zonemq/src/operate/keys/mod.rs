@@ -3,8 +3,9 @@
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use zonemq_admin::responses::KeyInfo;
+use zonemq_admin::responses::Status;
 use zonemq_keys::{AccessKey, Passes, Sealer, Secret, TokenPurpose};
-use zonemq_node::responses::{KeyInfo, Status};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 use ::http::{Method, StatusCode};
 use anyhow::anyhow;
 use tokio::time::{Instant, sleep};
-use zonemq_node::diagnosis::{
+use zonemq_admin::diagnosis::{
     Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRequest, capitalized,
     group_name,
 };
-use zonemq_node::prediction::names;
+use zonemq_admin::prediction::names;
 
 use crate::client::status::best_node;
 use crate::client::view::View;

@@ -6,7 +6,7 @@ mod from_node;
 use std::path::PathBuf;
 
 use clap::Args;
-use zonemq_node::diagnosis::RecoveryRequest;
+use zonemq_admin::diagnosis::RecoveryRequest;
 
 use crate::client::status::ask_all;
 use crate::client::view::View;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use zonemq_node::diagnosis::{Diagnosis, GroupState};
+use zonemq_admin::diagnosis::{Diagnosis, GroupState};
 
 use super::events::{ClusterView, Fault, Seen};
 use super::queues::QueuePage;

@@ -7,7 +7,7 @@ use http_body_util::BodyExt;
 use reqwest::Body;
 use serde::Deserialize;
 use tokio::time::timeout;
-use zonemq_node::diagnosis::Diagnosis;
+use zonemq_admin::diagnosis::Diagnosis;
 
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;

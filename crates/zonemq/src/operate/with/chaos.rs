@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context;
-use zonemq_node::chaos::Behaviour;
+use zonemq_faults::chaos::Behaviour;
 
 use super::runner::{Run, Runner, Unattended};
 use super::verdicts::{self, Verdict};

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Args;
-use zonemq_node::chaos::Behaviour;
+use zonemq_faults::chaos::Behaviour;
 
 use self::runner::{Entry, Runner};
 use crate::client::chaos::behaviours;

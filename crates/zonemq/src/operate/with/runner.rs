@@ -12,8 +12,8 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
+use zonemq_faults::chaos::{Behaviour, Report};
 use zonemq_node::Traffic;
-use zonemq_node::chaos::{Behaviour, Report};
 
 use crate::client::chaos;
 use crate::failure::Failure;

@@ -1,7 +1,7 @@
 //! The verdict on a run with chaos, and its explanation. Only the traffic can prove a mistake of the application: a
 //! failed run may just as well be the fault of its tests.
 
-use zonemq_node::chaos::{Behaviour, Counts, Example, Finding, FindingKind};
+use zonemq_faults::chaos::{Behaviour, Counts, Example, Finding, FindingKind};
 
 use super::runner::Run;
 use crate::terminal::paragraph::wrap;
