@@ -64,7 +64,12 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     (
         "zonemq-admin",
-        &["zonemq-bug-injection", "zonemq-faults", "zonemq-queue"],
+        &[
+            "zonemq-recording",
+            "zonemq-bug-injection",
+            "zonemq-faults",
+            "zonemq-queue",
+        ],
     ),
     (
         "zonemq-console",

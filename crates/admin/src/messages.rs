@@ -1,6 +1,9 @@
-//! JSON responses under `/admin` about messages. Field names are part of the API.
+//! JSON responses under `/admin` about messages. Field names are part of the API, and those that earlier
+//! releases lack have defaults.
 
 #![allow(missing_docs)]
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -30,4 +33,137 @@ impl TimelineEvent {
             other_id: None,
         }
     }
+}
+
+/// The oldest messages of a queue, as applied on this node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Peeked {
+    pub queue: String,
+    pub node: u64,
+    pub applied_index: u64,
+    /// Queue time, to which all timestamps refer.
+    pub now_millis: u64,
+    pub messages: Vec<PeekedMessage>,
+    /// Whether there are more messages.
+    pub more: bool,
+    /// Messages that were looked at. If the request has a search text, `messages` has only those that match.
+    pub searched: usize,
+    /// The place of the last of them: `after=N` continues from there.
+    pub last: Option<u64>,
+    /// Messages that wait between two queue groups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub in_channels: Option<Vec<ChannelMessage>>,
+    /// Why messages may be missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
+}
+
+/// A message with its content.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PeekedMessage {
+    #[serde(flatten)]
+    pub message: ShownMessage,
+    #[serde(flatten)]
+    pub body: ShownBody,
+    /// By name; empty if the content cannot be read.
+    #[serde(default)]
+    pub message_attributes: BTreeMap<String, ShownAttribute>,
+}
+
+/// A message without its content.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ShownMessage {
+    pub id: String,
+    pub sent_at_millis: u64,
+    pub receive_count: u32,
+    /// `visible`, `in_flight` or `delayed`.
+    pub state: String,
+    /// End of that state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until_millis: Option<u64>,
+    pub message_group: Option<String>,
+    pub sequence_number: Option<String>,
+    pub dead_letter_source: Option<String>,
+    /// The topic in whose envelope consumers receive it. The body is shown without the envelope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub topic_arn: Option<String>,
+    /// Position of the content in the log.
+    pub log_index: u64,
+    pub log_offset: u32,
+    pub log_bytes: u32,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ShownBody {
+    pub body: Option<String>,
+    pub body_bytes: Option<usize>,
+    pub body_is_truncated: bool,
+    /// Why there is no body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub body_problem: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShownAttribute {
+    pub data_type: String,
+    /// In base64 where the type is Binary.
+    pub value: String,
+}
+
+/// A message that has not arrived in the time for which its request waits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChannelMessage {
+    pub id: String,
+    /// Its queue or topic.
+    pub from: String,
+    pub to: String,
+    pub waited_millis: u64,
+    /// `None` if it cannot be read.
+    pub body: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EntryPosition {
+    pub index: u64,
+    pub durable: bool,
+    pub committed: bool,
+    pub applied: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CorrelationTrace {
+    pub correlation_id: String,
+    /// In sending order.
+    pub events: Vec<Event>,
+    /// Events before this time are not in the log any more.
+    pub since_millis: Option<u64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Event {
+    /// When it was sent.
+    pub at_millis: u64,
+    /// The id that the sender received.
+    pub message_id: String,
+    /// `topic` or `queue`.
+    pub sent_to: String,
+    pub name: String,
+    #[serde(flatten)]
+    pub says: CloudEvent,
+    /// Queues that still hold the event.
+    pub held_by: Vec<String>,
+}
+
+/// Attributes of a CloudEvent, as named by its specification.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CloudEvent {
+    pub id: Option<String>,
+    pub source: Option<String>,
+    pub r#type: Option<String>,
+    pub correlationid: Option<String>,
+    pub causationid: Option<String>,
 }

@@ -10,9 +10,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use zonemq_faults::Fault;
-pub use zonemq_queue::cluster::raft_groups::GroupMembers;
+use zonemq_queue::cluster::members::NodeRole;
+pub use zonemq_queue::cluster::raft_groups::{GroupMembers, MemberStanding};
 pub use zonemq_queue::spread::ChangeKind;
 use zonemq_queue::spread::Spreading;
+pub use zonemq_recording::Role;
 
 /// The number of queue groups that `/admin/scale` creates unless it is told another.
 pub const DEFAULT_QUEUE_GROUPS: u32 = 12;
@@ -30,13 +32,13 @@ pub struct Status {
     pub api: String,
     #[serde(default)]
     pub members: Vec<StatusMember>,
-    pub role: String,
+    pub role: Role,
     pub term: u64,
     pub leader: Option<u64>,
     /// Set on the leader only. Without a majority it acknowledges nothing.
     pub hears_majority: Option<bool>,
     /// `whole`, `empty`, or `filling` while data of any of its groups is missing.
-    pub copy: Option<String>,
+    pub copy: Option<ReplicaCopy>,
     /// While the leader fills an empty replica: the entry from which on this node votes again.
     pub filled_at_index: Option<u64>,
     pub last_log_index: u64,
@@ -220,12 +222,57 @@ pub struct StatusMember {
     pub id: u64,
     pub zone: String,
     pub api: String,
-    /// `voter`, `incoming`, `outgoing` or `learner`; absent until the node gets a replica.
-    pub standing: Option<String>,
+    /// Absent until the node gets a replica.
+    pub standing: Option<MemberStanding>,
     /// Whether the node answers its leader. Known to the leader only.
     pub answers: Option<bool>,
-    /// The role that it should have: `voter`, `learner` or `drained`.
-    pub wanted: Option<String>,
+    pub wanted: Option<WantedRole>,
+}
+
+/// A member in `/admin/members`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct MemberInfo {
+    pub id: u64,
+    pub zone: String,
+    pub api: String,
+    pub peer: String,
+    pub wanted: WantedRole,
+    /// Its role in Raft's membership: `voter`, `learner`, or none yet.
+    #[serde(rename = "is")]
+    pub now: Option<MemberStanding>,
+    pub answers: bool,
+    /// Progress of its replica, if it responds.
+    pub applied_index: Option<u64>,
+    /// The last index known to any node that responds.
+    pub last_log_index: u64,
+    /// State of its replica, if it responds: `whole`, `empty` or `filling`.
+    pub copy: Option<ReplicaCopy>,
+    /// The queue groups in which it votes, as their leaders last reported.
+    #[serde(default)]
+    pub queue_groups: Vec<u32>,
+    /// Whether a queue group may count on it.
+    #[serde(default)]
+    pub is_needed_by_queue_groups: bool,
+}
+
+/// The role that a member should have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WantedRole {
+    Voter,
+    Learner,
+    Drained,
+    Removed,
+}
+
+impl From<NodeRole> for WantedRole {
+    fn from(role: NodeRole) -> WantedRole {
+        match role {
+            NodeRole::Voter => WantedRole::Voter,
+            NodeRole::Learner => WantedRole::Learner,
+            NodeRole::Drained => WantedRole::Drained,
+        }
+    }
 }
 
 /// A replica, as its own node sees it.

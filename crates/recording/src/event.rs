@@ -205,6 +205,19 @@ pub enum Role {
     Learner,
 }
 
+impl Role {
+    /// The name in JSON and in the output of commands.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Role::Down => "down",
+            Role::Follower => "follower",
+            Role::Candidate => "candidate",
+            Role::Leader => "leader",
+            Role::Learner => "learner",
+        }
+    }
+}
+
 /// An entry of a log, and what it contains.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryCommand {

@@ -10,7 +10,7 @@ use super::group::{GroupDiagnosis, GroupState, Need, diagnose_group};
 use super::next_step::NextStep;
 use super::reports::{Reports, should_vote};
 use super::spread_queues::{UnavailablePartitions, pending_changes, unavailable_partitions};
-use crate::responses::{PendingChanges, Status, StatusMember};
+use crate::responses::{PendingChanges, Status, StatusMember, WantedRole};
 
 /// The state of a cluster. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -166,7 +166,7 @@ fn restore_key(reports: &Reports<'_>) -> Option<NextStep> {
 
 /// A drained node may be stopped.
 fn is_drained(member: &StatusMember) -> bool {
-    member.wanted.as_deref() == Some("drained")
+    member.wanted == Some(WantedRole::Drained)
 }
 
 fn replace(reports: &Reports<'_>, groups: &[GroupDiagnosis], away: &StatusMember) -> NextStep {

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::responses::{GroupMembers, QueueGroup, Replica, ReplicaCopy, Status, StatusMember};
+use crate::responses::{
+    GroupMembers, MemberStanding, QueueGroup, Replica, ReplicaCopy, Role, Status, StatusMember,
+    WantedRole,
+};
 
 /// The reports of all nodes that respond.
 pub(super) struct Reports<'s> {
@@ -160,9 +163,9 @@ impl<'s> Reports<'s> {
 
 /// Whether a member should vote in the cluster's own group.
 pub(super) fn should_vote(member: &StatusMember) -> bool {
-    match member.wanted.as_deref() {
-        Some(role) => role == "voter",
-        None => member.standing.as_deref() != Some("learner"),
+    match member.wanted {
+        Some(role) => role == WantedRole::Voter,
+        None => member.standing != Some(MemberStanding::Learner),
     }
 }
 
@@ -178,10 +181,10 @@ pub(super) fn queue_group(status: &Status, group: u32) -> Option<&QueueGroup> {
 fn of_earlier_release(status: &Status) -> Vec<Replica> {
     let replica = |group, voters: BTreeSet<u64>, term, index, leads: bool| Replica {
         group,
-        copy: match status.copy.as_deref() {
-            Some("empty") if index == 0 => ReplicaCopy::Empty,
-            Some("empty") => ReplicaCopy::RolledBack,
-            Some("filling") => ReplicaCopy::Filling,
+        copy: match status.copy {
+            Some(ReplicaCopy::Empty) if index == 0 => ReplicaCopy::Empty,
+            Some(ReplicaCopy::Empty) => ReplicaCopy::RolledBack,
+            Some(ReplicaCopy::Filling) => ReplicaCopy::Filling,
             _ => ReplicaCopy::Whole,
         },
         term,
@@ -200,7 +203,7 @@ fn of_earlier_release(status: &Status) -> Vec<Replica> {
         .filter(|it| should_vote(it))
         .map(|it| it.id)
         .collect();
-    let leads = status.role == "leader" && status.hears_majority != Some(false);
+    let leads = status.role == Role::Leader && status.hears_majority != Some(false);
     let own = replica(0, voters, status.term, status.last_log_index, leads);
     let queue_groups = status.queue_groups.iter().filter_map(|it| {
         let QueueGroup {

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use super::*;
 use crate::responses::{
     ChangeKind, Contents, GroupMembers, PendingChange, PendingChanges, QueueGroup,
-    QueueGroupStatus, Replica, ReplicaCopy, SomeQueues, SpreadQueues, Status, StatusMember,
+    QueueGroupStatus, Replica, ReplicaCopy, Role, SomeQueues, SpreadQueues, Status, StatusMember,
+    WantedRole,
 };
 
 const SIX_NODES: [&[u64]; 3] = [&[1, 2, 3], &[1, 2, 3], &[4, 5, 6]];
@@ -17,14 +18,11 @@ fn cluster(groups: &[&[u64]], zones: u64) -> Vec<Status> {
     let members = all.iter().map(|id| StatusMember {
         id: *id,
         zone: format!("z{}", (id - 1) % zones + 1),
-        wanted: Some(
-            if groups[0].contains(id) {
-                "voter"
-            } else {
-                "learner"
-            }
-            .to_owned(),
-        ),
+        wanted: Some(if groups[0].contains(id) {
+            WantedRole::Voter
+        } else {
+            WantedRole::Learner
+        }),
         ..StatusMember::default()
     });
     let numbered = || (0..).zip(groups);
@@ -310,7 +308,7 @@ fn status_of_an_earlier_release_is_enough_for_a_diagnosis() {
     for status in &mut statuses {
         (status.replicas, status.last_log_index) = (None, 100);
     }
-    "leader".clone_into(&mut statuses[0].role);
+    statuses[0].role = Role::Leader;
     assert_eq!(states(&statuses), ["available"]);
     assert_eq!(states(&statuses[..2]), ["degraded"]);
     assert_eq!(states(&statuses[2..]), ["without_majority"]);

@@ -7,6 +7,7 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
+use zonemq_admin::messages::{CloudEvent, CorrelationTrace, Event};
 use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
 use zonemq_world::World;
@@ -19,47 +20,9 @@ const ENTRIES: u64 = 50_000;
 /// More than a person follows.
 const MAX_EVENTS: usize = 200;
 
-/// Stable: tools read it.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct CorrelationTrace {
-    correlation_id: String,
-    /// In sending order.
-    events: Vec<Event>,
-    /// Events before this time are not in the log any more.
-    since_millis: Option<u64>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-struct Event {
-    /// When it was sent.
-    at_millis: u64,
-    /// The id that the sender received.
-    message_id: String,
-    /// `topic` or `queue`.
-    sent_to: String,
-    name: String,
-    #[serde(flatten)]
-    says: CloudEvent,
-    /// Queues that still hold the event.
-    held_by: Vec<String>,
-}
-
-/// Attributes of a CloudEvent, as named by its specification.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[serde(default)]
-struct CloudEvent {
-    id: Option<String>,
-    source: Option<String>,
-    r#type: Option<String>,
-    correlationid: Option<String>,
-    causationid: Option<String>,
-}
-
-impl CloudEvent {
-    /// `None` for a message that is not JSON.
-    fn of(content: &Content) -> Option<CloudEvent> {
-        serde_json::from_slice(&content.body).ok()
-    }
+/// `None` for a message that is not JSON.
+fn cloud_event(content: &Content) -> Option<CloudEvent> {
+    serde_json::from_slice(&content.body).ok()
 }
 
 /// The first event is found by its id, the others by their correlation id.
@@ -67,7 +30,7 @@ fn belongs_to(correlation_id: &str, content: &Content) -> bool {
     let text = std::str::from_utf8(&content.body).unwrap_or_default();
     // Avoids parsing most messages.
     text.contains(correlation_id)
-        && CloudEvent::of(content).is_some_and(|event| {
+        && cloud_event(content).is_some_and(|event| {
             [event.id, event.correlationid].contains(&Some(correlation_id.to_owned()))
         })
 }
@@ -81,7 +44,10 @@ pub(super) async fn trace(
         trace_in(&node, replicas, correlation_id.clone())
     });
     let parts = complete(parts.await)?;
-    let mut trace = CorrelationTrace::new(correlation_id);
+    let mut trace = CorrelationTrace {
+        correlation_id,
+        ..CorrelationTrace::default()
+    };
     for part in parts {
         let part = part.map_err(|why| {
             let sentence = format!("the log cannot be read: {why}\n");
@@ -113,23 +79,16 @@ fn merge_copies(events: Vec<Event>) -> Vec<Event> {
     merged
 }
 
-impl CorrelationTrace {
-    fn new(correlation_id: String) -> CorrelationTrace {
-        CorrelationTrace {
-            correlation_id,
-            events: Vec::new(),
-            since_millis: None,
-        }
-    }
-}
-
 /// The events in the logs of some groups.
 pub(crate) async fn trace_in(
     node: &CatalogContext,
     replicas: Replicas,
     correlation_id: String,
 ) -> Result<CorrelationTrace, String> {
-    let mut trace = CorrelationTrace::new(correlation_id);
+    let mut trace = CorrelationTrace {
+        correlation_id,
+        ..CorrelationTrace::default()
+    };
     for replica in replicas {
         add_events(node, &replica.group, &mut trace).await?;
     }
@@ -172,7 +131,7 @@ fn event(sent: FoundMessage, held_by: Vec<String>) -> Event {
         message_id: sent.id.to_string(),
         sent_to: sent_to.to_owned(),
         name,
-        says: CloudEvent::of(&sent.content).unwrap_or_default(),
+        says: cloud_event(&sent.content).unwrap_or_default(),
         held_by,
     }
 }

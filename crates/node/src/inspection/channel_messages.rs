@@ -1,6 +1,7 @@
 //! Messages that are on their way to or from a queue, and wait in a channel between two queue groups.
 
 use serde::{Deserialize, Serialize};
+use zonemq_admin::messages::ChannelMessage;
 use zonemq_queue::channels::InChannel;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::ContentLocation;
@@ -15,18 +16,6 @@ use crate::leader::arrivals::LONGEST_WAIT;
 
 /// Longer bodies are truncated.
 const BODY_CHARS: usize = 1_000;
-
-/// A message that has not arrived in the time for which its request waits. Stable: tools read it.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct ChannelMessage {
-    id: String,
-    /// Its queue or topic.
-    from: String,
-    to: String,
-    waited_millis: u64,
-    /// `None` if it cannot be read.
-    body: Option<String>,
-}
 
 /// Those that have waited longest, in all groups that answer.
 pub(super) async fn of_queue(

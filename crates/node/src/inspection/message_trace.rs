@@ -9,7 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::{Value, json};
-use zonemq_admin::messages::TimelineEvent;
+use zonemq_admin::messages::{EntryPosition, PeekedMessage, ShownMessage, TimelineEvent};
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::inspect::InspectedMessage;
@@ -19,7 +19,7 @@ use zonemq_world::World;
 
 use super::context::InspectionContext;
 use super::message_timeline::timeline_of;
-use super::shown_message::{PeekedMessage, ShownMessage};
+use super::shown_message::{shown_at, with_content};
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
@@ -53,14 +53,6 @@ pub(super) struct Trace {
     life: Vec<TimelineEvent>,
     /// Earlier events are not known.
     life_since_millis: Option<u64>,
-}
-
-#[derive(Debug, Serialize)]
-struct EntryPosition {
-    index: u64,
-    durable: bool,
-    committed: bool,
-    applied: bool,
 }
 
 /// `GET /admin/messages/{id}`
@@ -98,7 +90,7 @@ pub(crate) async fn message_in(
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
     let content = replica.content_of(message.content).await;
-    Some(json!(PeekedMessage::with(now, &message, content)))
+    Some(json!(with_content(now, &message, content)))
 }
 
 /// Its whole body, or why that cannot be read.
@@ -208,7 +200,7 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
         on_its_way_to,
         group: group.id().0,
         queue: found.as_ref().map(|(_, queue, _)| queue.name.clone()),
-        message: found.map(|(_, _, message)| ShownMessage::at(now, &message)),
+        message: found.map(|(_, _, message)| shown_at(now, &message)),
         life,
         life_since_millis: life_since.map(|since| since.0),
     }

@@ -8,13 +8,14 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use serde::Serialize;
 use serde_json::{Value, json};
+use zonemq_admin::messages::{Peeked, PeekedMessage};
 use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{AttributeContent, Content};
 use zonemq_queue::state::inspect::InspectedMessage;
 
 use super::channel_messages;
 use super::context::InspectionContext;
-use super::shown_message::PeekedMessage;
+use super::shown_message::with_content;
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
 use crate::cluster_query::left_out::{LeftOut, lacks_partition};
 use crate::cluster_query::queue_key::queue_named;
@@ -30,23 +31,6 @@ const BODIES_BYTES: usize = 2 << 20;
 const MAX_SEARCHED: usize = 10_000;
 /// Or after it has read so many bytes.
 const SEARCHED_BYTES: usize = 64 << 20;
-
-/// The oldest messages of a queue, as applied on this node. Stable: tools read it.
-#[derive(Debug, Serialize)]
-struct Peeked {
-    queue: String,
-    node: u64,
-    applied_index: u64,
-    /// Queue time, to which all timestamps refer.
-    now_millis: u64,
-    messages: Vec<PeekedMessage>,
-    /// Whether there are more messages.
-    more: bool,
-    /// Messages that were looked at. If the request has a search text, `messages` has only those that match.
-    searched: usize,
-    /// The place of the last of them: `after=N` continues from there.
-    last: Option<u64>,
-}
 
 /// Text that a message contains in its id, group, body or attributes, whatever the case.
 struct Search(String);
@@ -198,7 +182,7 @@ pub(crate) async fn peek_in(
                         Err("not included: the response has reached its size limit".to_owned());
                 }
                 body_bytes_shown += size;
-                messages.push(PeekedMessage::with(now, &message, content));
+                messages.push(with_content(now, &message, content));
             }
             if read_bytes >= SEARCHED_BYTES {
                 break 'all;
@@ -214,5 +198,6 @@ pub(crate) async fn peek_in(
         messages,
         searched,
         last: last.map(|key| key.0),
+        ..Peeked::default()
     }))
 }

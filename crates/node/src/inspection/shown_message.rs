@@ -6,6 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::Serialize;
+use zonemq_admin::messages::{PeekedMessage, ShownAttribute, ShownBody, ShownMessage};
 use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes};
 use zonemq_queue::state::inspect::{InspectedMessage, MessageState};
 use zonemq_queue::time::Millis;
@@ -14,136 +15,79 @@ use zonemq_sqs::shared::arn_of_topic;
 /// Longer bodies are truncated.
 const BODY_BYTES: usize = 256 << 10;
 
-/// A message with its content.
-#[derive(Debug, Serialize)]
-pub(super) struct PeekedMessage {
-    #[serde(flatten)]
-    message: ShownMessage,
-    #[serde(flatten)]
-    body: ShownBody,
-    /// By name; empty if the content cannot be read.
-    message_attributes: BTreeMap<String, ShownAttribute>,
-}
-
-#[derive(Debug, Serialize)]
-struct ShownAttribute {
-    data_type: String,
-    /// In base64 where the type is Binary.
-    value: String,
-}
-
-/// A message without its content.
-#[derive(Debug, Serialize)]
-pub(super) struct ShownMessage {
-    id: String,
-    sent_at_millis: u64,
-    receive_count: u32,
-    /// `visible`, `in_flight` or `delayed`.
-    state: &'static str,
-    /// End of that state.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    until_millis: Option<u64>,
-    message_group: Option<String>,
-    sequence_number: Option<String>,
-    dead_letter_source: Option<String>,
-    /// The topic in whose envelope consumers receive it. The body is shown without the envelope.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    topic_arn: Option<String>,
-    /// Position of the content in the log.
-    log_index: u64,
-    log_offset: u32,
-    log_bytes: u32,
-}
-
-#[derive(Debug, Default, PartialEq, Eq, Serialize)]
-struct ShownBody {
-    body: Option<String>,
-    body_bytes: Option<usize>,
-    body_is_truncated: bool,
-    /// Why there is no body.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    body_problem: Option<String>,
-}
-
-impl ShownMessage {
-    /// The message at a point in time: a state that has ended may still be recorded in the queue.
-    pub(super) fn at(now: Millis, message: &InspectedMessage) -> ShownMessage {
-        let (state, until) = match message.state.at(now) {
-            MessageState::DelayedUntil(until) => ("delayed", Some(until.0)),
-            MessageState::InFlightUntil(until) => ("in_flight", Some(until.0)),
-            MessageState::Visible => ("visible", None),
-        };
-        let sequence_number = message.sequence_number.as_ref();
-        let source = message.dead_letter_source.as_ref();
-        ShownMessage {
-            id: message.id.to_string(),
-            sent_at_millis: message.sent_at.0,
-            receive_count: message.receive_count,
-            state,
-            until_millis: until,
-            message_group: message.message_group.clone(),
-            sequence_number: sequence_number.map(ToString::to_string),
-            dead_letter_source: source.map(|queue| queue.name.clone()),
-            topic_arn: message.topic.as_deref().map(arn_of_topic),
-            log_index: message.content.index,
-            log_offset: message.content.offset,
-            log_bytes: message.content.length,
-        }
+/// The message at a point in time: a state that has ended may still be recorded in the queue.
+pub(super) fn shown_at(now: Millis, message: &InspectedMessage) -> ShownMessage {
+    let (state, until) = match message.state.at(now) {
+        MessageState::DelayedUntil(until) => ("delayed", Some(until.0)),
+        MessageState::InFlightUntil(until) => ("in_flight", Some(until.0)),
+        MessageState::Visible => ("visible", None),
+    };
+    let sequence_number = message.sequence_number.as_ref();
+    let source = message.dead_letter_source.as_ref();
+    ShownMessage {
+        id: message.id.to_string(),
+        sent_at_millis: message.sent_at.0,
+        receive_count: message.receive_count,
+        state: state.to_owned(),
+        until_millis: until,
+        message_group: message.message_group.clone(),
+        sequence_number: sequence_number.map(ToString::to_string),
+        dead_letter_source: source.map(|queue| queue.name.clone()),
+        topic_arn: message.topic.as_deref().map(arn_of_topic),
+        log_index: message.content.index,
+        log_offset: message.content.offset,
+        log_bytes: message.content.length,
     }
 }
 
-impl From<AttributeValue> for ShownAttribute {
-    fn from(attribute: AttributeValue) -> ShownAttribute {
-        ShownAttribute {
-            data_type: attribute.data_type,
-            value: match attribute.value {
-                AttributeContent::Text(text) => text,
-                AttributeContent::Binary(bytes) => STANDARD.encode(bytes),
-            },
-        }
+fn shown_attribute(attribute: AttributeValue) -> ShownAttribute {
+    ShownAttribute {
+        data_type: attribute.data_type,
+        value: match attribute.value {
+            AttributeContent::Text(text) => text,
+            AttributeContent::Binary(bytes) => STANDARD.encode(bytes),
+        },
     }
 }
 
-impl ShownBody {
-    fn of(body: &Bytes) -> ShownBody {
-        let mut end = body.len().min(BODY_BYTES);
-        // Cut between characters: continuation bytes begin with the bits 10.
-        while end > 0 && body.get(end).is_some_and(|byte| byte & 0xc0 == 0x80) {
-            end -= 1;
-        }
-        ShownBody {
-            body: Some(String::from_utf8_lossy(&body[..end]).into_owned()),
-            body_bytes: Some(body.len()),
-            body_is_truncated: end < body.len(),
-            body_problem: None,
-        }
+fn shown_body(body: &Bytes) -> ShownBody {
+    let mut end = body.len().min(BODY_BYTES);
+    // Cut between characters: continuation bytes begin with the bits 10.
+    while end > 0 && body.get(end).is_some_and(|byte| byte & 0xc0 == 0x80) {
+        end -= 1;
     }
-
-    fn missing(why: String) -> ShownBody {
-        ShownBody {
-            body_problem: Some(why),
-            ..ShownBody::default()
-        }
+    ShownBody {
+        body: Some(String::from_utf8_lossy(&body[..end]).into_owned()),
+        body_bytes: Some(body.len()),
+        body_is_truncated: end < body.len(),
+        body_problem: None,
     }
 }
 
-impl PeekedMessage {
-    /// The message with this content, or with the reason why there is none.
-    pub(super) fn with(
-        now: Millis,
-        message: &InspectedMessage,
-        content: Result<Content, String>,
-    ) -> PeekedMessage {
-        let (body, attributes) = match content {
-            Ok(content) => (ShownBody::of(&content.body), content.attributes),
-            Err(why) => (ShownBody::missing(why), MessageAttributes::new()),
-        };
-        let attributes = attributes.into_iter();
-        PeekedMessage {
-            message: ShownMessage::at(now, message),
-            body,
-            message_attributes: attributes.map(|(name, it)| (name, it.into())).collect(),
-        }
+fn missing_body(why: String) -> ShownBody {
+    ShownBody {
+        body_problem: Some(why),
+        ..ShownBody::default()
+    }
+}
+
+/// The message with this content, or with the reason why there is none.
+pub(super) fn with_content(
+    now: Millis,
+    message: &InspectedMessage,
+    content: Result<Content, String>,
+) -> PeekedMessage {
+    let (body, attributes) = match content {
+        Ok(content) => (shown_body(&content.body), content.attributes),
+        Err(why) => (missing_body(why), MessageAttributes::new()),
+    };
+    let attributes = attributes.into_iter();
+    PeekedMessage {
+        message: shown_at(now, message),
+        body,
+        message_attributes: attributes
+            .map(|(name, it)| (name, shown_attribute(it)))
+            .collect(),
     }
 }
 
@@ -156,7 +100,7 @@ mod tests {
         let long = Bytes::from("é".repeat(BODY_BYTES));
         let odd = Bytes::from(format!("x{}", "é".repeat(BODY_BYTES)));
         for (body, body_bytes_shown) in [(long, BODY_BYTES), (odd, BODY_BYTES - 1)] {
-            let shown = ShownBody::of(&body);
+            let shown = shown_body(&body);
             let text = shown.body.unwrap();
             assert_eq!(
                 (text.len(), shown.body_is_truncated),
@@ -169,7 +113,7 @@ mod tests {
 
     #[test]
     fn a_short_body_is_shown_in_full() {
-        let shown = ShownBody::of(&Bytes::from_static("grüezi".as_bytes()));
+        let shown = shown_body(&Bytes::from_static("grüezi".as_bytes()));
         assert_eq!(shown.body.as_deref(), Some("grüezi"));
         assert!(!shown.body_is_truncated);
     }

@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use zonemq_admin::diagnosis::diagnose;
-use zonemq_admin::responses::{AcceptedChange, Joined, PeerInfo, Status};
+use zonemq_admin::responses::{
+    AcceptedChange, Joined, MemberInfo, MemberStanding, PeerInfo, Status, WantedRole,
+};
 use zonemq_queue::cluster::members::{MemberCommand, NodeAddresses, NodeRole};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_raft::CopyState;
@@ -54,31 +56,6 @@ struct NewNode {
     id: Option<u64>,
 }
 
-/// A member. Field names are part of the API.
-#[derive(Debug, Serialize)]
-struct MemberInfo {
-    id: u64,
-    zone: String,
-    api: String,
-    peer: String,
-    /// `voter`, `learner`, `drained` or `removed`.
-    wanted: &'static str,
-    /// Its role in Raft's membership: `voter`, `learner`, or none yet.
-    #[serde(rename = "is")]
-    now: Option<&'static str>,
-    answers: bool,
-    /// Progress of its replica, if it responds.
-    applied_index: Option<u64>,
-    /// The last index known to any node that responds.
-    last_log_index: u64,
-    /// State of its replica, if it responds: `whole`, `empty` or `filling`.
-    copy: Option<String>,
-    /// The queue groups in which it votes, as their leaders last reported.
-    queue_groups: Vec<u32>,
-    /// Whether a queue group may count on it.
-    is_needed_by_queue_groups: bool,
-}
-
 pub(crate) fn routes(node: &Arc<MembershipContext>) -> Router {
     Router::new()
         .route(MEMBERS, get(list).post(change))
@@ -110,11 +87,14 @@ async fn list(
         zone: member.zone,
         api: member.api.to_string(),
         peer: member.peer.to_string(),
-        wanted: wanted.as_str(),
+        wanted: wanted.into(),
         now: if members.is_voter(member.id) {
-            Some("voter")
+            Some(MemberStanding::Voter)
         } else {
-            members.learners.contains(&member.id).then_some("learner")
+            members
+                .learners
+                .contains(&member.id)
+                .then_some(MemberStanding::Learner)
         },
         answers: status.is_some(),
         applied_index: status.as_ref().map(|it| it.applied_index),
@@ -132,11 +112,11 @@ async fn list(
         zone: String::new(),
         api: String::new(),
         peer: String::new(),
-        wanted: "removed",
+        wanted: WantedRole::Removed,
         now: Some(if members.is_voter(id) {
-            "voter"
+            MemberStanding::Voter
         } else {
-            "learner"
+            MemberStanding::Learner
         }),
         answers: node.groups.cluster().answers(id),
         applied_index: None,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use zonemq_admin::responses::{Status, StatusMember};
+use zonemq_admin::responses::{ReplicaCopy, Status, StatusMember};
 use zonemq_raft::{CopyState, Role};
 
 use super::context::StatusContext;
@@ -25,14 +25,9 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         id: member.id,
         zone: member.zone.clone(),
         api: member.api.to_string(),
-        standing: raft_members
-            .standing(member.id)
-            .map(|it| it.as_str().to_owned()),
+        standing: raft_members.standing(member.id),
         answers: silent.map(|silent| !silent.contains(&member.id)),
-        wanted: desired
-            .nodes()
-            .get(&member.id)
-            .map(|it| it.wanted.as_str().to_owned()),
+        wanted: desired.nodes().get(&member.id).map(|it| it.wanted.into()),
     };
     let replicas = node.member_list.replicas(&raft_members);
     let compared = node.groups.cluster().last_compared();
@@ -42,10 +37,10 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         .read(|state| state.access_keys().paused_webhooks());
     let disk_monitor = &node.disk_monitor;
     let (copy, filled_at_index) = match group.copy {
-        CopyState::Complete if lacks_data(node) => ("filling", None),
-        CopyState::Complete => ("whole", None),
-        CopyState::Empty => ("empty", None),
-        CopyState::Filling { until } => ("filling", Some(until)),
+        CopyState::Complete if lacks_data(node) => (ReplicaCopy::Filling, None),
+        CopyState::Complete => (ReplicaCopy::Whole, None),
+        CopyState::Empty => (ReplicaCopy::Empty, None),
+        CopyState::Filling { until } => (ReplicaCopy::Filling, Some(until)),
     };
     Status {
         cluster: config.cluster.clone(),
@@ -59,11 +54,11 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         members: member_list.iter().map(describe).collect(),
         members_revision: desired.revision(),
         leaving: node.member_list.leaving().iter().map(describe).collect(),
-        role: group.role.as_str().to_owned(),
+        role: group.role.into(),
         term: group.term,
         leader: group.leader,
         hears_majority: group.hears_majority,
-        copy: Some(copy.to_owned()),
+        copy: Some(copy),
         filled_at_index,
         last_log_index: group.last_log_index,
         committed_index: group.committed_index,

@@ -37,17 +37,6 @@ pub enum NodeRole {
     Drained,
 }
 
-impl NodeRole {
-    /// The name in JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            NodeRole::Voter => "voter",
-            NodeRole::Learner => "learner",
-            NodeRole::Drained => "drained",
-        }
-    }
-}
-
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]

@@ -15,7 +15,8 @@ pub struct GroupMembers {
 }
 
 /// The role of a node in the membership.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum MemberStanding {
     /// A voter.
     Voter,
@@ -25,18 +26,6 @@ pub enum MemberStanding {
     Outgoing,
     /// A node with a copy of the data and no vote.
     Learner,
-}
-
-impl MemberStanding {
-    /// The name in JSON and in the output of commands.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            MemberStanding::Voter => "voter",
-            MemberStanding::Incoming => "incoming",
-            MemberStanding::Outgoing => "outgoing",
-            MemberStanding::Learner => "learner",
-        }
-    }
 }
 
 impl GroupMembers {
@@ -110,6 +99,7 @@ pub struct Continuation {
 
 #[cfg(test)]
 mod tests {
+    use super::MemberStanding::{Incoming, Learner, Outgoing, Voter};
     use super::*;
 
     #[test]
@@ -131,9 +121,8 @@ mod tests {
             voters: vec![BTreeSet::from([1, 2]), BTreeSet::from([1, 3])],
             learners: BTreeSet::from([4]),
         };
-        let standings =
-            [1, 2, 3, 4, 5].map(|node| members.standing(node).map(MemberStanding::as_str));
-        let expected = ["voter", "outgoing", "incoming", "learner"].map(Some);
+        let standings = [1, 2, 3, 4, 5].map(|node| members.standing(node));
+        let expected = [Voter, Outgoing, Incoming, Learner].map(Some);
         assert_eq!(standings[..4], expected);
         assert_eq!(standings[4], None);
     }

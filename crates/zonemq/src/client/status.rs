@@ -13,7 +13,9 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use zonemq_admin::diagnosis::{Diagnosis, GroupState, diagnose};
-use zonemq_admin::responses::{DiskSpace, QueueGroup, SpreadQueues, Status, StatusMember};
+use zonemq_admin::responses::{
+    DiskSpace, MemberStanding, QueueGroup, ReplicaCopy, Role, SpreadQueues, Status, StatusMember,
+};
 
 use crate::client::view::{Process, View, ViewedNode};
 use crate::failure::Failure;
@@ -51,12 +53,12 @@ pub(crate) struct NodeStatus {
     pub(crate) api: String,
     /// Whether its process exists, even if it is paused.
     pub(crate) alive: bool,
-    pub(crate) role: Option<String>,
+    pub(crate) role: Option<Role>,
     pub(crate) term: Option<u64>,
     /// Only for a leader. Without a majority it cannot accept requests.
     pub(crate) hears_majority: Option<bool>,
     /// The state of its data: `whole`, `empty` or `filling`.
-    pub(crate) copy: Option<String>,
+    pub(crate) copy: Option<ReplicaCopy>,
     /// While it receives missing data: the entry from which on it can vote without restrictions.
     pub(crate) filled_at_index: Option<u64>,
     pub(crate) last_log_index: Option<u64>,
@@ -68,7 +70,7 @@ pub(crate) struct NodeStatus {
     /// The active rules version, as far as this node has applied the log.
     pub(crate) rules: Option<u16>,
     /// Its membership according to the leader: `voter`, `incoming`, `outgoing` or `learner`.
-    pub(crate) standing: Option<String>,
+    pub(crate) standing: Option<MemberStanding>,
     /// Free space on the disk of its data folder.
     pub(crate) disk: Option<DiskSpace>,
     /// Only for a leader: whether it rejects sends for lack of space.
@@ -234,7 +236,7 @@ fn set_standings(nodes: &mut [NodeStatus], members: Vec<StatusMember>) {
         if let Some(node) = nodes.iter_mut().find(|node| node.id == member.id) {
             node.standing = member
                 .standing
-                .or_else(|| are_known.then(|| "learner".to_owned()));
+                .or(are_known.then_some(MemberStanding::Learner));
         }
     }
 }
@@ -242,7 +244,7 @@ fn set_standings(nodes: &mut [NodeStatus], members: Vec<StatusMember>) {
 impl ClusterStatus {
     /// Reasons why nodes do not accept requests yet, if these will resolve themselves.
     pub(crate) fn temporary_problems(&self) -> Vec<String> {
-        let is_empty = |node: &NodeStatus| node.copy.as_deref() == Some("empty");
+        let is_empty = |node: &NodeStatus| node.copy == Some(ReplicaCopy::Empty);
         if self.nodes.len() > 1 && self.nodes.iter().all(is_empty) {
             let says =
                 "No node has data yet. To create the cluster, start one node with --bootstrap.";
@@ -271,7 +273,10 @@ impl ClusterStatus {
     }
 
     pub(crate) fn leading(&self) -> Option<&NodeStatus> {
-        let leaders = self.nodes.iter().filter(|node| node.has_role("leader"));
+        let leaders = self
+            .nodes
+            .iter()
+            .filter(|node| node.role == Some(Role::Leader));
         leaders.max_by_key(|node| node.term)
     }
 }
@@ -295,7 +300,7 @@ impl NodeStatus {
             return process;
         };
         NodeStatus {
-            refuses_sends: status.refuses_sends.filter(|_| status.role == "leader"),
+            refuses_sends: status.refuses_sends.filter(|_| status.role == Role::Leader),
             role: Some(status.role),
             term: Some(status.term),
             hears_majority: status.hears_majority,
@@ -314,20 +319,20 @@ impl NodeStatus {
 
     pub(crate) fn missing_data(&self) -> Option<String> {
         let id = self.id;
-        match (self.copy.as_deref()?, self.filled_at_index) {
-            ("empty" | "filling", _) if !self.votes() => {
+        match (self.copy?, self.filled_at_index) {
+            (ReplicaCopy::Empty | ReplicaCopy::Filling, _) if !self.votes() => {
                 Some(format!("n{id} is receiving a copy of all data."))
             }
-            ("empty", _) if self.last_log_index > Some(0) => Some(format!(
+            (ReplicaCopy::Empty, _) if self.last_log_index > Some(0) => Some(format!(
                 "n{id} has older data than before: its machine was reset to a snapshot, or its folder was \
                  replaced by an old copy. It waits until the other nodes have elected a leader. If too many of \
                  them are permanently lost, use `zonemq recover`."
             )),
-            ("empty", _) => Some(format!(
+            (ReplicaCopy::Empty, _) => Some(format!(
                 "n{id} has no data, and waits until the other nodes have elected a leader. If too many of them \
                  are permanently lost, use `zonemq recover`."
             )),
-            ("filling", Some(until)) => Some(format!(
+            (ReplicaCopy::Filling, Some(until)) => Some(format!(
                 "n{id} has lost data, and is receiving it from the leader: entry {} of {until}.",
                 self.applied_index.unwrap_or(0)
             )),
@@ -336,18 +341,14 @@ impl NodeStatus {
     }
 
     pub(crate) fn votes(&self) -> bool {
-        self.standing.as_deref() != Some("learner")
-    }
-
-    fn has_role(&self, role: &str) -> bool {
-        self.role.as_deref() == Some(role)
+        self.standing != Some(MemberStanding::Learner)
     }
 
     /// The role, or why there is none.
     pub(crate) fn shown_role(&self) -> &str {
         match (&self.role, self.alive) {
             (Some(_), _) if self.hears_majority == Some(false) => WITHOUT_MAJORITY,
-            (Some(role), _) => role,
+            (Some(role), _) => role.as_str(),
             (None, true) => "no answer",
             (None, false) => "down",
         }
@@ -358,51 +359,54 @@ impl NodeStatus {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) fn node(id: u64, copy: &str, applied_index: u64) -> NodeStatus {
+    pub(crate) fn node(id: u64, copy: ReplicaCopy, applied_index: u64) -> NodeStatus {
         NodeStatus {
             id,
             zone: "a".to_owned(),
             pid: Some(1),
             alive: true,
-            role: Some("follower".to_owned()),
+            role: Some(Role::Follower),
             term: Some(1),
-            copy: Some(copy.to_owned()),
-            filled_at_index: (copy == "filling").then_some(90),
+            copy: Some(copy),
+            filled_at_index: (copy == ReplicaCopy::Filling).then_some(90),
             last_log_index: Some(applied_index),
             committed_index: Some(applied_index),
             applied_index: Some(applied_index),
             release: Some("1.0.0".to_owned()),
             knows_rules: Some(1),
             rules: Some(1),
-            standing: Some("voter".to_owned()),
+            standing: Some(MemberStanding::Voter),
             ..NodeStatus::default()
         }
     }
 
     #[test]
     fn learner_without_data_is_reported_as_copying_and_needs_no_recovery() {
-        let learner = |copy: Option<&str>| NodeStatus {
-            standing: Some("learner".to_owned()),
-            copy: copy.map(str::to_owned),
-            ..node(4, "whole", 1)
+        let learner = |copy: Option<ReplicaCopy>| NodeStatus {
+            standing: Some(MemberStanding::Learner),
+            copy,
+            ..node(4, ReplicaCopy::Whole, 1)
         };
-        for copy in ["empty", "filling"] {
+        for copy in [ReplicaCopy::Empty, ReplicaCopy::Filling] {
             let message = learner(Some(copy)).missing_data();
             assert_eq!(
                 message.as_deref(),
                 Some("n4 is receiving a copy of all data.")
             );
         }
-        for copy in [None, Some("whole")] {
+        for copy in [None, Some(ReplicaCopy::Whole)] {
             assert_eq!(learner(copy).missing_data(), None, "{copy:?}");
         }
     }
 
     #[test]
     fn a_node_that_has_just_joined_has_no_vote() {
-        let votes = |first: Option<&str>| {
-            let mut nodes = [node(1, "whole", 1), node(2, "filling", 0)];
-            let members = [(1, first.map(str::to_owned)), (2, None)];
+        let votes = |first: Option<MemberStanding>| {
+            let mut nodes = [
+                node(1, ReplicaCopy::Whole, 1),
+                node(2, ReplicaCopy::Filling, 0),
+            ];
+            let members = [(1, first), (2, None)];
             set_standings(
                 &mut nodes,
                 members
@@ -415,14 +419,17 @@ pub(crate) mod tests {
             );
             nodes[1].votes()
         };
-        assert!(!votes(Some("voter")));
+        assert!(!votes(Some(MemberStanding::Voter)));
         assert!(votes(None), "no node knows the voters");
     }
 
     #[test]
     fn status_suggests_bootstrap_if_all_nodes_are_empty() {
         let status = ClusterStatus {
-            nodes: vec![node(1, "empty", 0), node(2, "empty", 0)],
+            nodes: vec![
+                node(1, ReplicaCopy::Empty, 0),
+                node(2, ReplicaCopy::Empty, 0),
+            ],
             ..ClusterStatus::default()
         };
         let [message] = &status.temporary_problems()[..] else {
@@ -435,9 +442,9 @@ pub(crate) mod tests {
     fn node_that_is_catching_up_is_reported_as_a_temporary_problem() {
         let status = ClusterStatus {
             nodes: vec![
-                node(1, "whole", 90),
-                node(2, "whole", 70),
-                node(3, "filling", 5),
+                node(1, ReplicaCopy::Whole, 90),
+                node(2, ReplicaCopy::Whole, 70),
+                node(3, ReplicaCopy::Filling, 5),
             ],
             ..ClusterStatus::default()
         };

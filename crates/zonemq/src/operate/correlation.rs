@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use serde::Deserialize;
+use zonemq_admin::messages::CorrelationTrace;
 
 use crate::client::status::best_node;
 use crate::client::view::View;
@@ -12,23 +13,6 @@ use crate::terminal::style::one_line;
 use crate::terminal::table;
 
 const TEXT_CHARS: usize = 40;
-
-#[derive(Debug, Deserialize)]
-struct CorrelationTrace {
-    events: Vec<Event>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Event {
-    at_millis: u64,
-    sent_to: String,
-    name: String,
-    id: Option<String>,
-    source: Option<String>,
-    r#type: Option<String>,
-    causationid: Option<String>,
-    held_by: Vec<String>,
-}
 
 pub(crate) async fn follow(view: &View, id: &str, as_json: bool) -> Result<(), Failure> {
     let node = best_node(view).await?;
@@ -66,10 +50,10 @@ fn render(trace: &CorrelationTrace, id: &str) -> String {
         table.add_row([
             format!("{} ms", event.at_millis.saturating_sub(first.at_millis)),
             format!("{} {}", event.sent_to, event.name),
-            text(&event.r#type),
-            text(&event.source),
-            text(&event.id),
-            text(&event.causationid),
+            text(&event.says.r#type),
+            text(&event.says.source),
+            text(&event.says.id),
+            text(&event.says.causationid),
             if held_by.is_empty() {
                 "no queue".to_owned()
             } else {
@@ -82,6 +66,8 @@ fn render(trace: &CorrelationTrace, id: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_admin::messages::{CloudEvent, Event};
+
     use super::*;
 
     #[test]
@@ -90,17 +76,25 @@ mod tests {
             at_millis,
             sent_to: "topic".to_owned(),
             name: "orders".to_owned(),
-            id: Some(id.to_owned()),
-            source: None,
-            r#type: Some("order.placed".to_owned()),
-            causationid: causationid.map(str::to_owned),
+            message_id: String::new(),
+            says: CloudEvent {
+                id: Some(id.to_owned()),
+                causationid: causationid.map(str::to_owned),
+                ..CloudEvent::default()
+            },
             held_by: held_by.iter().map(|queue| (*queue).to_owned()).collect(),
         };
         let events = vec![
             event(1_000, "e1", None, &[]),
             event(1_250, "e2", Some("e1"), &["billing", "audit"]),
         ];
-        let text = render(&CorrelationTrace { events }, "c");
+        let text = render(
+            &CorrelationTrace {
+                events,
+                ..CorrelationTrace::default()
+            },
+            "c",
+        );
         let indexes = ["no queue", "250 ms", "billing, audit"].map(|it| text.find(it));
         assert!(
             indexes.iter().all(Option::is_some) && indexes.is_sorted(),

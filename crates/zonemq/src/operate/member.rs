@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::prediction::names;
-use zonemq_admin::responses::{AcceptedChange, Joined};
+use zonemq_admin::responses::WantedRole::{Drained, Learner, Voter};
+use zonemq_admin::responses::{AcceptedChange, Joined, MemberInfo, MemberStanding, ReplicaCopy};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
@@ -84,26 +85,6 @@ enum Change {
     Remove,
     Drain,
     Undrain,
-}
-
-/// A member in the response of a node.
-#[derive(Clone, Debug, Deserialize)]
-struct MemberRow {
-    id: u64,
-    zone: String,
-    api: String,
-    wanted: String,
-    #[serde(rename = "is")]
-    now: Option<String>,
-    answers: bool,
-    applied_index: Option<u64>,
-    last_log_index: u64,
-    /// `whole`, `empty` or `filling`. Older releases do not report it.
-    copy: Option<String>,
-    #[serde(default)]
-    queue_groups: Vec<u32>,
-    #[serde(default)]
-    is_needed_by_queue_groups: bool,
 }
 
 pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
@@ -234,15 +215,15 @@ async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> Watched {
 }
 
 /// Whether the change is complete. A follower may not know of it yet.
-fn is_over(listed: &[MemberRow], change: Change, node: u64) -> bool {
+fn is_over(listed: &[MemberInfo], change: Change, node: u64) -> bool {
     let wanted = listed.iter().find(|it| it.id == node);
-    let wanted = wanted.map(|it| it.wanted.as_str());
+    let wanted = wanted.map(|it| it.wanted);
     let is_heard = match change {
         Change::Replace | Change::Remove => wanted.is_none(),
-        Change::Drain => wanted == Some("drained"),
-        Change::Undrain => matches!(wanted, Some("learner" | "voter")),
+        Change::Drain => wanted == Some(Drained),
+        Change::Undrain => matches!(wanted, Some(Learner | Voter)),
     };
-    is_heard && listed.iter().all(MemberRow::is_settled)
+    is_heard && listed.iter().all(is_settled)
 }
 
 /// Deletes the data of a removed node, and stops its process.
@@ -318,73 +299,73 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
     Ok(node)
 }
 
-fn parsed(answer: &str) -> Result<Vec<MemberRow>, Failure> {
+fn parsed(answer: &str) -> Result<Vec<MemberInfo>, Failure> {
     let listed = serde_json::from_str(answer).context("a node sent an unexpected response")?;
     Ok(listed)
 }
 
-impl MemberRow {
-    fn is_settled(&self) -> bool {
-        let wanted = match self.wanted.as_str() {
-            "voter" => Some("voter"),
-            "learner" | "drained" => Some("learner"),
-            _ => None,
-        };
-        self.now.as_deref() == wanted && !self.is_draining()
-    }
+fn is_settled(member: &MemberInfo) -> bool {
+    let wanted = match member.wanted {
+        Voter => Some(MemberStanding::Voter),
+        Learner | Drained => Some(MemberStanding::Learner),
+        _ => None,
+    };
+    member.now == wanted && !is_draining(member)
+}
 
-    fn is_draining(&self) -> bool {
-        self.wanted == "drained" && self.is_needed_by_queue_groups
-    }
+fn is_draining(member: &MemberInfo) -> bool {
+    member.wanted == Drained && member.is_needed_by_queue_groups
+}
 
-    fn is_empty(&self) -> bool {
-        self.copy.as_deref() == Some("empty")
-    }
+fn is_empty(member: &MemberInfo) -> bool {
+    member.copy == Some(ReplicaCopy::Empty)
+}
 
-    /// The current state of the member.
-    fn state(&self) -> String {
-        match (self.now.as_deref(), self.wanted.as_str()) {
-            (Some("voter"), "voter") if self.is_empty() => "will vote once it has data".to_owned(),
-            (Some("voter"), "voter") => "votes".to_owned(),
-            (Some("learner"), "drained") if self.is_draining() => {
-                "gives up its queue groups".to_owned()
-            }
-            (Some("learner"), "learner") if self.is_needed_by_queue_groups => {
-                "holds queue groups".to_owned()
-            }
-            (Some("learner"), "learner") => "has all data, and can vote".to_owned(),
-            (Some("learner"), "drained") => "drained: can be stopped".to_owned(),
-            (Some("learner"), "voter") => "will vote once it keeps up".to_owned(),
-            (None, "voter" | "learner" | "drained") => "joins".to_owned(),
-            _ => "leaves".to_owned(),
+/// The current state of the member.
+fn state(member: &MemberInfo) -> String {
+    match (member.now, member.wanted) {
+        (Some(MemberStanding::Voter), Voter) if is_empty(member) => {
+            "will vote once it has data".to_owned()
         }
-    }
-
-    /// The progress of its copy.
-    fn share(&self) -> String {
-        if self.is_empty() {
-            return "empty".to_owned();
+        (Some(MemberStanding::Voter), Voter) => "votes".to_owned(),
+        (Some(MemberStanding::Learner), Drained) if is_draining(member) => {
+            "gives up its queue groups".to_owned()
         }
-        let Some(applied) = self.applied_index else {
-            let is_silent = !self.answers;
-            return if is_silent { "does not respond" } else { "" }.to_owned();
-        };
-        if applied + ENTRIES_IN_FLIGHT > self.last_log_index {
-            // The numbers are those of the cluster's own group.
-            let lacks_queue_groups = self.copy.as_deref() == Some("filling");
-            return if lacks_queue_groups {
-                "incomplete"
-            } else {
-                "100 %"
-            }
-            .to_owned();
+        (Some(MemberStanding::Learner), Learner) if member.is_needed_by_queue_groups => {
+            "holds queue groups".to_owned()
         }
-        let percent = applied * 100 / self.last_log_index;
-        format!("{percent} %")
+        (Some(MemberStanding::Learner), Learner) => "has all data, and can vote".to_owned(),
+        (Some(MemberStanding::Learner), Drained) => "drained: can be stopped".to_owned(),
+        (Some(MemberStanding::Learner), Voter) => "will vote once it keeps up".to_owned(),
+        (None, Voter | Learner | Drained) => "joins".to_owned(),
+        _ => "leaves".to_owned(),
     }
 }
 
-fn render_table(listed: &[MemberRow]) -> String {
+/// The progress of its copy.
+fn share(member: &MemberInfo) -> String {
+    if is_empty(member) {
+        return "empty".to_owned();
+    }
+    let Some(applied) = member.applied_index else {
+        let is_silent = !member.answers;
+        return if is_silent { "does not respond" } else { "" }.to_owned();
+    };
+    if applied + ENTRIES_IN_FLIGHT > member.last_log_index {
+        // The numbers are those of the cluster's own group.
+        let lacks_queue_groups = member.copy == Some(ReplicaCopy::Filling);
+        return if lacks_queue_groups {
+            "incomplete"
+        } else {
+            "100 %"
+        }
+        .to_owned();
+    }
+    let percent = applied * 100 / member.last_log_index;
+    format!("{percent} %")
+}
+
+fn render_table(listed: &[MemberInfo]) -> String {
     let has_groups = listed.iter().any(|it| !it.queue_groups.is_empty());
     let header = ["node", "zone", "API address", "standing", "copy"].into_iter();
     let header: Vec<_> = header.chain(has_groups.then_some("queue groups")).collect();
@@ -395,8 +376,8 @@ fn render_table(listed: &[MemberRow]) -> String {
             format!("n{}", member.id),
             member.zone.clone(),
             member.api.clone(),
-            member.state(),
-            member.share(),
+            state(member),
+            share(member),
         ];
         table.add_row(
             cells
@@ -410,19 +391,26 @@ fn render_table(listed: &[MemberRow]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_admin::responses::WantedRole::{self, Removed};
+
     use super::*;
 
-    fn member(now: Option<&str>, wanted: &str, applied_index: Option<u64>) -> MemberRow {
-        MemberRow {
+    fn member(
+        now: Option<MemberStanding>,
+        wanted: WantedRole,
+        applied_index: Option<u64>,
+    ) -> MemberInfo {
+        MemberInfo {
             id: 2,
             zone: "b".to_owned(),
             api: "127.0.0.1:1".to_owned(),
-            wanted: wanted.to_owned(),
-            now: now.map(str::to_owned),
+            peer: "127.0.0.1:2".to_owned(),
+            wanted,
+            now,
             answers: applied_index.is_some(),
             applied_index,
             last_log_index: 200,
-            copy: applied_index.map(|_| "whole".to_owned()),
+            copy: applied_index.map(|_| ReplicaCopy::Whole),
             queue_groups: Vec::new(),
             is_needed_by_queue_groups: false,
         }
@@ -430,12 +418,12 @@ mod tests {
 
     #[test]
     fn node_that_lost_its_data_is_shown_as_empty_and_not_yet_voting() {
-        let empty = MemberRow {
+        let empty = MemberInfo {
             last_log_index: 0,
-            copy: Some("empty".to_owned()),
-            ..member(Some("voter"), "voter", Some(0))
+            copy: Some(ReplicaCopy::Empty),
+            ..member(Some(MemberStanding::Voter), Voter, Some(0))
         };
-        let actual = (empty.state(), empty.share());
+        let actual = (state(&empty), share(&empty));
         let expected = ("will vote once it has data", "empty");
         assert_eq!((actual.0.as_str(), actual.1.as_str()), expected);
     }
@@ -443,33 +431,33 @@ mod tests {
     #[test]
     fn membership_change_is_complete_when_raft_has_the_desired_role() {
         for (now, wanted, settled) in [
-            (Some("voter"), "voter", true),
-            (Some("learner"), "voter", false),
-            (Some("learner"), "drained", true),
-            (Some("voter"), "drained", false),
-            (None, "learner", false),
-            (Some("learner"), "removed", false),
+            (Some(MemberStanding::Voter), Voter, true),
+            (Some(MemberStanding::Learner), Voter, false),
+            (Some(MemberStanding::Learner), Drained, true),
+            (Some(MemberStanding::Voter), Drained, false),
+            (None, Learner, false),
+            (Some(MemberStanding::Learner), Removed, false),
         ] {
             assert_eq!(
-                member(now, wanted, None).is_settled(),
+                is_settled(&member(now, wanted, None)),
                 settled,
-                "{now:?} {wanted}"
+                "{now:?} {wanted:?}"
             );
         }
     }
 
     #[test]
     fn stale_member_list_does_not_count_as_a_completed_change() {
-        let stays = member(Some("voter"), "voter", None);
-        let other = MemberRow {
+        let stays = member(Some(MemberStanding::Voter), Voter, None);
+        let other = MemberInfo {
             id: 1,
-            ..member(Some("voter"), "voter", None)
+            ..member(Some(MemberStanding::Voter), Voter, None)
         };
         for change in [Change::Replace, Change::Remove, Change::Drain] {
             assert!(!is_over(&[stays.clone(), other.clone()], change, 2));
         }
         assert!(is_over(std::slice::from_ref(&other), Change::Remove, 2));
-        let drained = member(Some("learner"), "drained", None);
+        let drained = member(Some(MemberStanding::Learner), Drained, None);
         let drained_alone = std::slice::from_ref(&drained);
         assert!(!is_over(drained_alone, Change::Undrain, 2));
         assert!(is_over(&[drained, other], Change::Drain, 2));
@@ -477,12 +465,12 @@ mod tests {
 
     #[test]
     fn member_table_shows_how_complete_each_copy_is() {
-        let half = render_table(&[member(Some("voter"), "voter", Some(100))]);
+        let half = render_table(&[member(Some(MemberStanding::Voter), Voter, Some(100))]);
         assert!(half.contains("50 %"), "{half}");
-        let without_queue_groups = MemberRow {
-            copy: Some("filling".to_owned()),
-            ..member(Some("voter"), "voter", Some(200))
+        let without_queue_groups = MemberInfo {
+            copy: Some(ReplicaCopy::Filling),
+            ..member(Some(MemberStanding::Voter), Voter, Some(200))
         };
-        assert_eq!(without_queue_groups.share(), "incomplete");
+        assert_eq!(share(&without_queue_groups), "incomplete");
     }
 }

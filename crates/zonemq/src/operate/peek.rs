@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
+use zonemq_admin::messages::{ChannelMessage, Peeked, PeekedMessage, ShownAttribute};
 
 use crate::client::status::queue_names::add_queue_names;
 use crate::client::status::{ask_all, best_node};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::options::{ClusterArgs, account, queue_name};
-use crate::terminal::output;
 use crate::terminal::style::one_line;
-use crate::terminal::{diagnosis, table};
+use crate::terminal::{diagnosis, output, table};
 
 #[derive(Args, Debug)]
 pub(crate) struct PeekArgs {
@@ -54,52 +54,6 @@ struct Queue {
     in_flight: u64,
     delayed: u64,
     oldest_age_seconds: Option<u64>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Peeked {
-    node: u64,
-    now_millis: u64,
-    messages: Vec<Message>,
-    more: bool,
-    /// Missing in older releases.
-    #[serde(default)]
-    in_channels: Vec<ChannelMessage>,
-    /// Why messages may be missing.
-    incomplete: Option<String>,
-}
-
-/// A message that waits between two queue groups.
-#[derive(Debug, Deserialize)]
-struct ChannelMessage {
-    id: String,
-    from: String,
-    to: String,
-    waited_millis: u64,
-    body: Option<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Message {
-    id: String,
-    sent_at_millis: u64,
-    receive_count: u32,
-    state: String,
-    until_millis: Option<u64>,
-    #[serde(rename = "message_group")]
-    group: Option<String>,
-    body: Option<String>,
-    body_bytes: Option<usize>,
-    body_problem: Option<String>,
-    /// Missing in older releases.
-    #[serde(default)]
-    #[serde(rename = "message_attributes")]
-    attributes: BTreeMap<String, Attribute>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Attribute {
-    value: String,
 }
 
 pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
@@ -170,7 +124,7 @@ fn listed(overview: &Overview, node: u64) -> String {
     format!("{table}\n{more}State on n{node}. `zonemq peek QUEUE` shows the messages of a queue.\n")
 }
 
-fn attributes(attributes: &BTreeMap<String, Attribute>) -> String {
+fn attributes(attributes: &BTreeMap<String, ShownAttribute>) -> String {
     let text = attributes
         .iter()
         .map(|(name, it)| format!("{name}={}", it.value));
@@ -191,25 +145,29 @@ fn render(queue: &str, peeked: &Peeked) -> String {
         "bytes",
         "body",
     ]);
-    for message in &peeked.messages {
+    for PeekedMessage {
+        message,
+        body,
+        message_attributes,
+    } in &peeked.messages
+    {
         let left = |until: u64| format!("{} s", until.saturating_sub(peeked.now_millis) / 1000);
         let state = match message.until_millis {
             Some(until) => format!("{} for {}", message.state.replace('_', " "), left(until)),
             None => "available".to_owned(),
         };
         let age = peeked.now_millis.saturating_sub(message.sent_at_millis) / 1000;
-        let body = message.body.as_ref().or(message.body_problem.as_ref());
+        let text = body.body.as_ref().or(body.body_problem.as_ref());
         table.add_row([
             message.id.clone(),
             state,
             message.receive_count.to_string(),
             format!("{age} s"),
-            one_line(message.group.as_deref().unwrap_or("-"), 30),
-            one_line(&attributes(&message.attributes), ATTRIBUTES_CHARS),
-            message
-                .body_bytes
+            one_line(message.message_group.as_deref().unwrap_or("-"), 30),
+            one_line(&attributes(message_attributes), ATTRIBUTES_CHARS),
+            body.body_bytes
                 .map_or_else(|| "-".to_owned(), |bytes| bytes.to_string()),
-            one_line(body.map_or("", String::as_str), BODY_CHARS),
+            one_line(text.map_or("", String::as_str), BODY_CHARS),
         ]);
     }
     let (count, node) = (peeked.messages.len(), peeked.node);
@@ -226,7 +184,7 @@ fn render(queue: &str, peeked: &Peeked) -> String {
     format!(
         "{table}\n{count} message{plural} of {queue} on n{node}{more}. They were not received, and stay \
          available to consumers.\n{incomplete}{}",
-        in_channels(&peeked.in_channels)
+        in_channels(peeked.in_channels.as_deref().unwrap_or_default())
     )
 }
 
@@ -253,36 +211,13 @@ mod tests {
 
     #[test]
     fn peeked_message_is_printed_on_one_line() {
-        let peeked = Peeked {
-            node: 2,
-            now_millis: 10_000,
-            messages: vec![Message {
-                id: "i".to_owned(),
-                sent_at_millis: 4_000,
-                receive_count: 1,
-                state: "in_flight".to_owned(),
-                until_millis: Some(13_000),
-                group: None,
-                body: Some("\u{1b}[31mred\nand more".to_owned()),
-                body_bytes: Some(17),
-                body_problem: None,
-                attributes: BTreeMap::from([(
-                    "colour".to_owned(),
-                    Attribute {
-                        value: "blue\n".to_owned(),
-                    },
-                )]),
-            }],
-            more: true,
-            incomplete: Some("1 of 2 partitions is unavailable".to_owned()),
-            in_channels: vec![ChannelMessage {
-                id: "j".to_owned(),
-                from: "work".to_owned(),
-                to: "failed".to_owned(),
-                waited_millis: 42_000,
-                body: Some("\u{1b}late".to_owned()),
-            }],
-        };
+        let peeked = serde_json::from_str(
+            r#"{"node":2,"now_millis":10000,"more":true,"incomplete":"1 of 2 partitions is unavailable",
+                "messages":[{"id":"i","sent_at_millis":4000,"receive_count":1,"state":"in_flight","until_millis":13000,
+                  "body":"\u001b[31mred\nand more","body_bytes":17,
+                  "message_attributes":{"colour":{"data_type":"String","value":"blue\n"}}}],
+                "in_channels":[{"id":"j","from":"work","to":"failed","waited_millis":42000,"body":"\u001blate"}]}"#,
+        ).unwrap();
         let text = render("work", &peeked);
         for part in [
             "in flight for 3 s",

@@ -7,6 +7,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
+use zonemq_admin::messages::{EntryPosition, TimelineEvent};
 
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
@@ -40,7 +41,7 @@ struct Trace {
     applied_index: u64,
     queue: Option<String>,
     message: Option<Message>,
-    entry: Option<Entry>,
+    entry: Option<EntryPosition>,
     /// Missing in older releases.
     #[serde(default)]
     copies: Vec<String>,
@@ -52,16 +53,6 @@ struct Trace {
     life: Vec<TimelineEvent>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct TimelineEvent {
-    at_millis: u64,
-    event: String,
-    queue: String,
-    says: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    other_id: Option<String>,
-}
-
 #[derive(Debug, Serialize, Deserialize)]
 struct Message {
     state: String,
@@ -70,14 +61,6 @@ struct Message {
     receive_count: u32,
     log_offset: u32,
     log_bytes: u32,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-struct Entry {
-    index: u64,
-    durable: bool,
-    committed: bool,
-    applied: bool,
 }
 
 /// The combined response of one node.
@@ -216,7 +199,7 @@ fn life(nodes: &[NodeTrace]) -> String {
     format!("\n{table}\n")
 }
 
-fn steps(entry: Option<&Entry>) -> [String; 4] {
+fn steps(entry: Option<&EntryPosition>) -> [String; 4] {
     let mark = |done: bool| if done { "✓" } else { "✗" }.to_owned();
     match entry {
         Some(entry) => [
@@ -302,7 +285,7 @@ mod tests {
                 life: Vec::new(),
                 copies: Vec::new(),
                 on_its_way_to: Vec::new(),
-                entry: Some(Entry {
+                entry: Some(EntryPosition {
                     index: 7,
                     durable,
                     committed: true,

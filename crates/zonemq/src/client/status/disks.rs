@@ -30,7 +30,7 @@ impl ClusterStatus {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_admin::responses::DiskSpace;
+    use zonemq_admin::responses::{DiskSpace, ReplicaCopy, Role};
 
     use super::super::tests::node;
     use super::*;
@@ -38,10 +38,13 @@ mod tests {
     #[test]
     fn advice_names_full_disks_and_whether_sends_are_rejected() {
         let mut status = ClusterStatus {
-            nodes: vec![node(1, "whole", 1), node(2, "whole", 1)],
+            nodes: vec![
+                node(1, ReplicaCopy::Whole, 1),
+                node(2, ReplicaCopy::Whole, 1),
+            ],
             ..ClusterStatus::default()
         };
-        status.nodes[0].role = Some("leader".to_owned());
+        status.nodes[0].role = Some(Role::Leader);
         assert!(status.disk_advice().is_empty());
         status.nodes[1].disk = Some(DiskSpace {
             free_bytes: 9 << 20,

@@ -48,6 +48,8 @@ impl ClusterStatus {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_admin::responses::ReplicaCopy;
+
     use super::*;
     use crate::client::status::tests::node;
 
@@ -56,7 +58,7 @@ mod tests {
         let message = |knows: [u16; 3]| {
             let nodes = (1..).zip(knows).map(|(id, knows)| NodeStatus {
                 knows_rules: Some(knows),
-                ..node(id, "whole", 1)
+                ..node(id, ReplicaCopy::Whole, 1)
             });
             let status = ClusterStatus {
                 nodes: nodes.collect(),

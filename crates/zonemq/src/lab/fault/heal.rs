@@ -237,7 +237,7 @@ fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_admin::responses::QueueGroup;
+    use zonemq_admin::responses::{QueueGroup, ReplicaCopy, Role};
 
     use super::*;
     use crate::client::status::tests::node;
@@ -245,10 +245,10 @@ mod tests {
     #[test]
     fn a_cluster_has_recovered_only_when_all_its_queue_groups_have() {
         let with_group = |leader, behind: &[u64]| {
-            let mut first = node(1, "whole", 1);
-            first.role = Some("leader".to_owned());
+            let mut first = node(1, ReplicaCopy::Whole, 1);
+            first.role = Some(Role::Leader);
             recovered_leader(&ClusterStatus {
-                nodes: vec![first, node(2, "whole", 1)],
+                nodes: vec![first, node(2, ReplicaCopy::Whole, 1)],
                 queue_groups: vec![QueueGroup {
                     leader,
                     behind: behind.iter().copied().collect(),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use zonemq_admin::prediction::{ClusterView, Leadership};
-use zonemq_admin::responses::Status;
+use zonemq_admin::responses::{Role, Status};
 
 use super::target_cluster::{ClusterState, TargetCluster};
 use crate::http;
@@ -45,7 +45,7 @@ pub(super) struct Leader {
 /// The term in which a node leads a group with a majority, according to its own status.
 fn led_term(status: &Status, node: u64, group: u32) -> Option<u64> {
     if group == 0 {
-        let leads = status.role == "leader" && status.hears_majority != Some(false);
+        let leads = status.role == Role::Leader && status.hears_majority != Some(false);
         return leads.then_some(status.term);
     }
     let group = &status

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use zonemq_admin::responses::Role;
 use zonemq_lessons::{Check, EntryNode, LEAST_NODES, Lesson, NodeView, Notes};
 use zonemq_workload::{Contacts, LessonClient, Names, Stopwatch};
 use zonemq_world::real::{RealWorld, Tcp};
@@ -110,7 +111,7 @@ impl LessonRunner {
         let nodes = status.nodes.into_iter().map(|node| NodeView {
             id: node.id,
             votes: node.votes(),
-            role: node.role.unwrap_or_default(),
+            role: node.role.map_or("", Role::as_str).to_owned(),
             term: node.term.unwrap_or(0),
             committed: node.committed_index.unwrap_or(0),
             applied: node.applied_index.unwrap_or(0),

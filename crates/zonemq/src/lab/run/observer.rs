@@ -117,13 +117,7 @@ impl Poller {
     }
 
     fn note(&mut self, at: u64, status: &Status) {
-        let role = match status.role.as_str() {
-            "leader" => Role::Leader,
-            "candidate" => Role::Candidate,
-            "learner" => Role::Learner,
-            _ => Role::Follower,
-        };
-        self.is_now(at, role, status.term);
+        self.is_now(at, status.role, status.term);
         let mut observations = locked(&self.observations);
         if let Some(number) = status.rules.filter(|rules| *rules > observations.rules) {
             observations.rules = number;

@@ -107,7 +107,7 @@ fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> String {
         });
         row.push(match seen.hears_majority {
             Some(false) => WITHOUT_MAJORITY.to_owned(),
-            _ => seen.role.clone(),
+            _ => seen.role.as_str().to_owned(),
         });
         let numbers = [
             seen.term,

@@ -8,6 +8,7 @@ use reqwest::Body;
 use serde::Deserialize;
 use tokio::time::timeout;
 use zonemq_admin::diagnosis::Diagnosis;
+use zonemq_admin::responses::Role;
 
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
@@ -37,7 +38,7 @@ pub(super) struct Node {
 /// The state that a node reports.
 #[derive(Debug, Deserialize)]
 pub(super) struct Seen {
-    pub(super) role: String,
+    pub(super) role: Role,
     pub(super) term: u64,
     pub(super) hears_majority: Option<bool>,
     pub(super) last_log_index: u64,
@@ -57,7 +58,7 @@ pub(super) struct Fault {
 impl ClusterView {
     /// The leader of the latest term.
     pub(super) fn leader(&self) -> Option<(u64, &Seen)> {
-        let leaders = self.seen().filter(|(_, seen)| seen.role == "leader");
+        let leaders = self.seen().filter(|(_, seen)| seen.role == Role::Leader);
         leaders.max_by_key(|(_, seen)| seen.term)
     }
 
