@@ -207,7 +207,7 @@ impl EntryIndex {
     }
 
     /// Removes segments from the index.
-    pub(crate) fn forget(&mut self, segments: &[SegmentId]) {
+    pub(crate) fn remove_segments(&mut self, segments: &[SegmentId]) {
         for id in segments {
             self.segments.remove(id);
         }
@@ -356,7 +356,7 @@ mod tests {
             parts: Vec::new(),
         };
         entries.note(&kept, SegmentId(1), 90);
-        entries.forget(&[SegmentId(0)]);
+        entries.remove_segments(&[SegmentId(0)]);
         let location = RecordLocation {
             segment: SegmentId(1),
             offset: 90,
@@ -365,7 +365,7 @@ mod tests {
             entries.locate(GROUP, 8),
             Some(EntryLocation::Retained(location))
         );
-        entries.forget(&[SegmentId(1)]);
+        entries.remove_segments(&[SegmentId(1)]);
         assert_eq!(entries.locate(GROUP, 8), None);
         assert_eq!(entries.locate(GROUP, 10), None);
     }

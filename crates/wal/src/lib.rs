@@ -13,7 +13,6 @@ mod entry_index;
 mod error;
 mod layout;
 mod live_data;
-mod log_view;
 mod offline;
 mod open_files;
 mod options;
@@ -24,6 +23,7 @@ mod recovery;
 mod replay;
 mod segment;
 mod segment_file;
+mod shared_index;
 mod stats;
 mod summary;
 mod write_batch;
@@ -47,7 +47,6 @@ pub use crate::entry_index::SealedSegment;
 pub use crate::error::{DiskError, OpenError, WalFailed};
 pub use crate::layout::{Region, RegionKind, regions};
 pub use crate::live_data::LiveData;
-use crate::log_view::LogView;
 pub use crate::offline::OfflineLog;
 pub use crate::options::{Options, Progress};
 use crate::reader::ReadRequest;
@@ -56,6 +55,7 @@ use crate::record::Stored;
 pub use crate::record::{GroupId, Part, Record};
 pub use crate::replay::{DamagedWrite, EntryId, Recovered, RecoveredEntry, RecoveredGroup};
 pub use crate::segment::SegmentId;
+use crate::shared_index::SharedIndex;
 pub use crate::stats::{Stats, SyncTimes};
 pub use crate::write_queue::Completion;
 use crate::write_queue::Message;
@@ -86,7 +86,7 @@ struct Readers {
     next: AtomicUsize,
 }
 
-/// The view of the log, independent of the type of its files.
+/// The [`SharedIndex`], independent of the type of its files.
 trait Map: std::fmt::Debug + Send + Sync {
     fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes>;
     fn segment_of(&self, group: GroupId, index: u64) -> Option<SegmentId>;
@@ -95,7 +95,7 @@ trait Map: std::fmt::Debug + Send + Sync {
     fn missing(&self) -> Pin<Box<dyn Future<Output = Option<PathBuf>> + Send + '_>>;
 }
 
-impl<D: Disk> Map for LogView<D> {
+impl<D: Disk> Map for SharedIndex<D> {
     fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes> {
         reader::read_cached(self, group, location)
     }
@@ -114,7 +114,7 @@ impl<D: Disk> Map for LogView<D> {
     }
 
     fn missing(&self) -> Pin<Box<dyn Future<Output = Option<PathBuf>> + Send + '_>> {
-        Box::pin(LogView::missing(self))
+        Box::pin(SharedIndex::missing(self))
     }
 }
 
@@ -135,9 +135,9 @@ impl Wal {
             let stats = stats.clone();
             async move {
                 match Writer::open(world, options, stats, failure_sender).await {
-                    Ok((writer, view, recovered)) => {
+                    Ok((writer, shared, recovered)) => {
                         // If the caller is gone, no records will be appended.
-                        let _ = opened_sender.send(Ok((view, recovered)));
+                        let _ = opened_sender.send(Ok((shared, recovered)));
                         write_queue::run(writer, waiting).await;
                     }
                     Err(error) => drop(opened_sender.send(Err(error))),
@@ -145,7 +145,7 @@ impl Wal {
             }
         });
         spawned.map_err(|source| DiskError::new(&directory, source))?;
-        let (view, recovered) = opened.await.map_err(|_| {
+        let (shared, recovered) = opened.await.map_err(|_| {
             DiskError::new(&directory, io::Error::other("the log's thread has ended"))
         })??;
         let mut questions = Vec::with_capacity(READERS);
@@ -156,7 +156,7 @@ impl Wal {
                 .spawn(
                     "log-reader",
                     Urgency::Foreground,
-                    reader::run(view.clone(), receiver),
+                    reader::run(shared.clone(), receiver),
                 )
                 .map_err(|source| DiskError::new(&directory, source))?;
             questions.push(sender);
@@ -171,7 +171,7 @@ impl Wal {
                 questions,
                 next: AtomicUsize::new(0),
             }),
-            map: view,
+            map: shared,
             notes: Arc::new(notes.collect()),
         };
         Ok((wal, recovered))

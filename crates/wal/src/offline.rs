@@ -6,12 +6,12 @@ use bytes::Bytes;
 use zonemq_world::World;
 
 use crate::error::OpenError;
-use crate::log_view::LogView;
 use crate::options::Progress;
 use crate::reader::{self, PartLocation, ReadError};
 use crate::record::GroupId;
 use crate::recovery::{self, Access};
 use crate::replay::{Recovered, RecoveredEntry};
+use crate::shared_index::SharedIndex;
 
 /// There are no other readers, and most segments are read from start to end.
 const OPEN_SEGMENTS: usize = 16;
@@ -24,7 +24,7 @@ pub struct OfflineLog<W: World> {
     pub segments: usize,
     /// The size of all segments, including preallocated space.
     pub bytes: u64,
-    view: LogView<W::Disk>,
+    shared: SharedIndex<W::Disk>,
 }
 
 impl<W: World> std::fmt::Debug for OfflineLog<W> {
@@ -52,7 +52,7 @@ impl<W: World> OfflineLog<W> {
             recovered,
             segments: lengths.len(),
             bytes: lengths.iter().sum(),
-            view: LogView::new(disk, directory.to_owned(), entry_index, OPEN_SEGMENTS),
+            shared: SharedIndex::new(disk, directory.to_owned(), entry_index, OPEN_SEGMENTS),
         })
     }
 
@@ -64,7 +64,7 @@ impl<W: World> OfflineLog<W> {
         until: u64,
         limit_bytes: usize,
     ) -> Result<Vec<RecoveredEntry>, ReadError> {
-        reader::read_entries(&self.view, group, from, until, limit_bytes).await
+        reader::read_entries(&self.shared, group, from, until, limit_bytes).await
     }
 
     /// Reads parts of entries of a group, without checking them.
@@ -73,6 +73,6 @@ impl<W: World> OfflineLog<W> {
         group: GroupId,
         locations: &[PartLocation],
     ) -> Vec<Result<Bytes, ReadError>> {
-        reader::read_parts(&self.view, group, locations).await
+        reader::read_parts(&self.shared, group, locations).await
     }
 }

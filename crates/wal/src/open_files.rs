@@ -59,7 +59,7 @@ impl<F> OpenFiles<F> {
     }
 
     /// Sets the current segment. The previous one becomes an ordinary open file.
-    pub(crate) fn write(&mut self, id: SegmentId, segment: Arc<Readable<F>>) {
+    pub(crate) fn set_current(&mut self, id: SegmentId, segment: Arc<Readable<F>>) {
         let before = self.written.replace(id).filter(|before| *before != id);
         self.turns.extend(before);
         self.put(id, segment);
@@ -83,7 +83,7 @@ impl<F> OpenFiles<F> {
     }
 
     /// Closes the file of a removed segment.
-    pub(crate) fn forget(&mut self, id: SegmentId) {
+    pub(crate) fn close(&mut self, id: SegmentId) {
         if self.files.remove(&id).is_some() {
             self.turns.retain(|open| *open != id);
         }
@@ -122,17 +122,17 @@ mod tests {
     fn the_current_and_recently_read_segments_stay_open() {
         let mut files = OpenFiles::new(2);
         for id in 1..=3 {
-            files.write(SegmentId(id), Arc::new(file()));
+            files.set_current(SegmentId(id), Arc::new(file()));
         }
         assert_eq!(open(&files), [1, 2, 3]);
         assert!(files.get(SegmentId(1)).is_some());
-        files.write(SegmentId(4), Arc::new(file()));
+        files.set_current(SegmentId(4), Arc::new(file()));
         assert_eq!(open(&files), [1, 3, 4]);
         assert!(files.get(SegmentId(2)).is_none());
 
         files.read(SegmentId(2), file());
         assert_eq!(open(&files), [1, 2, 4], "1 had its second turn behind 3");
-        files.forget(SegmentId(1));
+        files.close(SegmentId(1));
         files.read(SegmentId(3), file());
         assert_eq!(open(&files), [2, 3, 4]);
         assert_eq!(files.written().map(|(id, _)| id), Some(SegmentId(4)));

@@ -7,11 +7,11 @@ use tokio::sync::{mpsc, oneshot};
 use zonemq_world::{Disk, DiskFile};
 
 use crate::entry_index::{EntryIndex, EntryLocation, RecordLocation};
-use crate::log_view::LogView;
 use crate::open_files::Readable;
 use crate::record::{GroupId, HEADER_BYTES, Header, Kind, PART_BYTES, part_table};
 use crate::replay::RecoveredEntry;
 use crate::segment::SegmentId;
+use crate::shared_index::SharedIndex;
 
 /// Why data cannot be read.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -60,7 +60,10 @@ pub(crate) enum ReadRequest {
 }
 
 /// Handles requests until no more can come.
-pub(crate) async fn run<D: Disk>(view: Arc<LogView<D>>, mut requests: mpsc::Receiver<ReadRequest>) {
+pub(crate) async fn run<D: Disk>(
+    shared: Arc<SharedIndex<D>>,
+    mut requests: mpsc::Receiver<ReadRequest>,
+) {
     while let Some(request) = requests.recv().await {
         // The receiver is gone if the caller has stopped waiting.
         match request {
@@ -71,7 +74,7 @@ pub(crate) async fn run<D: Disk>(view: Arc<LogView<D>>, mut requests: mpsc::Rece
                 limit_bytes,
                 reply,
             } => {
-                let entries = read_entries(&view, group, from, until, limit_bytes).await;
+                let entries = read_entries(&shared, group, from, until, limit_bytes).await;
                 let _ = reply.send(entries);
             }
             ReadRequest::Parts {
@@ -79,7 +82,7 @@ pub(crate) async fn run<D: Disk>(view: Arc<LogView<D>>, mut requests: mpsc::Rece
                 locations,
                 reply,
             } => {
-                let _ = reply.send(read_parts(&view, group, &locations).await);
+                let _ = reply.send(read_parts(&shared, group, &locations).await);
             }
         }
     }
@@ -87,13 +90,13 @@ pub(crate) async fn run<D: Disk>(view: Arc<LogView<D>>, mut requests: mpsc::Rece
 
 /// Finds an entry with `find`, and opens its segment.
 async fn locate<D: Disk>(
-    view: &LogView<D>,
+    shared: &SharedIndex<D>,
     entry: u64,
     find: impl Fn(&EntryIndex) -> Option<EntryLocation>,
 ) -> Result<(EntryLocation, Arc<Readable<D::File>>), ReadError> {
     let not_here = || ReadError::NotHere(entry);
     let (entry_location, open) = {
-        let index = view.index();
+        let index = shared.index();
         let entry_location = find(&index.entry_index).ok_or_else(not_here)?;
         (
             entry_location,
@@ -103,14 +106,14 @@ async fn locate<D: Disk>(
     if let Some(segment) = open {
         return Ok((entry_location, segment));
     }
-    let opened = view.open(entry_location.location().segment).await;
+    let opened = shared.open(entry_location.location().segment).await;
     let segment = opened.ok_or_else(not_here)?;
     let segment = segment.map_err(|error| damaged(entry_location.location(), &error))?;
     Ok((entry_location, segment))
 }
 
 async fn locate_entry<D: Disk>(
-    view: &LogView<D>,
+    shared: &SharedIndex<D>,
     group: GroupId,
     index: u64,
 ) -> Result<(RecordLocation, Arc<Readable<D::File>>), ReadError> {
@@ -119,12 +122,12 @@ async fn locate_entry<D: Disk>(
             .locate_entry(group, index)
             .map(EntryLocation::Entry)
     };
-    let (entry_location, segment) = locate(view, index, entry).await?;
+    let (entry_location, segment) = locate(shared, index, entry).await?;
     Ok((entry_location.location(), segment))
 }
 
 pub(crate) async fn read_entries<D: Disk>(
-    view: &LogView<D>,
+    shared: &SharedIndex<D>,
     group: GroupId,
     from: u64,
     until: u64,
@@ -133,7 +136,7 @@ pub(crate) async fn read_entries<D: Disk>(
     let mut entries = Vec::new();
     let mut bytes = 0;
     for index in from..until {
-        let (location, segment) = locate_entry(view, group, index).await?;
+        let (location, segment) = locate_entry(shared, group, index).await?;
         let (header, payload) = read_record(&segment, location).await?;
         let fields = header.fields;
         if fields.kind != Kind::Entry || fields.index != index || fields.group != group {
@@ -196,7 +199,7 @@ async fn read_record<F: DiskFile>(
 /// Reads parts of entries; the caller has to check their content. Adjacent parts, such as the messages of one entry,
 /// are read at once.
 pub(crate) async fn read_parts<D: Disk>(
-    view: &LogView<D>,
+    shared: &SharedIndex<D>,
     group: GroupId,
     wanted: &[PartLocation],
 ) -> Vec<Result<Bytes, ReadError>> {
@@ -205,7 +208,7 @@ pub(crate) async fn read_parts<D: Disk>(
         let located = async {
             let index = wanted[0].index;
             let find_location = |entry_index: &EntryIndex| entry_index.locate(group, index);
-            let (entry_location, segment) = locate(view, index, find_location).await?;
+            let (entry_location, segment) = locate(shared, index, find_location).await?;
             let found = find(&segment, entry_location, wanted).await?;
             Ok((entry_location, segment, found))
         };
@@ -214,7 +217,8 @@ pub(crate) async fn read_parts<D: Disk>(
                 for side_by_side in found.chunk_by(FoundPart::is_followed_by) {
                     // A part that was not retained may still be in the entry.
                     if let [FoundPart { part, start: None }] = side_by_side
-                        && let Ok((location, segment)) = locate_entry(view, group, part.index).await
+                        && let Ok((location, segment)) =
+                            locate_entry(shared, group, part.index).await
                     {
                         let found = FoundPart::in_entry(location, *part);
                         parts.extend(read_found(&segment, location, &[found]).await);
@@ -233,12 +237,12 @@ pub(crate) async fn read_parts<D: Disk>(
 
 /// Reads a part of an entry if its segment is open and the data is in the page cache.
 pub(crate) fn read_cached<D: Disk>(
-    view: &LogView<D>,
+    shared: &SharedIndex<D>,
     group: GroupId,
     wanted: PartLocation,
 ) -> Option<Bytes> {
     let (location, segment) = {
-        let index = view.index();
+        let index = shared.index();
         match index.entry_index.locate(group, wanted.index)? {
             EntryLocation::Entry(location) => (location, index.files.get(location.segment)?),
             // Retained parts are old, and a table would have to be read first.

@@ -443,7 +443,7 @@ impl<W: World> Recovery<'_, W> {
         self.position.sealed = sealed;
         for segment in retired {
             let path = self.path(segment.id);
-            self.position.entry_index.forget(&[segment.id]);
+            self.position.entry_index.remove_segments(&[segment.id]);
             if self.access == Access::ReadWrite {
                 let removed = self.world.disk().remove(&path).await;
                 removed.map_err(|source| DiskError::new(&path, source))?;

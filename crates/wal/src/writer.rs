@@ -15,7 +15,6 @@ use zonemq_world::{Clock, Disk, DiskFile, World, is_lack_of_space};
 
 use crate::error::{DiskError, OpenError, WalFailed};
 use crate::live_data::{LiveData, is_garbage};
-use crate::log_view::LogView;
 use crate::options::Options;
 use crate::preallocation::{Blocks, FEW_WRITES, OnFullDisk, Preallocator};
 use crate::record::{GroupId, Record, Stored};
@@ -23,6 +22,7 @@ use crate::recovery::{self, Access};
 use crate::replay::Recovered;
 use crate::segment::{RECORDS_START, SegmentId};
 use crate::segment_file::{Current, Sealed};
+use crate::shared_index::SharedIndex;
 use crate::stats::Stats;
 use crate::write_batch;
 
@@ -58,7 +58,7 @@ pub(crate) struct Writer<W: World> {
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
     carried: BTreeMap<GroupId, RepeatedRecords>,
-    view: Arc<LogView<W::Disk>>,
+    shared: Arc<SharedIndex<W::Disk>>,
 }
 
 type File<W> = <<W as World>::Disk as Disk>::File;
@@ -69,7 +69,7 @@ impl<W: World> Writer<W> {
         options: Options,
         stats: Arc<Stats>,
         failure: watch::Sender<Option<WalFailed>>,
-    ) -> Result<(Self, Arc<LogView<W::Disk>>, Recovered), OpenError> {
+    ) -> Result<(Self, Arc<SharedIndex<W::Disk>>, Recovered), OpenError> {
         let directory = options.directory;
         let access = Access::ReadWrite;
         let (recovered, position) =
@@ -100,9 +100,9 @@ impl<W: World> Writer<W> {
             first
         };
         let most_open = options.open_segments;
-        let view = LogView::new(world.disk(), directory.clone(), entry_index, most_open);
-        view.write_to(&current);
-        let view = Arc::new(view);
+        let shared = SharedIndex::new(world.disk(), directory.clone(), entry_index, most_open);
+        shared.set_current_file(&current);
+        let shared = Arc::new(shared);
         for (id, summary) in position.summaries {
             preallocator.summarize(id, summary);
         }
@@ -125,13 +125,13 @@ impl<W: World> Writer<W> {
             current,
             writes: FEW_WRITES,
             buffer: Vec::new(),
-            view: view.clone(),
+            shared: shared.clone(),
         };
         if writer.current.end == RECORDS_START {
             let opening = writer.opening(writer.current.id(), position.previous_end);
             writer.write_out(&opening).await?;
         }
-        Ok((writer, view, recovered))
+        Ok((writer, shared, recovered))
     }
 
     /// Makes records durable, and removes segments without live data. After an error the log must not be written any
@@ -145,7 +145,7 @@ impl<W: World> Writer<W> {
             self.write(records).await?;
         }
         if !live.is_empty() {
-            self.view.index_mut().entry_index.live.extend(live);
+            self.shared.index_mut().entry_index.live.extend(live);
             self.retire_dead().await?;
         }
         Ok(())
@@ -181,7 +181,7 @@ impl<W: World> Writer<W> {
             .take(&self.world, &self.directory, id, needed, blocks)
             .await?;
         let full = std::mem::replace(&mut self.current, prepared.into());
-        self.view.begin(&self.current);
+        self.shared.add_segment(&self.current);
         self.summarize(&full);
         self.sealed.push(full.seal());
         self.uncache_old();
@@ -197,7 +197,7 @@ impl<W: World> Writer<W> {
     }
 
     fn summarize(&self, full: &Current<File<W>>) {
-        let index = self.view.index();
+        let index = self.shared.index();
         let summary = index
             .entry_index
             .summarize(full.id(), full.length, full.end);
@@ -293,13 +293,13 @@ impl<W: World> Writer<W> {
         let segment = self.current.id();
         tracing::warn!(segment = segment.0, %refusal, "the disk is full: waiting for space to write the log");
         sleep(SPACE_PAUSE).await;
-        self.view.index_mut().files.expect_copy();
+        self.shared.index_mut().files.expect_copy();
         let copy = self
             .preallocator
             .copy(&self.world, &self.directory, &self.current)
             .await?;
         self.current = copy.into();
-        self.view.write_to(&self.current);
+        self.shared.set_current_file(&self.current);
         Ok(())
     }
 
@@ -317,7 +317,7 @@ impl<W: World> Writer<W> {
             }
         }
         let segment = self.current.id();
-        let entry_index = &mut self.view.index_mut().entry_index;
+        let entry_index = &mut self.shared.index_mut().entry_index;
         for (stored, offset) in stored.iter().zip(offsets) {
             if let Stored::Record(record) = stored {
                 entry_index.note(record, segment, *offset);
@@ -333,7 +333,7 @@ impl<W: World> Writer<W> {
             carried.purged.as_ref().map(|(index, _)| *index)
         };
         let is_garbage = |segment: &Sealed| {
-            let entry_index = &self.view.index().entry_index;
+            let entry_index = &self.shared.index().entry_index;
             let last_indexes = entry_index.last_indexes(segment.id);
             last_indexes.is_some_and(|last| is_garbage(segment.id, last, &entry_index.live, purged))
         };
@@ -348,7 +348,7 @@ impl<W: World> Writer<W> {
         self.write(&[retired]).await?;
         self.sealed
             .retain(|segment| !segments.contains(&segment.id));
-        self.view.forget(&segments);
+        self.shared.remove_segments(&segments);
         for id in segments {
             self.preallocator.remove(id);
         }

@@ -1,4 +1,4 @@
-//! A read-only view of the log, used next to the writer: the index and the open files.
+//! The index of entries and the open segment files. The writer updates them, and readers look up locations in them.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,8 +11,8 @@ use crate::open_files::{OpenFiles, Readable};
 use crate::segment::SegmentId;
 use crate::segment_file::Current;
 
-/// The view. Segments are opened when they are read.
-pub(crate) struct LogView<D: Disk> {
+/// The index that the writer and all readers share. Segments are opened when they are read.
+pub(crate) struct SharedIndex<D: Disk> {
     disk: D,
     directory: PathBuf,
     index: RwLock<Index<D::File>>,
@@ -24,14 +24,14 @@ pub(crate) struct Index<F> {
     pub(crate) files: OpenFiles<F>,
 }
 
-impl<D: Disk> std::fmt::Debug for LogView<D> {
+impl<D: Disk> std::fmt::Debug for SharedIndex<D> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Archive").finish_non_exhaustive()
+        f.debug_struct("SharedIndex").finish_non_exhaustive()
     }
 }
 
-impl<D: Disk> LogView<D> {
-    /// Creates a view of a directory. At most this many full segments are kept open.
+impl<D: Disk> SharedIndex<D> {
+    /// Creates the index of a directory. At most this many full segments are kept open.
     pub(crate) fn new(
         disk: &D,
         directory: PathBuf,
@@ -39,7 +39,7 @@ impl<D: Disk> LogView<D> {
         open_segments: usize,
     ) -> Self {
         let files = OpenFiles::new(open_segments);
-        LogView {
+        SharedIndex {
             disk: disk.clone(),
             directory,
             index: RwLock::new(Index { entry_index, files }),
@@ -55,25 +55,25 @@ impl<D: Disk> LogView<D> {
     }
 
     /// Adds a new segment, to which the writer has switched.
-    pub(crate) fn begin(&self, current: &Current<D::File>) {
+    pub(crate) fn add_segment(&self, current: &Current<D::File>) {
         let mut index = self.index_mut();
         let seed = current.header.seed();
         index.entry_index.add_segment(current.id(), seed);
-        index.files.write(current.id(), current.file.clone());
+        index.files.set_current(current.id(), current.file.clone());
     }
 
     /// Replaces the file of the current segment.
-    pub(crate) fn write_to(&self, current: &Current<D::File>) {
+    pub(crate) fn set_current_file(&self, current: &Current<D::File>) {
         let mut index = self.index_mut();
-        index.files.write(current.id(), current.file.clone());
+        index.files.set_current(current.id(), current.file.clone());
     }
 
-    /// Removes segments.
-    pub(crate) fn forget(&self, segments: &[SegmentId]) {
+    /// Removes segments from the index, and closes their files.
+    pub(crate) fn remove_segments(&self, segments: &[SegmentId]) {
         let mut index = self.index_mut();
-        index.entry_index.forget(segments);
+        index.entry_index.remove_segments(segments);
         for id in segments {
-            index.files.forget(*id);
+            index.files.close(*id);
         }
     }
 
