@@ -21,11 +21,10 @@ use crate::bootstrap::discovery::Discovery;
 use crate::clock::clock_sync::ClockSync;
 use crate::clock::queue_time::QueueTime;
 use crate::clock::stamper::Stamper;
-use crate::elections::Elections;
-use crate::elections::candidate::Candidacy;
 use crate::elections::heartbeat_replies::HeartbeatReplies;
 use crate::elections::leadership::{Leadership, publish_leadership};
 use crate::elections::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
+use crate::elections::{Elections, SharedMachine};
 use crate::group_config::GroupConfig;
 use crate::host::Host;
 use crate::membership::members::{GroupMembers, Membership};
@@ -135,7 +134,7 @@ impl Group {
         let store = GroupStore::open(world, host, owner, recovered, events).await?;
         let log = store.log;
         let acknowledged = Acknowledged::default();
-        let candidacy = Candidacy::default();
+        let machine = SharedMachine::new();
         let heartbeat_replies = HeartbeatReplies::new(membership.clone());
         let network = PeerNetwork {
             peers: peers.clone(),
@@ -143,7 +142,7 @@ impl Group {
             log: log.clone(),
             acknowledged: acknowledged.clone(),
             membership: membership.clone(),
-            candidacy: candidacy.clone(),
+            machine: machine.clone(),
             first_copy_pace: background.first_copy_pace.clone(),
             heartbeats: host.heartbeats.clone(),
             heartbeat_replies: heartbeat_replies.clone(),
@@ -172,21 +171,20 @@ impl Group {
         tasks.spawn(clock_sync.run());
         let (guard, repair) = (store.guard, &store.contents.repair);
         tasks.spawn(guard.clone().run(raft.clone(), log.clone(), repair.clone()));
-        let voter = Elections {
+        machine.update(|machine, now| machine.start(now, has_voted));
+        let elections = Elections {
             raft: raft.clone(),
             log: log.clone(),
             peers: peers.clone(),
             guard: guard.clone(),
-            candidacy,
-            group: config.group,
             membership: membership.clone(),
-            has_voted,
-            applied: store.applied.clone(),
-            node_heartbeats: host.heartbeats.clone(),
-            random: world.random().clone(),
-        }
-        .start(&mut tasks, &leadership);
-        tasks.spawn(Discovery::new(world, &config, peers, &voter).run());
+            machine,
+        };
+        let (applied, of_node) = (store.applied, host.heartbeats.clone());
+        let (leader, follower) = (elections.clone(), elections.clone());
+        tasks.spawn(leader.send_heartbeats(leadership.clone(), applied.clone(), of_node));
+        tasks.spawn(follower.campaign(leadership.clone(), world.random().clone()));
+        tasks.spawn(Discovery::new(world, &config, peers, &elections).run());
         let scrub = Scrub {
             raft: raft.clone(),
             wal: host.wal.clone(),
@@ -208,11 +206,10 @@ impl Group {
         host.schedule(Scheduled::new(
             config.group,
             raft.clone(),
-            store.applied.clone(),
+            applied.clone(),
             store.applied_bytes,
             store.compactor,
         ));
-        let applied = store.applied;
         let stamper = Stamper {
             time: store.time.clone(),
             raft: raft.clone(),
@@ -229,7 +226,7 @@ impl Group {
                 applied: applied.clone(),
                 snapshot_receiver: store.snapshot_receiver,
                 guard,
-                voter,
+                elections,
                 heartbeat_replies,
                 backups,
                 installing: Arc::default(),

@@ -5,8 +5,8 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
 
+use crate::elections::machine::voter::Completeness;
 use crate::elections::timing::{HEARTBEAT_INTERVAL, QUORUM_LEASE};
-use crate::elections::vote_guard::Completeness;
 use crate::group::Group;
 use crate::membership::members::GroupMembers;
 use crate::role::Role;
@@ -89,8 +89,8 @@ impl Group {
         let follows = role != Role::Leader && leader.is_some();
         let is_lost = |leader| self.peers().is_lost(leader);
         let hears_leader = || {
-            let last_sign = self.service().voter.contact.borrow().last_heard;
-            last_sign.elapsed() < QUORUM_LEASE.get() && !leader.is_some_and(is_lost)
+            let silence = self.service().elections.machine.silence();
+            silence < QUORUM_LEASE.get() && !leader.is_some_and(is_lost)
         };
         // After a restart openraft does not know which entries were committed, but all applied ones were.
         let committed = metrics.cluster_committed.max(metrics.last_applied);

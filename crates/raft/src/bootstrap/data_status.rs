@@ -10,7 +10,7 @@ use zonemq_wal::GroupId;
 
 use crate::bootstrap::note::ClusterId;
 use crate::codec;
-use crate::elections::vote_guard::Completeness;
+use crate::elections::machine::voter::Completeness;
 use crate::membership::tracking;
 use crate::replication::applied;
 use crate::replication::rpc_handlers::GroupService;

@@ -18,9 +18,9 @@ use crate::bootstrap::cluster_id::OwnClusterId;
 use crate::bootstrap::data_status::{self, DataStatus};
 use crate::bootstrap::note::ClusterId;
 use crate::codec;
+use crate::elections::Elections;
+use crate::elections::machine::voter::Completeness;
 use crate::elections::timing::CANDIDATE_GRACE;
-use crate::elections::vote_guard::Completeness;
-use crate::elections::voter::Voter;
 use crate::group_config::GroupConfig;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
@@ -59,7 +59,7 @@ pub(crate) struct Discovery {
     bootstrap: bool,
     /// The id of the cluster that this node would bootstrap.
     cluster_id: ClusterId,
-    voter: Voter,
+    elections: Elections,
 }
 
 impl Discovery {
@@ -67,7 +67,7 @@ impl Discovery {
         world: &W,
         config: &GroupConfig,
         peers: &Peers,
-        voter: &Voter,
+        elections: &Elections,
     ) -> Discovery {
         Discovery {
             peers: peers.clone(),
@@ -80,13 +80,13 @@ impl Discovery {
                 // Only one node ever founds a queue group. With a fixed id, it can continue after losing its disk.
                 _ => 0,
             },
-            voter: voter.clone(),
+            elections: elections.clone(),
         }
     }
 
     /// Runs a search whenever the disk is found to be empty or rolled back.
     pub(crate) async fn run(self) {
-        let guard = &self.voter.guard;
+        let guard = &self.elections.guard;
         loop {
             guard.until_others_know(false).await;
             tokio::select! {
@@ -106,7 +106,7 @@ impl Discovery {
         let [mut pause, longest_pause] = PAUSES;
         let mut log_after = LOG_AFTER;
         let mut log_at = Instant::now() + log_after;
-        let is_empty = self.voter.guard.completeness() == Completeness::Empty;
+        let is_empty = self.elections.guard.completeness() == Completeness::Empty;
         let bootstrap = self.bootstrap && is_empty;
         let is_cluster = self.group == GroupId::CLUSTER;
         if is_cluster && bootstrap && self.others().next().is_none() && self.can_be_called() {
@@ -115,7 +115,7 @@ impl Discovery {
         }
         // Continue an interrupted bootstrap under the same id.
         let cluster_id = self
-            .voter
+            .elections
             .guard
             .cluster_id()
             .await
@@ -129,7 +129,7 @@ impl Discovery {
             match next {
                 Next::CatchUp(until) if is_empty && !is_cluster => {
                     tracing::info!(group = self.group.0, "receiving a copy of a queue group");
-                    return self.voter.guard.set_missing(until).await;
+                    return self.elections.guard.set_missing(until).await;
                 }
                 Next::CatchUp(until) => {
                     tracing::warn!(
@@ -139,10 +139,10 @@ impl Discovery {
                         "this node's disk is empty or was rolled back: the leader sends the missing data, and until \
                          then this node votes only for nodes that have it"
                     );
-                    return self.voter.guard.set_missing(until).await;
+                    return self.elections.guard.set_missing(until).await;
                 }
                 Next::Bootstrap => {
-                    self.voter.guard.begin_bootstrap(cluster_id).await?;
+                    self.elections.guard.begin_bootstrap(cluster_id).await?;
                     let own = &self.own_cluster_id();
                     own.begin(cluster_id);
                     // If another node has called in the meantime, ask it first.
@@ -213,7 +213,7 @@ impl Discovery {
     }
 
     async fn bootstrap(&self) {
-        match self.voter.raft.initialize(self.voters.clone()).await {
+        match self.elections.raft.initialize(self.voters.clone()).await {
             Ok(()) if self.group == GroupId::CLUSTER => {
                 tracing::info!(group = 0, "bootstrapped the cluster");
             }
@@ -221,9 +221,11 @@ impl Discovery {
             Err(error) => tracing::error!(%error, "the cluster cannot be bootstrapped"),
         }
         // openraft holds the first election by itself.
-        self.voter.defer(CANDIDATE_GRACE.get());
+        self.elections
+            .machine
+            .update(|machine, now| machine.defer(now + CANDIDATE_GRACE.get()));
         // This ends the search.
-        self.voter.guard.bootstrapped();
+        self.elections.guard.bootstrapped();
     }
 
     /// Logs what this node is waiting for, and what the operator can do.

@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 use zonemq_wal::{GroupId, WalFailed};
 
 use crate::bootstrap::data_status::{self, DataStatus};
-use crate::elections::vote_guard::Completeness;
+use crate::elections::machine::voter::Completeness;
 use crate::group::Group;
 use crate::types::{LogId, NodeId};
 

@@ -4,101 +4,107 @@
 //! date. This module decides when to run for leader, how long to wait for votes and which requests to refuse. openraft
 //! has one setting for the election timeout and for the deadline of votes, and the two must not depend on each other.
 //!
-//! All times are in `timing`. No vote is requested or given while the lease of a leader lasts.
+//! These decisions are in `machine`. `campaign`, `heartbeats` and `vote_requests` perform its actions. All times are in
+//! `timing`. No vote is requested or given while the lease of a leader lasts.
 
-pub(crate) mod candidate;
-mod election_timeout;
+mod campaign;
 pub(crate) mod heartbeat_replies;
 mod heartbeats;
-mod leader_contact;
 pub(crate) mod leadership;
+pub(crate) mod machine;
 pub(crate) mod node_heartbeats;
 pub mod timing;
 mod transfer;
 pub(crate) mod vote_guard;
-pub(crate) mod voter;
+mod vote_requests;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use tokio::sync::watch;
-use tokio::task::JoinSet;
-use zonemq_wal::GroupId;
-use zonemq_world::Random;
+use openraft::async_runtime::WatchReceiver;
+use openraft::{Instant as _, ServerState};
+use tokio::time::Instant;
 
 use crate::membership::members::Membership;
 use crate::raft::Raft;
-use crate::replication::applied::Applied;
 use crate::storage::log_store::LogStore;
 use crate::transport::peers::Peers;
-use candidate::{Candidacy, Candidate};
-use election_timeout::ElectionTimeout;
-use heartbeats::Heartbeats;
-use leader_contact::{LeaderContact, SilenceTimer};
-use leadership::Leadership;
-use node_heartbeats::NodeHeartbeats;
+use crate::types::{Vote, VoteRequest};
+use machine::{Machine, Time, View};
 use vote_guard::VoteGuard;
-use voter::Voter;
 
-/// The parts that one node needs to take part in the elections of one group.
-pub(crate) struct Elections<C> {
+/// The state machine of one group, and the origin of its times. Clones share them.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedMachine {
+    origin: Instant,
+    machine: Arc<Mutex<Machine>>,
+}
+
+impl SharedMachine {
+    pub(crate) fn new() -> SharedMachine {
+        let now = Instant::now();
+        SharedMachine {
+            origin: now.checked_sub(timing::LEADER_LEASE.get()).unwrap_or(now),
+            machine: Arc::default(),
+        }
+    }
+
+    pub(crate) fn locked(&self) -> MutexGuard<'_, Machine> {
+        self.machine.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Passes the current time to the machine. It is read under the lock, so it never goes back.
+    pub(crate) fn update(&self, update: impl FnOnce(&mut Machine, Time)) {
+        update(&mut self.locked(), self.origin.elapsed());
+    }
+
+    /// How long ago something from a leader last arrived.
+    pub(crate) fn silence(&self) -> Duration {
+        (self.origin + self.locked().last_heard()).elapsed()
+    }
+}
+
+/// The parts that one node needs to take part in the elections of one group. Clones share them.
+#[derive(Clone, Debug)]
+pub(crate) struct Elections {
     pub(crate) raft: Raft,
     pub(crate) log: LogStore,
     pub(crate) peers: Peers,
     pub(crate) guard: VoteGuard,
-    pub(crate) candidacy: Candidacy,
-    pub(crate) group: GroupId,
     pub(crate) membership: Membership,
-    /// Whether this node has ever voted or followed a leader.
-    pub(crate) has_voted: bool,
-    pub(crate) applied: Applied,
-    pub(crate) node_heartbeats: NodeHeartbeats,
-    pub(crate) random: C,
+    pub(crate) machine: SharedMachine,
 }
 
-impl<C: Random> Elections<C> {
-    /// Starts the tasks, and returns the part that answers vote requests.
-    pub(crate) fn start(
-        self,
-        tasks: &mut JoinSet<()>,
-        leadership: &watch::Receiver<Leadership>,
-    ) -> Voter {
-        let voter = Voter {
-            raft: self.raft,
-            log: self.log,
-            guard: self.guard,
-            candidacy: self.candidacy,
-            contact: watch::Sender::new(LeaderContact::at_start(self.has_voted)),
-            peers: self.peers,
-            scheduling_delay: Arc::default(),
+impl Elections {
+    /// Lets the machine decide on the current state of this node.
+    fn decide<T>(&self, decide: impl FnOnce(&mut Machine, &View) -> T) -> T {
+        let (members, last_log) = (self.membership.now(), self.log.last());
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let leader = metrics.current_leader;
+        let view = View {
+            now: self.machine.origin.elapsed(),
+            me: self.membership.me,
+            members,
+            vote: metrics.vote,
+            last_log,
+            leader,
+            is_leader_lost: leader.is_none_or(|leader| self.peers.is_lost(leader)),
+            has_leader_role: metrics.state == ServerState::Leader,
+            quorum_age: metrics.last_quorum_acked.map(|at| at.elapsed()),
         };
-        let heartbeats = Heartbeats {
-            raft: voter.raft.clone(),
-            log: voter.log.clone(),
-            membership: self.membership.clone(),
-            contact: voter.contact.clone(),
-            group: self.group,
-            applied: self.applied,
-            of_node: self.node_heartbeats,
-        };
-        tasks.spawn(heartbeats.run(leadership.clone()));
-        let election_timeout = ElectionTimeout {
-            candidate: Candidate {
-                raft: voter.raft.clone(),
-                peers: voter.peers.clone(),
-                group: self.group,
-                membership: self.membership,
-                log: voter.log.clone(),
-                candidacy: voter.candidacy.clone(),
-                contact: voter.contact.subscribe(),
-            },
-            guard: voter.guard.clone(),
-            silence: SilenceTimer {
-                contact: voter.contact.subscribe(),
-                scheduling_delay: voter.scheduling_delay.clone(),
-            },
-            random: self.random,
-        };
-        tasks.spawn(election_timeout.run(leadership.clone()));
-        voter
+        drop(metrics);
+        decide(&mut self.machine.locked(), &view)
     }
+}
+
+/// Makes openraft store a vote that no candidate has requested, whatever its own lease says.
+async fn cast_vote(raft: &Raft, log: &LogStore, vote: Vote) {
+    let request = VoteRequest {
+        vote,
+        last_log_id: log.last(),
+        leadership_transfer: true,
+    };
+    // An error means that Raft has ended, which is reported elsewhere.
+    let _ = raft.vote(request).await;
 }

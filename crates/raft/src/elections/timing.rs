@@ -138,19 +138,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn election_round_duration_doubles_up_to_a_limit() {
-        let rounds = [0, 1, 2, 3, 4, 5, u32::MAX].map(|round| round_lasts(round).as_millis());
-        assert_eq!(rounds, [150, 300, 600, 1_200, 2_400, 2_400, 2_400]);
-    }
-
-    #[test]
-    fn scheduling_delay_extends_the_election_timeout_by_up_to_a_second() {
-        let more =
-            [0, 5, 50, 500].map(|late| extra_timeout(Duration::from_millis(late)).as_millis());
-        assert_eq!(more, [0, 40, 400, 1_000]);
-    }
-
-    #[test]
     fn random_election_backoff_grows_with_each_round() {
         assert_eq!(pause_before(0, 77), Duration::ZERO);
         for (round, longest) in [(1, 299), (2, 599), (3, 1_199), (9, 1_199)] {

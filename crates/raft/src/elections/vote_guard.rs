@@ -12,34 +12,19 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Mutex, watch};
-use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::{GroupId, Record, RecoveredGroup, Wal, WalFailed};
 
 use crate::bootstrap::note::{ClusterId, Note};
 use crate::codec::{self, DecodeError};
 use crate::elections::heartbeats::leave_term;
+use crate::elections::machine::voter::Completeness;
 use crate::membership::members::Membership;
 use crate::raft::Raft;
 use crate::repair::acknowledged_index;
 use crate::repair::content_repair::ContentRepair;
 use crate::repair::rollback_detection::DiskTimes;
 use crate::storage::log_store::LogStore;
-use crate::types::{LogId, Vote};
-
-/// How complete this node's copy of the log is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Completeness {
-    /// Not known yet: the peers are being asked.
-    Unknown,
-    /// The disk is empty, and it is not known yet which entries are missing.
-    Empty,
-    /// The disk was rolled back to an older state, and it is not known yet which entries are missing.
-    RolledBack,
-    /// Some entries up to this one are missing.
-    MissingUntil(LogId),
-    /// Nothing is missing.
-    Complete,
-}
+use crate::types::LogId;
 
 /// Guards the votes of one group on this node. Clones share it.
 #[derive(Clone, Debug)]
@@ -144,27 +129,6 @@ impl VoteGuard {
             .await;
         // The sender lives as long as `self`.
         known.map_or(Completeness::Unknown, |known| self.seen(*known))
-    }
-
-    /// Whether this node may vote for a candidate whose log ends with this entry. Waits until the peers were asked.
-    pub(crate) async fn votes_for(&self, candidates_last: Option<LogId>) -> bool {
-        match self.known_completeness().await {
-            Completeness::Complete => true,
-            Completeness::MissingUntil(until) => candidates_last >= Some(until),
-            Completeness::Empty => is_injected(Bug::EmptyNodeVotes),
-            Completeness::RolledBack | Completeness::Unknown => false,
-        }
-    }
-
-    /// Whether this node may follow a leader with this vote. It must not follow one that may have been replaced with
-    /// the help of a vote that this node has lost.
-    pub(crate) fn follows(&self, leader: &Vote) -> bool {
-        match self.completeness() {
-            Completeness::Unknown | Completeness::Complete => true,
-            Completeness::MissingUntil(until) => leader.leader_id.term >= until.leader_id.term,
-            Completeness::Empty => is_injected(Bug::EmptyNodeVotes),
-            Completeness::RolledBack => false,
-        }
     }
 
     /// Waits until nothing is missing.

@@ -23,7 +23,7 @@ use zonemq_wal::GroupId;
 
 use crate::background::Pace;
 use crate::codec;
-use crate::elections::candidate::Candidacy;
+use crate::elections::SharedMachine;
 use crate::elections::heartbeat_replies::{HeartbeatReplies, HeartbeatReply};
 use crate::elections::node_heartbeats::NodeHeartbeats;
 use crate::elections::timing::HEARTBEAT_INTERVAL;
@@ -54,7 +54,7 @@ pub(crate) struct PeerNetwork {
     pub(crate) log: LogStore,
     pub(crate) acknowledged: Acknowledged,
     pub(crate) membership: Membership,
-    pub(crate) candidacy: Candidacy,
+    pub(crate) machine: SharedMachine,
     pub(crate) first_copy_pace: Pace,
     pub(crate) heartbeats: NodeHeartbeats,
     pub(crate) heartbeat_replies: HeartbeatReplies,
@@ -70,7 +70,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
             log: self.log.clone(),
             acknowledged: self.acknowledged.clone(),
             membership: self.membership.clone(),
-            candidacy: self.candidacy.clone(),
+            machine: self.machine.clone(),
             first_copy_pace: self.first_copy_pace.clone(),
             heartbeats: self.heartbeats.clone(),
             heartbeat_replies: self.heartbeat_replies.clone(),
@@ -95,7 +95,7 @@ pub(crate) struct PeerClient {
     log: LogStore,
     acknowledged: Acknowledged,
     membership: Membership,
-    candidacy: Candidacy,
+    machine: SharedMachine,
     first_copy_pace: Pace,
     heartbeats: NodeHeartbeats,
     heartbeat_replies: HeartbeatReplies,
@@ -300,7 +300,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         option: RPCOption,
     ) -> Result<VoteResponse, RaftRpcError> {
         // This vote was requested before openraft started the election, and was granted.
-        if self.candidacy.has_vote_of(self.target, &request) {
+        if self.machine.locked().has_vote_of(self.target, &request) {
             return Ok(VoteResponse::new(request.vote, request.last_log_id, true));
         }
         self.describe_vote(Service::Vote, &request);

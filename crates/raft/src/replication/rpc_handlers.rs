@@ -15,9 +15,10 @@ use crate::backup::capture::{BackupSupport, Capture};
 use crate::clock::clock_sync;
 use crate::clock::queue_time::QueueTime;
 use crate::codec;
+use crate::elections::Elections;
 use crate::elections::heartbeat_replies::HeartbeatReplies;
-use crate::elections::vote_guard::{Completeness, VoteGuard};
-use crate::elections::voter::Voter;
+use crate::elections::machine::{Machine, voter::Completeness};
+use crate::elections::vote_guard::VoteGuard;
 use crate::raft::Raft;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::repair::consistency_check::{HashReply, HashRequest, Hashes};
@@ -47,7 +48,7 @@ pub(crate) struct GroupService {
     pub(crate) hashes: Hashes,
     pub(crate) acknowledged: Acknowledged,
     pub(crate) time: QueueTime,
-    pub(crate) voter: Voter,
+    pub(crate) elections: Elections,
     pub(crate) heartbeat_replies: HeartbeatReplies,
     pub(crate) backups: BackupSupport,
     /// Locked while a snapshot is installed: see [`GroupService::install`].
@@ -74,12 +75,12 @@ impl GroupService {
         let reply = match service {
             Service::PreVote => {
                 let request = codec::decode(&message).map_err(refusal)?;
-                let response = self.voter.would_vote(&request).await.map_err(refusal)?;
+                let response = self.elections.pre_vote(&request).await.map_err(refusal)?;
                 self.voted(peer, service, &response)
             }
             Service::Vote => {
                 let request = codec::decode(&message).map_err(refusal)?;
-                let response = self.voter.vote(request).await.map_err(refusal)?;
+                let response = self.elections.vote(request).await.map_err(refusal)?;
                 self.voted(peer, service, &response)
             }
             Service::TransferLeader
@@ -98,7 +99,7 @@ impl GroupService {
                 let request = append_entries::decode(&message).map_err(refusal)?;
                 self.check_leader(&request.vote)?;
                 if service == Service::IdleHeartbeat {
-                    self.voter.expect_pause_of(&request.vote);
+                    self.elections.expect_pause_of(&request.vote);
                 }
                 let mut results = pin!(raft.stream_append(stream::iter([request])));
                 let result = results.next().await;
@@ -110,7 +111,7 @@ impl GroupService {
                 codec::encode(&self.contents(&locations).await)
             }
             Service::Acknowledged => {
-                let peers = &self.voter.peers;
+                let peers = &self.elections.peers;
                 if !message.is_empty() && peers.nodes().contains(&peer) {
                     let time = codec::decode(&message).map_err(refusal)?;
                     let disk_times = &peers.me.disk_times;
@@ -143,15 +144,15 @@ impl GroupService {
 
     /// Encodes the reply to a candidate.
     fn voted(&self, peer: NodeId, service: Service, response: &VoteResponse) -> Vec<u8> {
-        let recorder = &self.voter.peers.me.recorder_of(self.guard.group);
+        let recorder = &self.elections.peers.me.recorder_of(self.guard.group);
         message_trace::about_vote_reply(recorder, peer, service, response);
         codec::encode(response)
     }
 
     /// Notes that a leader was heard, unless this node must not follow it.
     pub(crate) fn check_leader(&self, vote: &Vote) -> Result<(), Refusal> {
-        if self.guard.follows(vote) {
-            self.voter.heard_of(vote);
+        if self.guard.completeness().follows(vote) {
+            self.elections.heard_of(vote);
             Ok(())
         } else {
             Err(refusal(
@@ -214,7 +215,7 @@ impl GroupService {
     /// Encodes the reply to an append.
     fn appended(&self, result: &StreamAppendResult) -> Vec<u8> {
         if result.is_ok() {
-            self.voter.heard_leader();
+            self.elections.machine.update(Machine::hear_leader);
         }
         codec::encode(result)
     }

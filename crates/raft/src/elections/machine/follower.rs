@@ -1,0 +1,147 @@
+//! When a node runs for leader: after an election timeout, or sooner if the leader's process has ended.
+//!
+//! When a process ends, the kernel closes its connections at once. That is only a hint: no vote is requested before the
+//! leader's lease has expired, and every heartbeat renews the lease. So a connection that merely breaks has no
+//! consequences.
+
+use std::time::Duration;
+
+use super::{Action, Machine, Phase, Time, View};
+use crate::elections::timing::{
+    CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT,
+    MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis, pause_before,
+};
+use crate::types::NodeId;
+
+/// One wait for the leader to fall silent.
+#[derive(Debug)]
+pub(super) struct Watch {
+    began: Time,
+    due: Time,
+    /// [`Machine::silent_since`] when the wait began.
+    silent_since: Time,
+    /// When this node last resumed after it was paused. Silence before that does not count.
+    resumed_at: Time,
+}
+
+/// When the lease of a leader whose connection has just been closed is certain to have expired.
+pub(super) fn lease_end(view: &View) -> Time {
+    view.now + LEADER_LEASE.get() + UNREAD_GRACE
+}
+
+impl Machine {
+    /// The node has started. If it has ever voted, it may have followed a leader until now, and must respect its lease.
+    pub(crate) fn start(&mut self, now: Time, has_voted: bool) {
+        let long_ago = now.saturating_sub(LEADER_LEASE.get());
+        self.last_heard = if has_voted { now } else { long_ago };
+    }
+
+    /// A leader is there, so the election that this node has waited for is over.
+    pub(crate) fn hear_leader(&mut self, now: Time) {
+        (self.last_heard, self.deferred_until) = (now, Time::ZERO);
+    }
+
+    pub(crate) fn last_heard(&self) -> Time {
+        self.last_heard
+    }
+
+    /// The leader of an idle group leaves out some heartbeats.
+    pub(crate) fn expect_pause(&mut self, now: Time) {
+        self.paused_until = now + IDLE_PAUSE.get();
+    }
+
+    /// This node does not run for leader before this time, unless it hears a leader in between.
+    pub(crate) fn defer(&mut self, until: Time) {
+        self.deferred_until = self.deferred_until.max(until);
+    }
+
+    /// From when the leader counts as silent. This is in the future during a pause that it has announced.
+    pub(super) fn silent_since(&self) -> Time {
+        self.last_heard.max(self.paused_until)
+    }
+
+    pub(super) fn has_lease(&self, view: &View) -> bool {
+        view.now < self.last_heard + LEADER_LEASE.get()
+    }
+
+    /// How long the silence must last. Without a known leader, only a lease has to expire.
+    fn timeout(&self) -> Duration {
+        let timeout = match self.leader {
+            Some(_) => ELECTION_TIMEOUT.get(),
+            None => LEADER_LEASE.get() + UNREAD_GRACE,
+        };
+        timeout + extra_timeout(self.scheduling_delay)
+    }
+
+    pub(super) fn follow(&mut self, view: &View, leader: Option<NodeId>) -> (Phase, Action) {
+        self.leader = leader;
+        if leader == Some(view.me) {
+            (Phase::Idle, Action::Idle)
+        } else {
+            (Phase::Starting, Action::AwaitMembership)
+        }
+    }
+
+    pub(super) fn watch(&self, view: &View, resumed_at: Time) -> (Phase, Action) {
+        let due = self.silent_since().max(resumed_at) + self.timeout();
+        let watch = Watch {
+            began: view.now,
+            due,
+            silent_since: self.silent_since(),
+            resumed_at,
+        };
+        (Phase::Watching(watch), Action::Watch(due))
+    }
+
+    pub(super) fn on_timeout(&mut self, view: &View, watch: &Watch) -> (Phase, Action) {
+        // The last contact may be older than this wait, since a node does not wait while it leads or starts.
+        let late = view.now.saturating_sub(watch.due.max(watch.began));
+        if late > MAX_EXTRA_TIMEOUT {
+            // No busy machine delays a timer this much, so the node was paused. Messages that arrived during the pause
+            // are still unread.
+            return self.watch(view, view.now);
+        }
+        let faded = self.scheduling_delay * 7 / 8;
+        let delay = late.min(MAX_SCHEDULING_DELAY).max(faded);
+        self.scheduling_delay = Duration::from_millis(millis(delay));
+        let is_due = watch.due >= watch.silent_since.max(watch.resumed_at) + self.timeout();
+        if is_due && self.silent_since() == watch.silent_since {
+            self.pause(view)
+        } else {
+            self.watch(view, watch.resumed_at)
+        }
+    }
+
+    /// Before the first round, nodes with lower ids have their turn. Before any other, the pause is random.
+    pub(super) fn pause(&mut self, view: &View) -> (Phase, Action) {
+        self.heard_before = self.last_heard;
+        if self.lost_at < self.last_heard {
+            self.lost_rounds = 0;
+        }
+        if self.lost_rounds > 0 {
+            return (Phase::Pausing, Action::Draw);
+        }
+        let is_first = |node: &NodeId| *node < view.me && Some(*node) != self.leader;
+        let first = view.other_voters().filter(is_first);
+        let turns: Duration = first.map(|_| CANDIDATE_STAGGER.get()).sum();
+        (Phase::Pausing, Action::Sleep(view.now + turns))
+    }
+
+    pub(super) fn back_off(&self, view: &View, random: u64) -> (Phase, Action) {
+        let pause = pause_before(self.lost_rounds, random);
+        (Phase::Pausing, Action::Sleep(view.now + pause))
+    }
+
+    pub(super) fn on_caught_up(&self, view: &View) -> (Phase, Action) {
+        if self.deferred_until > view.now {
+            (Phase::Deferring, Action::Sleep(self.deferred_until))
+        } else if self.last_heard != self.heard_before {
+            (Phase::Starting, Action::AwaitMembership)
+        } else if view.leader == Some(view.me) {
+            // openraft knows of a won election slightly before it is reported as an event.
+            (Phase::Idle, Action::Idle)
+        } else {
+            (Phase::Due, Action::BeginRound)
+        }
+    }
+}

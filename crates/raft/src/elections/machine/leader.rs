@@ -1,0 +1,148 @@
+//! When a leader sends heartbeats, and when it steps down because its entries reach no majority.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::time::Duration;
+
+use super::{Machine, Time, View};
+use crate::elections::timing::{PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE};
+use crate::types::{LogId, NodeId, Vote};
+
+/// How far a leader's entries have got.
+#[derive(Debug)]
+pub(in crate::elections) struct Progress {
+    pub(crate) last_index: Option<u64>,
+    pub(crate) committed: Option<LogId>,
+    /// Each node that has answered a heartbeat: how long ago, and the last entry that it has.
+    pub(crate) followers: Vec<(NodeId, Duration, Option<LogId>)>,
+}
+
+/// The vote with which a leader leaves its term. It is for another node, because openraft does not notice that it is
+/// deposed by a vote for itself.
+pub(crate) fn vote_to_leave(term: u64, mut others: impl Iterator<Item = NodeId>) -> Option<Vote> {
+    others.next().map(|other| Vote::new(term + 1, other))
+}
+
+impl Machine {
+    /// This node may have become the leader.
+    pub(crate) fn begin_leading(&mut self, now: Time) {
+        (self.led_since, self.stall) = (now, Stall::default());
+    }
+
+    /// Whether the next heartbeat is sent. A follower that hears a leader votes for no other node. With four voters or
+    /// more, a leader without a majority that reaches one of them would keep that vote from the majority that the
+    /// others need; with three it would not. So it pauses its heartbeats from time to time.
+    pub(in crate::elections) fn sends_heartbeat(&self, view: &View) -> bool {
+        let leads_for = view.now.saturating_sub(self.led_since);
+        let unanswered_for = view.quorum_age.unwrap_or(leads_for);
+        let Some(over) = unanswered_for.checked_sub(QUORUM_LEASE.get()) else {
+            return true;
+        };
+        let turns = over.as_millis() / (2 * QUORUM_LEASE.get()).as_millis();
+        view.members.all_voters().len() <= 3 || turns % 2 == 1
+    }
+
+    /// Whether this node leaves its term now: entries have waited for a majority for too long, and the other voters can
+    /// do without it. It then leaves the election to them. `bytes_of` returns the size of entries.
+    pub(in crate::elections) fn steps_down(
+        &mut self,
+        view: &View,
+        progress: &Progress,
+        bytes_of: impl Fn(Range<u64>) -> usize,
+    ) -> bool {
+        if !can_be_replaced(view, progress) {
+            self.stall = Stall::default();
+            return false;
+        }
+        let (last, committed) = (progress.last_index, progress.committed.map(|id| id.index));
+        let is_stalled = self.stall.lasts(view.now, last, committed, bytes_of) > STALL_LIMIT.get();
+        if is_stalled {
+            self.stall = Stall::default();
+            self.defer(view.now + STEP_DOWN_PAUSE.get());
+        }
+        is_stalled
+    }
+}
+
+/// Whether the other voters can replace this leader: a majority answers, not counting this node, and one of them has
+/// all committed entries. That one can be elected and then bring the others up to date.
+fn can_be_replaced(view: &View, progress: &Progress) -> bool {
+    let followers = progress.followers.iter();
+    let mut answering =
+        followers.filter(|(node, age, _)| *node != view.me && *age < QUORUM_LEASE.get());
+    let members = &view.members;
+    members.is_majority(|voter| answering.clone().any(|(node, ..)| *node == voter))
+        && answering.any(|(node, _, last)| members.is_voter(*node) && *last >= progress.committed)
+}
+
+/// The entries that wait for a majority, and how long they have done so.
+#[derive(Debug, Default)]
+pub(super) struct Stall {
+    /// Earlier ends of the log, and when each was first seen.
+    waiting: VecDeque<(u64, Time)>,
+    committed: Option<u64>,
+}
+
+impl Stall {
+    /// How long the oldest waiting entry has waited. If a majority has taken [`PROGRESS_BYTES`] at once since then, the
+    /// time since that moment.
+    fn lasts(
+        &mut self,
+        now: Time,
+        last: Option<u64>,
+        committed: Option<u64>,
+        bytes_of: impl Fn(Range<u64>) -> usize,
+    ) -> Duration {
+        let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
+        let is_through = |end: u64| Some(end) <= committed;
+        while self
+            .waiting
+            .front()
+            .is_some_and(|(end, _)| is_through(*end))
+        {
+            self.waiting.pop_front();
+        }
+        if !self.waiting.is_empty()
+            && self.committed < committed
+            && bytes_of(next(self.committed)..next(committed)) >= PROGRESS_BYTES
+        {
+            self.waiting.clear();
+        }
+        self.committed = committed;
+        if let Some(end) = last.filter(|end| !is_through(*end))
+            && self.waiting.back().is_none_or(|(seen, _)| *seen < end)
+        {
+            self.waiting.push_back((end, now));
+        }
+        let first = self.waiting.front();
+        first.map_or(Duration::ZERO, |(_, since)| now.saturating_sub(*since))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The longest wait of an entry within a minute, if ten entries are appended each second and `committed` ones are
+    /// committed each `step` seconds, all of the same size.
+    fn longest_wait(step: u64, committed: u64, bytes: usize) -> Duration {
+        let mut stall = Stall::default();
+        let moments = (0..60_000).step_by(80).map(Time::from_millis);
+        let waits = moments.map(|now| {
+            let last = 1 + now.as_secs() * 10;
+            let taken = now.as_secs() / step * committed;
+            let bytes_of = |entries: Range<u64>| entries.count() * bytes;
+            stall.lasts(now, Some(last), Some(taken.min(last)), bytes_of)
+        });
+        waits.max().unwrap()
+    }
+
+    #[test]
+    fn stalled_replication_is_detected_even_if_small_entries_are_committed() {
+        assert!(longest_wait(3, 2, 200) > STALL_LIMIT.get());
+        // On a disk that takes a second for each write, the entries catch up.
+        assert!(longest_wait(1, 10, 200) < STALL_LIMIT.get() / 2);
+        // A slow network, on which large entries queue up.
+        assert!(longest_wait(3, 1, 1 << 20) < STALL_LIMIT.get());
+    }
+}

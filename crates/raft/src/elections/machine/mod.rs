@@ -1,0 +1,174 @@
+//! The decisions of elections, as a state machine without tasks, clocks and locks. The scripts in `tests/elections`
+//! drive it step by step.
+//!
+//! [`Machine::step`] takes an [`Event`] and a [`View`], and returns the next [`Action`]. The caller performs the action,
+//! and passes its outcome as the next event. A node passes through `follower` and `candidate` in this way. Meanwhile it
+//! answers other candidates (`voter`). `leader` has the decisions of a node that has won.
+
+mod candidate;
+mod follower;
+pub(super) mod leader;
+#[cfg(test)]
+mod tests;
+pub(crate) mod voter;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::membership::members::GroupMembers;
+use crate::transport::frame::Service;
+use crate::types::{LogId, NodeId, Vote, VoteRequest, VoteResponse};
+use candidate::{Candidacy, Tally};
+use follower::Watch;
+
+/// A moment, as the time since an origin that is at least one leader lease before the node's start.
+pub(crate) type Time = Duration;
+
+/// The time, and what openraft, the log and the connections of a node report at that time.
+#[derive(Clone, Debug)]
+pub(super) struct View {
+    pub(super) now: Time,
+    pub(super) me: NodeId,
+    pub(super) members: Arc<GroupMembers>,
+    pub(super) vote: Vote,
+    pub(super) last_log: Option<LogId>,
+    /// The leader of the latest term.
+    pub(super) leader: Option<NodeId>,
+    /// Whether there is no such leader, or the connection to it is closed.
+    pub(super) is_leader_lost: bool,
+    /// Whether openraft acts as a leader, possibly of an earlier term.
+    pub(super) has_leader_role: bool,
+    /// On a leader: the age of the last heartbeat that a majority has answered.
+    pub(super) quorum_age: Option<Duration>,
+}
+
+impl View {
+    pub(super) fn other_voters(&self) -> impl Iterator<Item = NodeId> {
+        let voters = self.members.all_voters().into_iter();
+        voters.filter(|node| *node != self.me)
+    }
+}
+
+/// The outcome of an [`Action`], or a change of leadership.
+#[derive(Debug)]
+pub(super) enum Event {
+    /// The term or its leader has changed, or a round has ended. This interrupts the current action.
+    Leader(Option<NodeId>),
+    /// The action is complete, or its time is up.
+    Done,
+    ConnectionClosed,
+    LeaseTimer,
+    Random(u64),
+    /// The reply of a voter, or `None` if the request has failed.
+    Reply(NodeId, Option<VoteResponse>),
+}
+
+/// What a node does next. Unless another event is named, it ends with [`Event::Done`].
+#[derive(Debug)]
+pub(super) enum Action {
+    /// Go on with the current action.
+    Continue,
+    /// Wait for [`Event::Leader`].
+    Idle,
+    /// Wait until this node is a voter.
+    AwaitMembership,
+    /// Wait until this time. Meanwhile report [`Event::ConnectionClosed`] if the leader cannot be reached.
+    Watch(Time),
+    /// Go on watching, and report [`Event::LeaseTimer`] at this time.
+    SetLeaseTimer(Time),
+    /// Report [`Event::Random`].
+    Draw,
+    Sleep(Time),
+    /// Wait until the log lacks nothing and its committed entries are applied.
+    AwaitLog,
+    /// Hold [`Event::Leader`] back until the round has ended.
+    BeginRound,
+    /// Send this request to all other voters, and report each [`Event::Reply`] until this time.
+    Ask(Service, VoteRequest, Time),
+    /// Make openraft store this vote, and so move to its term.
+    CastVote(Vote),
+    /// Let openraft start its election. Wait at most this long until this node leads, or has given a later vote.
+    TakeOver(Vote, Duration),
+    /// Report [`Event::Leader`].
+    EndRound,
+}
+
+/// What a node is waiting for, in the order in which the phases follow each other.
+#[derive(Debug, Default)]
+enum Phase {
+    #[default]
+    Idle,
+    /// The node watches the leader next.
+    Starting,
+    Watching(Watch),
+    /// The leader seems to be gone, but another node may run first.
+    Pausing,
+    CatchingUp,
+    /// Another node has the time to win, after which this one starts over.
+    Deferring,
+    /// A round is about to begin.
+    Due,
+    /// The node asks for pre-votes next.
+    Nominated,
+    Asking(Tally),
+    /// The round is lost, and the node moves to the term of the nodes that refused.
+    Conceding(Service),
+    TakingOver,
+}
+
+/// The state of one node in the elections of one group.
+#[derive(Debug, Default)]
+pub(crate) struct Machine {
+    phase: Phase,
+    /// The leader that is being watched.
+    leader: Option<NodeId>,
+    /// When something from a leader last arrived.
+    last_heard: Time,
+    /// `last_heard` at the start of the current pause or request for pre-votes. A change cancels the election.
+    heard_before: Time,
+    /// The end of the last pause of heartbeats that a leader has announced.
+    paused_until: Time,
+    /// Until then another node may win an election, and this one does not run.
+    deferred_until: Time,
+    /// How late this node's timers have fired recently: the maximum, which decays.
+    scheduling_delay: Duration,
+    /// The rounds that this node has lost since it last heard a leader, and when it lost the last one.
+    lost_rounds: u32,
+    lost_at: Time,
+    candidacy: Option<Candidacy>,
+    led_since: Time,
+    stall: leader::Stall,
+}
+
+impl Machine {
+    /// Returns the next action. An event that does not concern the current phase changes nothing.
+    pub(super) fn step(&mut self, view: &View, event: Event) -> Action {
+        let (phase, action) = match (std::mem::take(&mut self.phase), event) {
+            (_, Event::Leader(leader)) => self.follow(view, leader),
+            (Phase::Starting, Event::Done) => self.watch(view, Time::ZERO),
+            (Phase::Watching(watch), Event::Done) => self.on_timeout(view, &watch),
+            (phase @ Phase::Watching(_), Event::ConnectionClosed) => {
+                (phase, Action::SetLeaseTimer(follower::lease_end(view)))
+            }
+            (Phase::Watching(_), Event::LeaseTimer) if !self.has_lease(view) => self.pause(view),
+            (Phase::Pausing, Event::Random(random)) => self.back_off(view, random),
+            (Phase::Pausing, Event::Done) => (Phase::CatchingUp, Action::AwaitLog),
+            (Phase::CatchingUp, Event::Done) => self.on_caught_up(view),
+            (Phase::Deferring, Event::Done) => (Phase::Starting, Action::AwaitMembership),
+            (Phase::Due, Event::Done) => self.begin_round(view),
+            (Phase::Nominated, Event::Done) => self.ask_for_pre_votes(view),
+            (Phase::Asking(tally), Event::Reply(node, reply)) => {
+                self.on_reply(view, tally, node, reply)
+            }
+            (Phase::Asking(tally), Event::Done) => self.concede(view, &tally),
+            (Phase::Conceding(service), Event::Done) => self.lose(view, service),
+            (Phase::TakingOver, Event::Done) => {
+                self.lost_rounds = 0;
+                (Phase::Idle, Action::EndRound)
+            }
+            (phase, _) => (phase, Action::Continue),
+        };
+        self.phase = phase;
+        action
+    }
+}

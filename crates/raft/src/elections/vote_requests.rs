@@ -1,0 +1,66 @@
+//! Passes the messages of leaders and candidates to the state machine, and stores the votes that it gives.
+
+use openraft::async_runtime::WatchReceiver;
+
+use super::Elections;
+use super::machine::Machine;
+use crate::types::{Vote, VoteRequest, VoteResponse};
+
+/// Why a vote request gets no answer.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NoVote {
+    #[error("a part of this node's log is missing, and the candidate does not have it")]
+    LacksLog,
+    #[error("Raft has ended: {0}")]
+    Ended(String),
+}
+
+impl Elections {
+    /// Records that something from a leader has arrived. If this node already follows that leader, it counts as
+    /// contact, however long the disk takes to accept it.
+    pub(crate) fn heard_of(&self, vote: &Vote) {
+        if self.follows(vote) {
+            self.machine.update(Machine::hear_leader);
+        }
+    }
+
+    /// Records that a leader will send nothing for a while, if this node follows it.
+    pub(crate) fn expect_pause_of(&self, vote: &Vote) {
+        if self.follows(vote) {
+            self.machine.update(Machine::expect_pause);
+        }
+    }
+
+    fn follows(&self, vote: &Vote) -> bool {
+        vote.committed && *vote == self.raft.metrics().borrow_watched().vote
+    }
+
+    /// Whether this node would vote for the candidate. This changes nothing.
+    pub(crate) async fn pre_vote(&self, request: &VoteRequest) -> Result<VoteResponse, NoVote> {
+        self.check_log(request).await?;
+        Ok(self.decide(|machine, view| machine.pre_vote(view, request)))
+    }
+
+    /// Votes for the candidate if nothing is against it. The vote is durable when this returns.
+    pub(crate) async fn vote(&self, request: VoteRequest) -> Result<VoteResponse, NoVote> {
+        self.check_log(&request).await?;
+        let voted = match self.decide(|machine, view| machine.vote(view, request)) {
+            Ok(request) => self.raft.vote(request).await,
+            Err(refusal) => return Ok(refusal),
+        };
+        let response = voted.map_err(|ended| NoVote::Ended(ended.to_string()))?;
+        if response.vote_granted {
+            let took = self.log.vote_took();
+            self.machine
+                .update(|machine, now| machine.on_vote_stored(now, took));
+        }
+        Ok(response)
+    }
+
+    /// Waits until the peers were asked whether this node has lost entries.
+    async fn check_log(&self, request: &VoteRequest) -> Result<(), NoVote> {
+        let completeness = self.guard.known_completeness().await;
+        let may_vote = completeness.votes_for(request.last_log_id);
+        may_vote.then_some(()).ok_or(NoVote::LacksLog)
+    }
+}
