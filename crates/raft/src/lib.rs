@@ -26,6 +26,8 @@ mod role;
 mod snapshots;
 mod status;
 mod storage;
+#[cfg(test)]
+mod test_node;
 mod transport;
 mod types;
 

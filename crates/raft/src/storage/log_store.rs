@@ -421,28 +421,14 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 #[cfg(test)]
 mod tests {
     use openraft::storage::RaftLogStorageExt;
-    use zonemq_wal::Options;
-    use zonemq_world::real::RealWorld;
 
     use super::*;
+    use crate::test_node::TestNode;
 
     #[tokio::test]
     async fn log_read_that_starts_at_a_purged_index_returns_no_entries() {
-        let folder = tempfile::tempdir().unwrap();
-        let options = Options {
-            segment_bytes: 1 << 20,
-            open_segments: 4,
-            progress: zonemq_wal::Progress::default(),
-            directory: folder.path().to_owned(),
-        };
-        let (wal, _) = Wal::open(&RealWorld::new(), options).await.unwrap();
-        let mut log = LogStore::new(
-            GroupId(0),
-            wal,
-            &RecoveredGroup::default(),
-            Recorder::default(),
-        )
-        .unwrap();
+        let node = TestNode::start().await;
+        let mut log = node.store().await.log;
         let at = |index| LogId::new_term_index(1, index);
         let entries = (0..10).map(|index| LogEntry {
             log_id: at(index),

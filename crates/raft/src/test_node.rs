@@ -1,0 +1,54 @@
+//! A node for unit tests: n1 on real files, whose peers never answer.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tempfile::TempDir;
+use tokio::sync::mpsc;
+use zonemq_keys::ClusterKey;
+use zonemq_queue::cluster::rules::RulesVersion;
+use zonemq_wal::{GroupId, Options, Progress, RecoveredGroup, Wal};
+use zonemq_world::real::RealWorld;
+
+use crate::membership::members::Membership;
+use crate::storage::group_store::{GroupStore, Owner};
+use crate::{Host, LinkKey, NodeIdentity, Peers};
+
+/// It must live as long as its store.
+pub(crate) struct TestNode {
+    folder: TempDir,
+    pub(crate) host: Arc<Host>,
+}
+
+impl TestNode {
+    pub(crate) async fn start() -> TestNode {
+        let (folder, world) = (tempfile::tempdir().unwrap(), RealWorld::new());
+        let options = Options {
+            segment_bytes: 1 << 20,
+            open_segments: 4,
+            progress: Progress::default(),
+            directory: folder.path().join("log"),
+        };
+        let (wal, _) = Wal::open(&world, options).await.unwrap();
+        let key = LinkKey::Cluster(ClusterKey::new([7; 32]));
+        let peers = Peers::new(&world, &NodeIdentity::new("test", 1, &[key]).unwrap());
+        let host = Host::start(&world, wal, peers, &[GroupId::CLUSTER], 1 << 20);
+        let host = host.await.unwrap();
+        TestNode { folder, host }
+    }
+
+    /// Opens an empty store, without Raft.
+    pub(crate) async fn store(&self) -> GroupStore {
+        let owner = Owner {
+            group: GroupId::CLUSTER,
+            membership: Membership::begin(1, BTreeSet::from([1])).1,
+            snapshots: &self.folder.path().join("snapshots"),
+            compare_every: 100,
+            knows: RulesVersion::NEWEST,
+            progress: Progress::default(),
+        };
+        let (world, log) = (RealWorld::new(), RecoveredGroup::default());
+        let store = GroupStore::open(&world, &self.host, owner, log, mpsc::channel(1).0);
+        store.await.unwrap()
+    }
+}
