@@ -9,3 +9,5 @@ pub(crate) mod applied;
 pub(crate) mod network;
 pub(crate) mod rpc_handlers;
 pub(crate) mod state_machine;
+#[cfg(test)]
+mod tests;
