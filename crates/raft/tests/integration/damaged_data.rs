@@ -44,9 +44,7 @@ async fn node_votes_again_once_its_lost_message_bodies_are_restored() {
         (again.contents, again.contents_hash),
         (58, checked.contents_hash)
     );
-    for (_, node) in nodes {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
 
 /// Swaps the last two entries in the log of a stopped node, so that its state becomes wrong as if its memory had
@@ -116,7 +114,5 @@ async fn replica_stops_when_its_state_diverges_from_the_others() {
     let sent = propose(&nodes, send(sequence, "after it")).await;
     assert!(matches!(sent, Ok(Outcome::Sent(_))));
     assert_equal_state(&nodes).await;
-    for (_, node) in nodes {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }

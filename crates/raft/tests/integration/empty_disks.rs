@@ -17,12 +17,6 @@ async fn messages_at(nodes: &BTreeMap<u64, TestNode>) -> u64 {
     nodes[&1].group.read(zonemq_queue::state::State::messages)
 }
 
-async fn stop_all(nodes: BTreeMap<u64, TestNode>) {
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
-}
-
 /// Checks that this node, the only one with a log, cannot win an election.
 async fn assert_no_leader(candidate: &TestNode) {
     let elected = candidate

@@ -170,6 +170,12 @@ async fn start_all(
     nodes
 }
 
+async fn stop_all(nodes: BTreeMap<u64, TestNode>) {
+    for node in nodes.into_values() {
+        node.stop().await;
+    }
+}
+
 async fn leader_known_to(node: &TestNode) -> u64 {
     let mut leadership = node.group.leadership();
     let known = timeout(TIMEOUT, leadership.wait_for(|now| now.leader.is_some()));
@@ -258,9 +264,7 @@ async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
     assert!(matches!(&first, Ok(Outcome::Sent(sent)) if sent[0].is_ok()));
     assert_equal_state(&nodes).await;
 
-    for (_, node) in std::mem::take(&mut nodes) {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
     nodes = start_all(&addresses, folder.path()).await;
     // A retry of an acknowledged request gets the first reply.
     assert_eq!(propose(&nodes, send(2, "one")).await, first);
@@ -274,9 +278,7 @@ async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
         "{described:?}"
     );
     assert_equal_state(&nodes).await;
-    for (_, node) in nodes {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -292,18 +294,14 @@ async fn nodes_that_restart_often_take_snapshots() {
         for sequence in 10 * round + 2..10 * round + 12 {
             propose(&nodes, send(sequence, BODY)).await.unwrap();
         }
-        for node in nodes.into_values() {
-            node.stop().await;
-        }
+        stop_all(nodes).await;
     }
     let nodes = start_all(&addresses, folder.path()).await;
     for node in nodes.values() {
         let snapshot = node.group.wait_for(|status| status.snapshot_index > 0);
         timeout(TIMEOUT, snapshot).await.expect("a snapshot");
     }
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -342,9 +340,7 @@ async fn all_nodes_show_the_same_entries_and_bodies() {
         let answer = timeout(TIMEOUT, asked).await.unwrap().unwrap();
         assert_eq!(answer, format!("n{to}: what is there?"));
     }
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -362,9 +358,7 @@ async fn leadership_can_be_transferred() {
     assert_eq!(propose(&nodes, create(2)).await, Ok(Outcome::Exists));
     assert!(nodes[&new].group.confirm_leadership().await);
     assert!(!nodes[&old].group.confirm_leadership().await);
-    for (_, node) in nodes {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -375,9 +369,7 @@ async fn leadership_transfer_to_a_stopped_node_does_not_block_the_leader() {
     assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
     let leader = leader_known_to(&nodes[&1]).await;
     let leader = nodes.remove(&leader).unwrap();
-    for (_, node) in nodes {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
     // The timeout of the transfer is twice as long.
     let handed_over = leader.group.hand_over_leadership();
     let given_up = timeout(Duration::from_secs(1), handed_over).await;

@@ -54,9 +54,7 @@ async fn a_duplicate_node_stops_and_the_original_continues() {
         first.check_single_instance(&addresses[&3].into()).await,
         Ok(())
     );
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
 
 /// Stops a node, copies its data directory, and starts it again.
@@ -102,9 +100,7 @@ async fn rolled_back_node_and_stale_node_cannot_elect_a_leader() {
     copy_while_stopped(&mut nodes, 2, &addresses, folder.path()).await;
     nodes.remove(&1).unwrap().stop().await;
     send_ten(&nodes).await;
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 
     put_copy_back(2, folder.path());
     let mut nodes = BTreeMap::new();
@@ -125,9 +121,7 @@ async fn rolled_back_node_and_stale_node_cannot_elect_a_leader() {
     assert_equal_state(&nodes).await;
     let messages = nodes[&1].group.read(zonemq_queue::state::State::messages);
     assert_eq!(messages, 10);
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -142,9 +136,7 @@ async fn recovery_after_a_majority_was_rolled_back_requires_an_operator() {
     }
     send_ten(&nodes).await;
     assert_equal_state(&nodes).await;
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 
     for id in [1, 2] {
         put_copy_back(id, folder.path());

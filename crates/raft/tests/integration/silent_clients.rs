@@ -27,7 +27,5 @@ async fn idle_connections_to_the_peer_port_cannot_lock_out_peers() {
         assert_eq!(answer, Ok(Ok(format!("n{node}: hello").into())));
     }
     drop(silent);
-    for node in nodes.into_values() {
-        node.stop().await;
-    }
+    stop_all(nodes).await;
 }
