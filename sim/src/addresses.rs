@@ -1,8 +1,9 @@
 //! The addresses of nodes, which the simulated operator passes to each node when it starts.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use zonemq_node::{Member, NodeConfig};
 
 pub(crate) const FIRST_PEER_PORT: u16 = 4101;
@@ -31,21 +32,21 @@ impl Default for AddressBook {
 impl AddressBook {
     /// Changes the addresses of all nodes from their next start on.
     pub(crate) fn move_on(&self) {
-        self.locked().peer_port += 1;
+        self.0.lock().peer_port += 1;
     }
 
     pub(crate) fn peer_port(&self) -> u16 {
-        self.locked().peer_port
+        self.0.lock().peer_port
     }
 
     /// Records the id of a new node.
     pub(crate) fn add(&self, joined: &Member) {
-        self.locked().joined.insert(joined.id, joined.clone());
+        self.0.lock().joined.insert(joined.id, joined.clone());
     }
 
     /// Returns the peers for a node that starts. After a change, this includes the new addresses of all nodes.
     pub(crate) fn apply(&self, config: &mut NodeConfig) {
-        let addresses = self.locked();
+        let addresses = self.0.lock();
         config.peers.set_port(addresses.peer_port);
         if addresses.peer_port != FIRST_PEER_PORT {
             let joined = &addresses.joined;
@@ -57,9 +58,5 @@ impl AddressBook {
         for member in &mut config.members {
             member.peer.port = addresses.peer_port;
         }
-    }
-
-    fn locked(&self) -> MutexGuard<'_, Addresses> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

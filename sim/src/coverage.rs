@@ -1,7 +1,9 @@
 //! Counts the real effects of faults: a partition that blocked nothing has proved nothing.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// The counters of a run. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -10,7 +12,7 @@ pub(crate) struct Coverage(Arc<Mutex<BTreeMap<String, u64>>>);
 impl Coverage {
     /// Adds to a counter, named in plain words.
     pub(crate) fn add(&self, what: &str, count: u64) {
-        let mut counters = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counters = self.0.lock();
         match counters.get_mut(what) {
             Some(counter) => *counter += count,
             None => {
@@ -21,9 +23,6 @@ impl Coverage {
 
     /// All counters, by name.
     pub(crate) fn counts(&self) -> BTreeMap<String, u64> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.0.lock().clone()
     }
 }

@@ -3,12 +3,13 @@
 
 use std::fmt::Write;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use bytes::Bytes;
 use http::Request;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -84,11 +85,7 @@ impl Joining {
 
     /// Its id, after it has joined.
     pub(crate) fn id(&self) -> Option<u64> {
-        self.locked().as_ref().map(|joined| joined.id)
-    }
-
-    fn locked(&self) -> std::sync::MutexGuard<'_, Option<Joined>> {
-        self.joined.lock().unwrap_or_else(PoisonError::into_inner)
+        self.joined.lock().as_ref().map(|joined| joined.id)
     }
 
     /// Repeats the request until a node answers. Returns the id and all members.
@@ -107,7 +104,7 @@ impl Joining {
             "api": own.api,
             "peer": own.peer,
         });
-        let known = self.locked().clone();
+        let known = self.joined.lock().clone();
         let joined = match known {
             Some(joined) => joined,
             None => loop {
@@ -120,7 +117,7 @@ impl Joining {
                 sleep(PAUSE).await;
             },
         };
-        *self.locked() = Some(joined.clone());
+        *self.joined.lock() = Some(joined.clone());
         let own = Known {
             id: joined.id,
             ..own

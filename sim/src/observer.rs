@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id};
@@ -41,13 +42,9 @@ pub(crate) struct Seen {
 }
 
 impl Observer {
-    fn locked(&self) -> MutexGuard<'_, Seen> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns all data until now.
     pub(crate) fn seen(&self) -> Seen {
-        self.locked().clone()
+        self.0.lock().clone()
     }
 
     /// The `tracing` layer that records nodes.
@@ -78,13 +75,13 @@ impl Observer {
 
     /// Returns the warnings since the last call.
     pub(crate) fn take_logs(&self) -> Vec<LogLine> {
-        std::mem::take(&mut self.locked().logs)
+        std::mem::take(&mut self.0.lock().logs)
     }
 
     /// Records the current positions of all nodes.
     pub(crate) fn look(&self, cluster: &Cluster) {
         let at = micros(cluster.now());
-        let mut seen = self.locked();
+        let mut seen = self.0.lock();
         let replicas = cluster.replicas();
         for HostIndex(node) in cluster.indexes() {
             let own = replicas
@@ -200,7 +197,7 @@ impl<S: Subscriber + for<'s> LookupSpan<'s>> Layer<S> for Listener {
         let at = micros(world::elapsed());
         let mut fields = Fields::default();
         event.record(&mut fields);
-        let mut seen = self.0.locked();
+        let mut seen = self.0.0.lock();
         if event.metadata().target() == message_trace::TARGET {
             seen.record_message(node, at, &fields);
         } else if seen.logs.len() < MAX_LINES {

@@ -1,10 +1,10 @@
 //! One run: clients work while faults happen, then the cluster recovers, and the judge decides.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context;
+use parking_lot::Mutex;
 use turmoil::Sim;
 use zonemq_history::event::{Event, EventKind};
 use zonemq_history::{Verdict as Judged, judge};
@@ -16,25 +16,19 @@ use zonemq_sim_determinism as determinism;
 use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, NOT_SET_UP, QUIET, SET_UP_TIMEOUT, verdict};
 use zonemq_world::World;
 
-use crate::application;
 use crate::builds::Builds;
 use crate::case::Case;
 use crate::cluster::{Cluster, Host, HostIndex};
 use crate::faults::{self, Injector};
-use crate::features;
 use crate::finished::Finished;
-use crate::full_disks;
 use crate::invariants::Invariants;
-use crate::limits;
 use crate::observer::Observer;
 use crate::progress::Progress;
-use crate::signatures;
 use crate::software::Layout;
-use crate::spread;
-use crate::syncs;
 use crate::time_jumps::TimeJumps;
 use crate::workload::{self, Task};
 use crate::world::{EPOCH, recorder};
+use crate::{application, features, full_disks, limits, signatures, spread, syncs};
 
 /// Maximum time in which a cluster without faults must elect a leader and catch up.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -49,7 +43,7 @@ static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 pub(crate) fn watch_panics() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        let mut panics = PANICS.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut panics = PANICS.lock();
         panics.push(panic.to_string());
         report(panic);
     }));
@@ -57,7 +51,7 @@ pub(crate) fn watch_panics() {
 
 /// All panics until now.
 pub(crate) fn panics() -> Vec<String> {
-    let panics = PANICS.lock().unwrap_or_else(PoisonError::into_inner);
+    let panics = PANICS.lock();
     panics.clone()
 }
 

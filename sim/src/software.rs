@@ -2,9 +2,10 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use zonemq_node::{
     Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown,
     FolderMark, LinkKey, Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion, StartError,
@@ -59,7 +60,7 @@ pub(crate) struct NodeHandleState {
 
 impl NodeHandle {
     pub(crate) fn with<T>(&self, look: impl FnOnce(&mut NodeHandleState) -> T) -> T {
-        look(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        look(&mut self.0.lock())
     }
 }
 

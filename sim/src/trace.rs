@@ -3,9 +3,10 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use anyhow::Context;
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
@@ -43,7 +44,7 @@ impl Trace {
         if let Some(path) = file {
             let created = File::create(path)
                 .with_context(|| format!("{} cannot be written", path.display()))?;
-            trace.locked().file = Some(BufWriter::new(created));
+            trace.0.lock().file = Some(BufWriter::new(created));
         }
         Ok(trace)
     }
@@ -57,13 +58,9 @@ impl Trace {
             .with_filter(LevelFilter::TRACE)
     }
 
-    fn locked(&self) -> std::sync::MutexGuard<'_, Recorded> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The hash and length of the log.
     pub(crate) fn finish(&self) -> io::Result<(String, u64)> {
-        let mut recorded = self.locked();
+        let mut recorded = self.0.lock();
         if let Some(file) = &mut recorded.file {
             file.flush()?;
         }
@@ -79,7 +76,7 @@ impl Trace {
 
 impl Write for Trace {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut recorded = self.locked();
+        let mut recorded = self.0.lock();
         recorded.hash.update(bytes);
         recorded.bytes += bytes.len() as u64;
         if let Some(file) = &mut recorded.file {

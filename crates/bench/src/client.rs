@@ -1,9 +1,10 @@
 //! The task of each client: it has one connection, and sends one request at a time until it is stopped.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 
 use crate::connection::{Action, CallError, Connection};
@@ -104,7 +105,7 @@ impl Client {
             // Never closed.
             let _one_of_few = shared.connecting.acquire().await;
             if let Err(error) = connection.open().await {
-                self.tally().failed(&error);
+                self.tally.lock().failed(&error);
             }
         }
         drop(self.ready.take());
@@ -143,15 +144,10 @@ impl Client {
                 Role::Wait => work.wait().await,
             };
             if let Err(error) = done {
-                self.tally().failed(&error);
+                self.tally.lock().failed(&error);
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
             }
         }
-    }
-
-    fn tally(&self) -> MutexGuard<'_, Tally> {
-        // Counts are always consistent.
-        self.tally.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -221,19 +217,19 @@ impl Work<'_> {
         let (action, body) = self.bodies.receive(WAIT_SECONDS);
         let answer = self.connection.call(action, body).await?;
         let Some(received) = messages(&answer) else {
-            self.client.tally().failed_with("unreadable", || {
+            self.client.tally.lock().failed_with("unreadable", || {
                 format!("not an SQS response: {}", start_of(&answer))
             });
             return Ok(());
         };
         if received.is_empty() {
-            self.client.tally().empty_receives += 1;
+            self.client.tally.lock().empty_receives += 1;
             return Ok(());
         }
         let now = self.count(Operation::Receive, received.len(), received.len(), asked);
         if matches!(options.workload, Workload::Mixed { standing: None }) {
             let since_epoch = now - self.client.shared.epoch;
-            let mut tally = self.client.tally();
+            let mut tally = self.client.tally.lock();
             for sent in received.iter().filter_map(|message| sent_at(&message.body)) {
                 tally.arrived(since_epoch.saturating_sub(sent));
             }
@@ -258,7 +254,7 @@ impl Work<'_> {
         let (action, body) = self.bodies.receive(MAX_WAIT_SECONDS);
         let answer = self.connection.call(action, body).await?;
         match messages(&answer).map_or(0, |messages| messages.len()) {
-            0 => self.client.tally().empty_receives += 1,
+            0 => self.client.tally.lock().empty_receives += 1,
             // Another program sent this message.
             received => drop(self.count(Operation::Receive, received, received, asked)),
         }
@@ -274,7 +270,7 @@ impl Work<'_> {
         asked: Instant,
     ) -> Instant {
         let now = Instant::now();
-        let mut tally = self.client.tally();
+        let mut tally = self.client.tally.lock();
         tally.done(operation, messages, now - asked, now - self.begun);
         for _ in messages..asked_for {
             tally.failed_with("entry of a batch", || {

@@ -5,11 +5,12 @@
 use std::future::Future;
 use std::io;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -336,7 +337,7 @@ impl ClientSet {
     fn tally(&self) -> Tally {
         let mut sum = Tally::new(self.interval);
         for thread in &self.threads {
-            sum.add(&thread.tally.lock().unwrap_or_else(PoisonError::into_inner));
+            sum.add(&thread.tally.lock());
         }
         sum
     }

@@ -1,10 +1,11 @@
 //! Aggregates the view of the cluster from all nodes, once for all viewers, and only while there are any.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
@@ -32,7 +33,7 @@ struct Responses {
 
 impl Responses {
     fn record(&self, node: u64, round: u64, answer: Answer) {
-        let mut nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut nodes = self.nodes.lock();
         nodes.insert(node, (round, answer));
         self.changed.notify_one();
     }
@@ -40,7 +41,7 @@ impl Responses {
     /// Resolves when every node has responded in this round.
     async fn all_responded(&self, round: u64, members: &[Member]) {
         let is_in = |member: &Member| {
-            let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+            let nodes = self.nodes.lock();
             nodes
                 .get(&member.id)
                 .is_some_and(|(last, _)| *last >= round)
@@ -52,7 +53,7 @@ impl Responses {
 
     /// The nodes of a view as a JSON array, once each was queried.
     fn nodes(&self, members: &[Member]) -> Option<String> {
-        let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let nodes = self.nodes.lock();
         let answers = members
             .iter()
             .map(|member| Some((member, &nodes.get(&member.id)?.1)));
@@ -61,7 +62,7 @@ impl Responses {
 
     /// The view with these nodes, and the diagnosis that follows from their responses.
     fn view(&self, from: u64, nodes: &str) -> Bytes {
-        let answers = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let answers = self.nodes.lock();
         let statuses = answers
             .values()
             .filter_map(|(_, answer)| serde_json::from_str(answer.as_ref().ok()?).ok());

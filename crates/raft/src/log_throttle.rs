@@ -1,9 +1,9 @@
 //! Limits repeated log messages: refused peers and clients with failing requests retry at once.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The same message is logged again after this time.
@@ -18,7 +18,7 @@ pub struct LogThrottle(Mutex<BTreeMap<String, Instant>>);
 impl LogThrottle {
     /// Whether this message should be logged now.
     pub fn admits(&self, sentence: &str) -> bool {
-        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.0.lock();
         logged.retain(|_, at| at.elapsed() < REPEAT_AFTER);
         if logged.len() >= MAX_MESSAGES || logged.contains_key(sentence) {
             return false;

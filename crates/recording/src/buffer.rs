@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::event::{Event, EventKind, Role};
@@ -159,7 +160,7 @@ impl Recorder {
     pub fn record(&self, what: EventKind) {
         if let Some(shared) = &self.shared {
             let at = micros((shared.clock)());
-            shared.locked().push(self.group, Event(at, what));
+            shared.buffer.lock().push(self.group, Event(at, what));
         }
     }
 
@@ -169,7 +170,7 @@ impl Recorder {
             return Recorded::default();
         };
         let now = micros((shared.clock)());
-        let buffer = shared.locked();
+        let buffer = shared.buffer.lock();
         let from = now.saturating_sub(micros(time));
         let is_mine =
             |(group, event): &&(u32, Event)| *group == self.group || event.1.is_of_whole_node();
@@ -201,12 +202,7 @@ impl Recorder {
     }
 }
 
-impl Shared {
-    // A panic cannot leave the buffer inconsistent enough to matter: it is only shown.
-    fn locked(&self) -> MutexGuard<'_, Buffer> {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
+impl Shared {}
 
 impl fmt::Debug for Recorder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

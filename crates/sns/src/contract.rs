@@ -2,8 +2,9 @@
 //! messages.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use zonemq_contracts::{Schema, check_cost};
 use zonemq_queue::topics::command::Publication;
@@ -101,7 +102,7 @@ impl Contracts {
 
     fn ready(&self, contract: &str) -> Arc<Ready> {
         // The map is consistent even if a thread panicked while it held the lock.
-        let locked = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let locked = || self.0.lock();
         if let Some(ready) = locked().get(contract) {
             return ready.clone();
         }

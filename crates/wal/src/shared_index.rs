@@ -2,8 +2,9 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use zonemq_world::{Disk, OpenMode};
 
 use crate::entry_index::EntryIndex;
@@ -47,11 +48,11 @@ impl<D: Disk> SharedIndex<D> {
     }
 
     pub(crate) fn index(&self) -> RwLockReadGuard<'_, Index<D::File>> {
-        self.index.read().unwrap_or_else(PoisonError::into_inner)
+        self.index.read()
     }
 
     pub(crate) fn index_mut(&self) -> RwLockWriteGuard<'_, Index<D::File>> {
-        self.index.write().unwrap_or_else(PoisonError::into_inner)
+        self.index.write()
     }
 
     /// Adds a new segment, to which the writer has switched.

@@ -1,7 +1,7 @@
 //! An SQS client that uses JSON over HTTP, on a real or simulated network.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,6 +9,7 @@ use http::{Request, header};
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
+use parking_lot::RwLock;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -66,21 +67,17 @@ impl From<Vec<SocketAddr>> for Nodes {
 impl Nodes {
     /// Adds a node for all clients.
     pub fn add(&self, node: SocketAddr) {
-        let mut nodes = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut nodes = self.0.write();
         nodes.push(node);
     }
 
     /// The address of a node. Numbers wrap around.
     fn place(&self, number: usize) -> usize {
-        number % self.locked().len()
+        number % self.0.read().len()
     }
 
     fn at(&self, place: usize) -> SocketAddr {
-        self.locked()[place]
-    }
-
-    fn locked(&self) -> RwLockReadGuard<'_, Vec<SocketAddr>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()[place]
     }
 }
 

@@ -1,8 +1,9 @@
 //! Records the requests of clients and their results in the format of the judge.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use zonemq_history::event::{Event, EventKind, Operation, Outcome};
 use zonemq_history::{EventOrderError, History};
 
@@ -53,7 +54,7 @@ impl Recorder {
     }
 
     pub(crate) fn set_origin(&self, origin: Option<Duration>) {
-        self.locked().origin = origin;
+        self.recorded.lock().origin = origin;
     }
 
     /// The time since the scenario began.
@@ -63,11 +64,7 @@ impl Recorder {
 
     /// Converts a time of the stopwatch.
     pub fn scenario_time(&self, now: Duration) -> Duration {
-        now.saturating_sub(self.locked().origin.unwrap_or(now))
-    }
-
-    fn locked(&self) -> MutexGuard<'_, Recorded> {
-        self.recorded.lock().unwrap_or_else(PoisonError::into_inner)
+        now.saturating_sub(self.recorded.lock().origin.unwrap_or(now))
     }
 
     /// Records an event that is not part of a call.
@@ -78,7 +75,7 @@ impl Recorder {
     /// The same for a caller that knows the time better than the stopwatch.
     pub fn note_at(&self, now: Duration, kind: EventKind) {
         let now = u64::try_from(self.scenario_time(now).as_micros()).unwrap_or(u64::MAX);
-        let mut recorded = self.locked();
+        let mut recorded = self.recorded.lock();
         // Between two steps of a simulation, no host has a clock.
         let last = recorded.events.last().map_or(0, |event| event.at);
         let at = now.max(last);
@@ -88,7 +85,7 @@ impl Recorder {
     /// Records the start of a call, and returns its number.
     pub fn invoke(&self, client: &str, operation: Operation) -> u64 {
         let call = {
-            let mut recorded = self.locked();
+            let mut recorded = self.recorded.lock();
             recorded.calls += 1;
             recorded.calls
         };
@@ -132,12 +129,12 @@ impl Recorder {
 
     /// The number of calls that have begun.
     pub fn calls(&self) -> u64 {
-        self.locked().calls
+        self.recorded.lock().calls
     }
 
     /// All events until now.
     pub fn events(&self) -> Vec<Event> {
-        self.locked().events.clone()
+        self.recorded.lock().events.clone()
     }
 
     /// All events until now, for the judge.

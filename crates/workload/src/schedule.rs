@@ -1,9 +1,10 @@
 //! When the sends of each sender were due, including those that it did not make because it waited for a response.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use zonemq_report::DueSends;
 use zonemq_scenario::Pace;
 
@@ -20,17 +21,13 @@ struct Send {
 }
 
 impl Schedules {
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<String, Vec<Send>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Notes a sender, even if it never sends.
     pub(crate) fn add(&self, sender: &str) {
-        self.locked().insert(sender.to_owned(), Vec::new());
+        self.0.lock().insert(sender.to_owned(), Vec::new());
     }
 
     pub(crate) fn senders(&self) -> Vec<String> {
-        self.locked().keys().cloned().collect()
+        self.0.lock().keys().cloned().collect()
     }
 
     pub(crate) fn begin(&self, sender: &str, due: Duration) {
@@ -39,21 +36,22 @@ impl Schedules {
             ended: None,
             is_acknowledged: false,
         };
-        self.locked()
+        self.0
+            .lock()
             .entry(sender.to_owned())
             .or_default()
             .push(send);
     }
 
     pub(crate) fn end(&self, sender: &str, now: Duration, is_acknowledged: bool) {
-        if let Some(last) = self.locked().get_mut(sender).and_then(|it| it.last_mut()) {
+        if let Some(last) = self.0.lock().get_mut(sender).and_then(|it| it.last_mut()) {
             (last.ended, last.is_acknowledged) = (Some(now), is_acknowledged);
         }
     }
 
     /// The sends of a sender that were due before `until`.
     pub(crate) fn due_sends(&self, sender: &str, pace: Pace, until: Duration) -> DueSends {
-        let all = self.locked();
+        let all = self.0.lock();
         let sends = all.get(sender).map_or(&[][..], Vec::as_slice);
         let made = &sends[..sends.partition_point(|send| send.due < until)];
         let mut due = DueSends::default();

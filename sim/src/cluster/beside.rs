@@ -1,8 +1,9 @@
 //! A second cluster on the same network, which is restored from a backup of the first. It has the same name and key.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use zonemq_node::{FolderMark, NodeConfig, Progress, RESTORED_NODE, Restore};
 use zonemq_world::{Disk, DiskFile, OpenMode, World};
 
@@ -83,10 +84,7 @@ impl Cluster {
                 Arc::default()
             };
             self.sim.host(host.name.as_str(), move || {
-                let (software, source) = (
-                    software.clone(),
-                    source.lock().unwrap_or_else(PoisonError::into_inner).take(),
-                );
+                let (software, source) = (software.clone(), source.lock().take());
                 async move {
                     if let Some(source) = source {
                         Box::pin(restore(source, &software.world, &software.config)).await?;

@@ -9,11 +9,12 @@ use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 use zonemq_faults::{LinkRule, Passage};
@@ -89,27 +90,23 @@ impl Fabric {
         }
     }
 
-    fn locked(&self) -> MutexGuard<'_, FabricState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Sets the rule for all packets from `from` to `to`.
     pub(crate) fn set(&self, from: IpAddr, to: IpAddr, rule: LinkRule) {
-        let mut state = self.locked();
+        let mut state = self.state.lock();
         state.links.entry((from, to)).or_default().rule = rule;
         state.wake_all();
     }
 
     /// Holds or releases only the replies from `from` to `to`, whatever the rule for their link is.
     pub(crate) fn set_replies(&self, from: IpAddr, to: IpAddr, passage: Passage) {
-        let mut state = self.locked();
+        let mut state = self.state.lock();
         state.replies.insert((from, to), passage);
         state.wake_all();
     }
 
     /// Disconnects a host without notifying its peers, or connects it again.
     pub(crate) fn set_power(&self, host: IpAddr, is_on: bool) {
-        let mut state = self.locked();
+        let mut state = self.state.lock();
         if is_on {
             state.dark.remove(&host);
         } else {
@@ -120,7 +117,7 @@ impl Fabric {
 
     /// Lets a port refuse connections, or accept them again.
     pub(crate) fn set_closed(&self, address: SocketAddr, is_closed: bool) {
-        let closed = &mut self.locked().closed;
+        let closed = &mut self.state.lock().closed;
         if is_closed {
             closed.insert(address);
         } else {
@@ -129,14 +126,14 @@ impl Fabric {
     }
 
     fn rule(&self, from: IpAddr, to: IpAddr) -> LinkRule {
-        self.locked().rule(from, to)
+        self.state.lock().rule(from, to)
     }
 
     /// Completes when both directions are open, because a connection needs a response.
     async fn passable(&self, from: IpAddr, to: IpAddr) {
         let mut was_blocked = false;
         poll_fn(|context| {
-            let mut state = self.locked();
+            let mut state = self.state.lock();
             for (from, to) in [(from, to), (to, from)] {
                 if state.rule(from, to).passage != Passage::Open {
                     if !was_blocked {
@@ -225,7 +222,7 @@ impl Network for SimNetwork {
         if !late.is_zero() {
             sleep(late).await;
         }
-        if self.fabric.locked().closed.contains(&address) {
+        if self.fabric.state.lock().closed.contains(&address) {
             // Time must pass, or a client without pauses would try for ever within one step.
             sleep(Duration::from_millis(1)).await;
             return Err(io::ErrorKind::ConnectionRefused.into());
@@ -334,7 +331,7 @@ impl SimStream {
         let Some((due, _)) = self.inbox.front() else {
             return Poll::Pending;
         };
-        let mut state = self.fabric.locked();
+        let mut state = self.fabric.state.lock();
         let of_replies = state
             .replies
             .get(&(self.peer, self.me))

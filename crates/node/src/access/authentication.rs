@@ -1,11 +1,12 @@
 //! Authenticates callers by their signatures and the access keys that this node knows.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Request;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 use zonemq_keys::{AccessKey, ClusterKey, Secret};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
@@ -224,7 +225,8 @@ impl Authenticator {
         };
         let key = self.valid_key(claim.access_key(), router).await?;
         let cached = self
-            .signing_keys()
+            .signing_keys
+            .lock()
             .get(&(claim.scope(), key.version))
             .cloned();
         let is_cached = cached.is_some();
@@ -265,7 +267,7 @@ impl Authenticator {
         let signer = check_signature(claim, &signing_key, request, public_url, now)?;
         if let Some(scope) = scope {
             // Only after the check: otherwise, anybody could fill the cache.
-            let mut keys = self.signing_keys();
+            let mut keys = self.signing_keys.lock();
             if keys.len() >= MAX_SIGNING_KEYS {
                 keys.clear();
             }
@@ -277,11 +279,6 @@ impl Authenticator {
             region: signer.region().to_owned(),
             who: key.who,
         })
-    }
-
-    fn signing_keys(&self) -> MutexGuard<'_, SigningKeys> {
-        let keys = self.signing_keys.lock();
-        keys.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Requests of the operator's console count as the root user.

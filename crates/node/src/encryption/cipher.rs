@@ -1,10 +1,11 @@
 //! Encrypts and decrypts message bodies with data keys that are replaced after a short time.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use zonemq_keys::{DataKey, KmsKey, KmsKeys, MasterKey, master_key_name};
 use zonemq_queue::command::MasterKeyError;
@@ -147,7 +148,7 @@ impl Cipher {
 
     /// A data key that may encrypt one more text, and its number.
     fn data_key(&self, name: &str, master: &MasterKey) -> (u128, Arc<DataKey>) {
-        let mut data_keys = self.data_keys();
+        let mut data_keys = self.data_keys.lock();
         let now = Instant::now();
         if let Some(encrypting) = data_keys.encrypting.get_mut(name)
             && encrypting.until > now
@@ -178,14 +179,19 @@ impl Cipher {
         let header = body.header;
         let read = |key: &DataKey| key.decrypt(header.nonce, body.header_bytes, body.encrypted);
         let master_keys = self.master_keys(header.master_key, of_cluster)?;
-        let known = self.data_keys().decrypting.get(&header.data_key).cloned();
+        let known = self
+            .data_keys
+            .lock()
+            .decrypting
+            .get(&header.data_key)
+            .cloned();
         if let Some(text) = known.and_then(|key| read(&key).ok()) {
             return Ok(text);
         }
         for master in master_keys {
             let key = master.data_key(header.data_key);
             if let Ok(text) = read(&key) {
-                let decrypting = &mut self.data_keys().decrypting;
+                let decrypting = &mut self.data_keys.lock().decrypting;
                 if decrypting.len() >= MAX_CACHED {
                     decrypting.clear();
                 }
@@ -194,12 +200,6 @@ impl Cipher {
             }
         }
         Err(MasterKeyError::NotFound)
-    }
-
-    fn data_keys(&self) -> MutexGuard<'_, DataKeys> {
-        self.data_keys
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -351,8 +351,8 @@ mod tests {
         encrypted(&cipher, "").expect("encrypted");
         let [one, other] = [(); 2].map(|()| {
             let clone = self::cipher(None);
-            let encrypting = cipher.data_keys().encrypting.clone();
-            clone.data_keys().encrypting = encrypting;
+            let encrypting = cipher.data_keys.lock().encrypting.clone();
+            clone.data_keys.lock().encrypting = encrypting;
             let next = encrypted(&clone, "").expect("encrypted");
             let header = EncryptedBody::read(&next.body).map(|body| body.header);
             header.map(|it| (it.data_key, it.nonce)).expect("encrypted")

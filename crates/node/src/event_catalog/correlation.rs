@@ -6,7 +6,6 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use serde::{Deserialize, Serialize};
 use zonemq_admin::messages::{CloudEvent, CorrelationTrace, Event};
 use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};

@@ -1,9 +1,10 @@
 //! Active faults of this node, with their remaining time.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use zonemq_faults::{Effect, Fault, FaultError, FaultRules, MAX_FAULTS};
@@ -105,15 +106,10 @@ impl ActiveFaults {
         }
     }
 
-    // Each critical section leaves the map consistent.
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<u64, InjectedFault>> {
-        self.posted.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Activates a fault, and replaces an active one with the same number. Returns its number.
     pub fn post(&self, fault: Fault) -> Result<u64, FaultError> {
         fault.check()?;
-        let mut posted = self.locked();
+        let mut posted = self.posted.lock();
         let number = match fault.number {
             0 => posted.keys().next_back().map_or(1, |last| last + 1),
             number => number,
@@ -143,7 +139,7 @@ impl ActiveFaults {
     /// Extends an active fault to this duration from now; `false` if there is none with this number. A client that
     /// may vanish sets short faults, and extends them as long as it is there.
     pub(crate) fn renew(&self, number: u64, left: Duration) -> bool {
-        let mut posted = self.locked();
+        let mut posted = self.posted.lock();
         let Some(fault) = posted.get_mut(&number) else {
             return false;
         };
@@ -154,7 +150,7 @@ impl ActiveFaults {
 
     /// Removes a fault; `false` if there is none with this number.
     pub(crate) fn undo(&self, number: u64) -> bool {
-        let mut posted = self.locked();
+        let mut posted = self.posted.lock();
         let Some(fault) = posted.remove(&number) else {
             return false;
         };
@@ -166,7 +162,7 @@ impl ActiveFaults {
 
     /// Removes all faults.
     pub(crate) fn heal(&self) {
-        let mut posted = self.locked();
+        let mut posted = self.posted.lock();
         if !posted.is_empty() {
             tracing::warn!(faults = posted.len(), "all faults removed");
         }
@@ -184,7 +180,8 @@ impl ActiveFaults {
             let left = until.saturating_duration_since(now).as_millis();
             u64::try_from(left).unwrap_or(u64::MAX)
         };
-        self.locked()
+        self.posted
+            .lock()
             .iter()
             .map(|(number, fault)| Fault {
                 number: *number,
@@ -210,7 +207,12 @@ impl ActiveFaults {
     /// Ends each fault when its time is over.
     async fn run(self) {
         loop {
-            let next = self.locked().values().filter_map(|fault| fault.until).min();
+            let next = self
+                .posted
+                .lock()
+                .values()
+                .filter_map(|fault| fault.until)
+                .min();
             let is_over = async {
                 match next {
                     Some(until) => sleep_until(until).await,
@@ -226,7 +228,7 @@ impl ActiveFaults {
 
     fn remove_expired(&self) {
         let now = Instant::now();
-        let mut posted = self.locked();
+        let mut posted = self.posted.lock();
         posted.retain(|number, fault| {
             let lasts = fault.until.is_none_or(|until| until > now);
             if !lasts {

@@ -1,6 +1,5 @@
 //! Messages that are on their way to or from a queue, and wait in a channel between two queue groups.
 
-use serde::{Deserialize, Serialize};
 use zonemq_admin::messages::ChannelMessage;
 use zonemq_queue::channels::InChannel;
 use zonemq_queue::ids::QueueKey;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -29,10 +29,7 @@ pub(super) async fn in_other_groups(node: &InspectionContext) -> Arc<SourcesByQu
     if !node.groups.is_sharded() {
         return Arc::default();
     }
-    let latest = || {
-        let latest = node.queue_readings.sources.lock();
-        latest.unwrap_or_else(PoisonError::into_inner)
-    };
+    let latest = || node.queue_readings.sources.lock();
     if let Some((at, sources)) = &*latest()
         && at.elapsed() < REFRESH_INTERVAL
     {

@@ -9,7 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::{Value, json};
-use zonemq_admin::messages::{EntryPosition, PeekedMessage, ShownMessage, TimelineEvent};
+use zonemq_admin::messages::{EntryPosition, ShownMessage, TimelineEvent};
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::inspect::InspectedMessage;

@@ -1,6 +1,6 @@
 //! A page of all queues, with their reports, as this node sees them.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -94,8 +94,7 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQ
 
 /// All queues of clients on this node, in the order in which they are listed.
 fn all_queues(node: &InspectionContext, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
-    let latest = node.queue_readings.ranked.lock();
-    let mut latest = latest.unwrap_or_else(PoisonError::into_inner);
+    let mut latest = node.queue_readings.ranked.lock();
     if let Some((at, all)) = &*latest
         && at.elapsed()
             < READ_PAUSE * u32::try_from(all.len().div_ceil(QUEUES_PER_PAUSE)).unwrap_or(u32::MAX)

@@ -1,8 +1,9 @@
 //! The order in which queues are listed, and the cache of the last ranking.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;

@@ -1,11 +1,8 @@
 //! Messages as operators see them: state, attributes, and a body that is decrypted and, if it is long, truncated.
 
-use std::collections::BTreeMap;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use serde::Serialize;
 use zonemq_admin::messages::{PeekedMessage, ShownAttribute, ShownBody, ShownMessage};
 use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes};
 use zonemq_queue::state::inspect::{InspectedMessage, MessageState};

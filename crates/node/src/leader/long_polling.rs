@@ -2,9 +2,10 @@
 //! send or at the end of a delay or visibility timeout, one receiver is woken.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 use zonemq_queue::command::Event;
@@ -158,10 +159,7 @@ impl WaitLists {
 
 impl Waiters {
     fn locked(&self) -> MutexGuard<'_, WaitLists> {
-        self.shared
-            .lists
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.shared.lists.lock()
     }
 
     /// Adds a receiver at the end.

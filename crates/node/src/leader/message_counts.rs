@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 
+use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::command::{Command, Event, Outcome, Reply};
 use zonemq_queue::ids::{MessageKey, QueueKey};
@@ -134,7 +135,7 @@ impl MessageCounters {
             // Outboxes are internal.
             return None;
         }
-        let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
+        let queues = self.queues.read();
         let queue = match queues.get(queue) {
             Some(counters) => CountedQueue::Known(counters.clone()),
             None => CountedQueue::New(Box::new(queue.clone())),
@@ -190,14 +191,14 @@ impl MessageCounters {
     }
 
     fn counters(&self, queue: &QueueKey) -> Option<Arc<QueueCounters>> {
-        let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
+        let queues = self.queues.read();
         let known = queues.get(queue).cloned();
         drop(queues);
         known.or_else(|| self.add_queue(queue.clone()))
     }
 
     fn add_queue(&self, queue: QueueKey) -> Option<Arc<QueueCounters>> {
-        let mut queues = self.queues.write().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.queues.write();
         if queues.len() >= MAX_QUEUES && !queues.contains_key(&queue) {
             return None;
         }
@@ -215,13 +216,13 @@ impl MessageCounters {
 
     /// When somebody asked this queue for messages last, as far as this node knows.
     pub(crate) fn last_receive(&self, queue: &QueueKey) -> Option<Millis> {
-        let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
+        let queues = self.queues.read();
         let last = queues.get(queue)?.last_receive.load(Ordering::Relaxed);
         (last > 0).then_some(Millis(last))
     }
 
     pub(crate) fn counts(&self, queue: &QueueKey) -> Counts {
-        let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
+        let queues = self.queues.read();
         let counters = queues.get(queue);
         counters.map_or(Counts::default(), |it| it.counters.counts())
     }
@@ -235,7 +236,7 @@ impl MessageCounters {
         let there: BTreeSet<&QueueKey> = queues.into_iter().collect();
         let mut after = Bound::Unbounded;
         loop {
-            let counted = self.queues.read().unwrap_or_else(PoisonError::into_inner);
+            let counted = self.queues.read();
             let next = counted.range((after, Bound::Unbounded));
             let next = next.take(QUEUES_PER_LOCK);
             let next: Vec<Arc<QueueKey>> = next.map(|(queue, _)| Arc::clone(queue)).collect();
@@ -243,7 +244,7 @@ impl MessageCounters {
             let is_gone = |queue: &&Arc<QueueKey>| !there.contains(&***queue);
             let gone: Vec<&Arc<QueueKey>> = next.iter().filter(is_gone).collect();
             if !gone.is_empty() {
-                let mut counted = self.queues.write().unwrap_or_else(PoisonError::into_inner);
+                let mut counted = self.queues.write();
                 for queue in gone {
                     counted.remove(queue);
                 }

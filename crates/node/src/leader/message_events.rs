@@ -4,8 +4,9 @@
 //! of its own time, so the history of a message is complete only with the events of all nodes.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use zonemq_queue::command::Moved;
 use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_queue::time::{Millis, Seconds};
@@ -78,7 +79,7 @@ impl MessageEvents {
         queue: &Arc<QueueKey>,
         all: impl IntoIterator<Item = EventKind>,
     ) {
-        let mut buffer = self.locked();
+        let mut buffer = self.0.lock();
         for kind in all {
             let queue = Arc::clone(queue);
             buffer.push(MessageEvent { at, queue, kind }, MAX_EVENTS);
@@ -92,7 +93,7 @@ impl MessageEvents {
         let mut location = None;
         let mut next = 0;
         loop {
-            let buffer = self.locked();
+            let buffer = self.0.lock();
             history.since = buffer.since;
             let first = next.max(buffer.dropped) - buffer.dropped;
             let searched = buffer.events.iter().skip(first).take(EVENTS_PER_LOCK);
@@ -111,10 +112,6 @@ impl MessageEvents {
             }
             next = buffer.dropped + first + count;
         }
-    }
-
-    fn locked(&self) -> MutexGuard<'_, Buffer> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,11 @@
 //! What the partitions of spread queues last reported, so that this node can show each of them as one queue.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::QueueKey;
-
 use zonemq_queue::state::inspect::QueueStatistics;
 use zonemq_queue::time::Millis;
 
@@ -52,7 +52,7 @@ pub(crate) struct PartitionReadings(Arc<RwLock<BTreeMap<u32, OfGroup>>>);
 impl PartitionReadings {
     /// A group that has not been asked yet counts as available.
     pub(super) fn of(&self, queue: &QueueKey, group: u32) -> KnownPartition {
-        let all = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.read();
         let known = all.get(&group);
         let by_queue = known.and_then(|it| it.by_queue.as_ref());
         KnownPartition {
@@ -67,7 +67,7 @@ impl PartitionReadings {
 
     /// A group that has not answered keeps its last readings: zero would hide its messages.
     pub(crate) fn update(&self, group: u32, readings: Option<GroupReadings>, has_leader: bool) {
-        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.write();
         let known = all.entry(group).or_default();
         known.is_available = has_leader && readings.is_some();
         if let Some(readings) = readings {

@@ -4,9 +4,10 @@
 //! busy, the history is shorter.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::inspect::QueueStatistics;
@@ -108,24 +109,24 @@ pub(crate) struct Rates {
 
 impl QueueHistory {
     pub(crate) fn record(&self, at: Millis, queues: &[QueueReading]) {
-        self.locked().record(at, queues, MAX_POINTS);
+        self.0.lock().record(at, queues, MAX_POINTS);
     }
 
     /// Notes whether this node leads.
     pub(crate) fn note_leadership(&self, leads: bool, at: Millis) {
-        let since = &mut self.locked().leads_since;
+        let since = &mut self.0.lock().leads_since;
         *since = leads.then(|| since.unwrap_or(at));
     }
 
     /// Since when this node has been the leader, to a few seconds.
     pub(crate) fn leads_since(&self) -> Option<Millis> {
-        self.locked().leads_since
+        self.0.lock().leads_since
     }
 
     /// The last hour in so many intervals, or less if the history is shorter.
     pub(crate) fn window(&self, now: Millis, intervals: usize) -> Window {
         let step = step_millis();
-        let first = self.locked().steps.front().map_or(now, |step| step.at);
+        let first = self.0.lock().steps.front().map_or(now, |step| step.at);
         let hour = step * MAX_STEPS as u64;
         let end = Millis((now.0 / step + 1) * step);
         let reach = end.millis_since(first).min(hour);
@@ -138,16 +139,12 @@ impl QueueHistory {
     }
 
     pub(crate) fn curves(&self, queue: &QueueKey, window: Window) -> Curves {
-        self.locked().curves(queue, window)
+        self.0.lock().curves(queue, window)
     }
 
     /// The current rates of a queue while this node leads.
     pub(crate) fn rates(&self, queue: &QueueKey) -> Rates {
-        self.locked().rates(queue)
-    }
-
-    fn locked(&self) -> MutexGuard<'_, History> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().rates(queue)
     }
 }
 

@@ -1,8 +1,9 @@
 //! Request ids: this node numbers its requests, and tracks which of them are finished.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use zonemq_queue::command::{Command, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 
@@ -43,20 +44,15 @@ impl Session {
         Session::new(self.id.0)
     }
 
-    fn locked(&self) -> MutexGuard<'_, Numbers> {
-        // Each critical section leaves the numbers consistent.
-        self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The number of open requests, without long polls.
     pub(crate) fn open_requests(&self) -> usize {
-        self.locked().open.len()
+        self.numbers.lock().open.len()
     }
 
     /// Numbers a request that stays open for long. It has a session to itself meanwhile, so that it keeps no other
     /// reply in memory. The state machine learns of that session only if the request is proposed.
     pub(crate) fn begin_alone(self: &Arc<Self>) -> LoneTicket {
-        let mut numbers = self.locked();
+        let mut numbers = self.numbers.lock();
         let session = numbers.unused.pop().unwrap_or_else(|| {
             numbers.lone_sessions += 1;
             SessionId(self.id.0.wrapping_add(numbers.lone_sessions))
@@ -71,7 +67,7 @@ impl Session {
 
     /// Numbers a new request, which is open until the ticket is dropped.
     pub(crate) fn begin(self: &Arc<Self>) -> Ticket {
-        let mut numbers = self.locked();
+        let mut numbers = self.numbers.lock();
         let sequence = numbers.next;
         numbers.next += 1;
         numbers.open.push_back(sequence);
@@ -103,7 +99,7 @@ impl LoneTicket {
 
 impl Drop for LoneTicket {
     fn drop(&mut self) {
-        self.owner.locked().unused.push(self.id.session);
+        self.owner.numbers.lock().unused.push(self.id.session);
     }
 }
 
@@ -117,7 +113,7 @@ pub(crate) struct Ticket {
 impl Ticket {
     /// The request to propose. Retries have the same id.
     pub(crate) fn request(&self, command: Command) -> Box<Request> {
-        let numbers = self.session.locked();
+        let numbers = self.session.numbers.lock();
         Box::new(Request {
             id: RequestId {
                 session: self.session.id,
@@ -133,7 +129,7 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        let open = &mut self.session.locked().open;
+        let open = &mut self.session.numbers.lock().open;
         if open.front() == Some(&self.sequence) {
             open.pop_front();
         } else if let Ok(at) = open.binary_search(&self.sequence) {

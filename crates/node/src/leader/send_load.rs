@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
@@ -54,16 +54,12 @@ impl SendLoad {
     }
 
     pub(super) fn end(&self, send: WatchedSend) {
-        *self.locked().entry(send.queue).or_default() += send.since.elapsed() * send.weight;
+        *self.waited.lock().entry(send.queue).or_default() += send.since.elapsed() * send.weight;
     }
 
     /// Ends the period.
     pub(crate) fn take(&self) -> BTreeMap<QueueKey, Duration> {
-        std::mem::take(&mut *self.locked())
-    }
-
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<QueueKey, Duration>> {
-        self.waited.lock().unwrap_or_else(PoisonError::into_inner)
+        std::mem::take(&mut *self.waited.lock())
     }
 }
 

@@ -1,8 +1,9 @@
 //! Validates messages against the contracts of their topics, and records violations.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 use zonemq_queue::ids::TopicKey;
@@ -67,7 +68,7 @@ impl ContractChecker {
         let check = move || contracts.breaches(&contract, &messages);
         let breaches = self.world.compute(check).await.unwrap_or_default();
         let first = breaches.first()?.clone();
-        let mut by_topic = self.by_topic.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut by_topic = self.by_topic.lock();
         if by_topic.len() < MAX_TOPICS || by_topic.contains_key(topic) {
             let of_topic = by_topic.entry(topic.clone()).or_default();
             for breach in breaches {
@@ -80,7 +81,7 @@ impl ContractChecker {
     }
 
     pub(crate) fn of(&self, topic: &TopicKey) -> TopicViolations {
-        let by_topic = self.by_topic.lock().unwrap_or_else(PoisonError::into_inner);
+        let by_topic = self.by_topic.lock();
         by_topic.get(topic).cloned().unwrap_or_default()
     }
 }

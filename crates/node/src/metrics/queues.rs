@@ -6,8 +6,9 @@
 
 use std::cmp::Reverse;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, NoLabelSet};
 use prometheus_client::metrics::MetricType;
@@ -143,13 +144,13 @@ impl QueueMetrics {
             moved.add(counts);
         }
         let read = Read::of(all.collect(), named, MAX_SERIES_BYTES, moved);
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = read;
+        *self.0.lock() = read;
     }
 }
 
 impl Collector for QueueMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let read = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let read = self.0.lock();
         let mut series = SeriesEncoder {
             encoder: &mut encoder,
             shown: &read.shown,
@@ -333,7 +334,7 @@ mod tests {
             ..Counts::default()
         };
         let named = NamedQueues::in_query(query).expect("valid");
-        *metrics.0.lock().expect("nobody panicked") = Read::of(all, &named, max_bytes, moved);
+        *metrics.0.lock() = Read::of(all, &named, max_bytes, moved);
         let mut text = String::new();
         encode(&mut text, &registry).expect("text has room");
         text

@@ -2,9 +2,10 @@
 //! to the first of them. If the leader fails, its successor continues from Raft's membership.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::members::Members;
@@ -118,10 +119,7 @@ impl Mover<'_> {
     }
 
     fn may_hand_over(&self) -> bool {
-        let mut last = self
-            .handed_over
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.handed_over.lock();
         let is_due = last.is_none_or(|at| at.elapsed() >= HAND_OVER_PAUSE);
         if is_due {
             *last = Some(Instant::now());

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use zonemq_policy::{Caller, Decision as PolicyDecision, Kind, Policy, Request};
 use zonemq_queue::cluster::access_keys::KeyStatus;
 use zonemq_queue::cluster::legacy_policies::PolicyOf;
@@ -376,7 +377,7 @@ impl Authorizer {
 
     /// The parsed policy; `None` if it is invalid.
     fn read(&self, kind: Kind, text: &str, age: Age) -> Option<Arc<Policy>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let policies = all.entry((kind, age)).or_default();
         if let Some(policy) = policies.get(text) {
             return policy.clone();

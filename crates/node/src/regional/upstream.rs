@@ -1,8 +1,8 @@
 //! A node as a router uses it: its idle connections, and whether to stop waiting for it.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use zonemq_world::{Address, AnyNetwork, Network};
@@ -35,13 +35,9 @@ impl Upstream {
         }
     }
 
-    fn idle(&self) -> MutexGuard<'_, Idle> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// An idle connection, or a new one.
     pub(super) async fn connection(&self) -> Result<Connection, String> {
-        let next_idle = || self.idle().pop();
+        let next_idle = || self.idle.lock().pop();
         while let Some((_, mut connection)) = next_idle() {
             if connection.is_open() {
                 return Ok(connection);
@@ -58,13 +54,13 @@ impl Upstream {
 
     /// Keeps a connection whose response has ended.
     pub(super) fn keep(&self, connection: Connection) {
-        self.idle().push((Instant::now(), connection));
+        self.idle.lock().push((Instant::now(), connection));
     }
 
     /// Closes the idle connections that will not be used.
     pub(super) fn close_idle(&self, gets_requests: bool) {
         let is_kept = |since: &Instant| gets_requests && since.elapsed() < MAX_IDLE;
-        self.idle().retain(|(since, _)| is_kept(since));
+        self.idle.lock().retain(|(since, _)| is_kept(since));
     }
 
     /// Returns whether this is news. Only then are waiting requests woken.

@@ -2,8 +2,9 @@
 //! a message, or is being waited for.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -35,10 +36,6 @@ struct Signals {
 /// A receiver in a line. If it leaves while a partition is ready, the next one takes over.
 pub(super) struct Place(Arc<Line>);
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Lines {
     /// Adds a receiver. `until_ready` resolves when a partition may have a message.
     pub(super) fn join<F: Future<Output = ()> + Send>(
@@ -47,7 +44,7 @@ impl Lines {
         partitions: impl Iterator<Item = GroupId>,
         until_ready: impl Fn(GroupId) -> F + Clone + Send + 'static,
     ) -> Place {
-        let mut lines = locked(&self.0);
+        let mut lines = self.0.lock();
         if let Some(line) = lines.get(queue).and_then(Weak::upgrade) {
             return Place(line);
         }
@@ -62,7 +59,7 @@ impl Lines {
             waits.spawn(async move {
                 loop {
                     until_ready(group).await;
-                    locked(&signals.ready).push_back(group);
+                    signals.ready.lock().push_back(group);
                     signals.receivers.notify_one();
                     signals.found_empty[&group].notified().await;
                 }
@@ -80,13 +77,13 @@ impl Lines {
 
     /// The number of receivers.
     pub(super) fn count(&self) -> usize {
-        locked(&self.0).values().map(Weak::strong_count).sum()
+        self.0.lock().values().map(Weak::strong_count).sum()
     }
 }
 
 impl Drop for Line {
     fn drop(&mut self) {
-        let mut lines = locked(&self.lines.0);
+        let mut lines = self.lines.0.lock();
         // A new line may have taken its place.
         if lines
             .get(&self.queue)
@@ -103,7 +100,7 @@ impl Place {
         let signals = &self.0.signals;
         loop {
             {
-                let mut ready = locked(&signals.ready);
+                let mut ready = signals.ready.lock();
                 if let Some(next) = ready.pop_front() {
                     ready.push_back(next);
                     return next;
@@ -116,7 +113,7 @@ impl Place {
     /// The partition is waited for again.
     pub(super) fn note_empty(&self, group: GroupId) {
         let signals = &self.0.signals;
-        let mut ready = locked(&signals.ready);
+        let mut ready = signals.ready.lock();
         if let Some(at) = ready.iter().position(|it| *it == group) {
             ready.remove(at);
             if !is_injected(Bug::WaitNotRenewed) {
@@ -127,7 +124,7 @@ impl Place {
 
     /// Wakes another receiver if a partition is ready.
     pub(super) fn wake_another(&self) {
-        if !locked(&self.0.signals.ready).is_empty() {
+        if !self.0.signals.ready.lock().is_empty() {
             self.0.signals.receivers.notify_one();
         }
     }

@@ -1,6 +1,5 @@
 //! Which groups this node reaches, directly or by [a detour](super::ways), and which of them have channels that lag.
 
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -27,10 +26,6 @@ impl LeaderService {
 }
 
 impl Groups {
-    fn locked_ways(&self) -> MutexGuard<'_, Ways> {
-        self.ways.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Whether this node has a way to a leader with a majority.
     pub(crate) fn reaches(&self, route: &Route) -> bool {
         self.serves(route) || route.current_detour().is_some()
@@ -52,12 +47,12 @@ impl Groups {
     /// The node that passes on the requests for a group, unless they go straight to its leader.
     pub(super) fn relay_to(&self, route: &Route) -> Option<u64> {
         let detour = route.current_detour()?;
-        (!self.is_direct(route, &self.locked_ways())).then_some(detour.via)
+        (!self.is_direct(route, &self.ways.lock())).then_some(detour.via)
     }
 
     /// The groups that this node reaches, for its report.
     pub(crate) fn own_ways(&self) -> Vec<Way> {
-        let (ways, me) = (self.locked_ways(), self.cluster().me());
+        let (ways, me) = (self.ways.lock(), self.cluster().me());
         let way_to = |route: &Route| {
             let group = route.id.0;
             let (next, links, since) = if self.is_direct(route, &ways) {
@@ -94,7 +89,7 @@ impl Groups {
                 is_news |= before.is_none_or(|until| until < now);
             });
         }
-        let mut ways = self.locked_ways();
+        let mut ways = self.ways.lock();
         if node != self.cluster().me() && !is_injected(Bug::UnheardPartitionSkipped) {
             ways.hear(node, heard, is_answer, now);
         }

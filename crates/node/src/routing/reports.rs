@@ -1,10 +1,11 @@
 //! Reports that the nodes of a cluster with queue groups exchange: the groups that each leads, and their state.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -99,7 +100,7 @@ impl Reports {
                 complete.insert(id.0);
             }
             if status.hears_majority == Some(true) {
-                let mut commits = self.commits.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut commits = self.commits.lock();
                 let due = commits
                     .entry(id)
                     .or_default()
@@ -151,7 +152,7 @@ impl Reports {
                 route.hear(group);
             }
         }
-        let mut heard = self.locked();
+        let mut heard = self.heard.lock();
         heard.insert(report.node, (Instant::now(), report));
         heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
         let is_any_full = heard.values().any(|(_, it)| it.disk.is_full);
@@ -170,7 +171,7 @@ impl Reports {
 
     /// The disks of the nodes that have just reported.
     pub(crate) fn disks(&self) -> BTreeMap<u64, DiskSpace> {
-        let heard = self.locked();
+        let heard = self.heard.lock();
         let current = heard.values().filter(|(at, _)| at.elapsed() < REPORT_TTL);
         current.map(|(_, it)| (it.node, it.disk)).collect()
     }
@@ -184,14 +185,10 @@ impl Reports {
     }
 
     fn is_ready(&self, node: u64, also: impl Fn(&NodeReport) -> bool) -> bool {
-        self.locked().get(&node).is_some_and(|(at, report)| {
+        self.heard.lock().get(&node).is_some_and(|(at, report)| {
             let has_space = FreeSpace::from(report.disk) == FreeSpace::Ample;
             at.elapsed() < REPORT_TTL && report.is_ready && has_space && also(report)
         })
-    }
-
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<u64, (Instant, NodeReport)>> {
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

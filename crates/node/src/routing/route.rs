@@ -1,9 +1,10 @@
 //! One Raft group as this node sees it: who leads it, and the replica here, if there is one.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -105,12 +106,11 @@ impl Route {
     }
 
     pub(crate) fn replica(&self) -> Option<Arc<LeaderService>> {
-        let replica = self.replica.read();
-        replica.unwrap_or_else(PoisonError::into_inner).clone()
+        self.replica.read().clone()
     }
 
     pub(super) fn set_replica(&self, replica: Option<Arc<LeaderService>>) {
-        *self.replica.write().unwrap_or_else(PoisonError::into_inner) = replica;
+        *self.replica.write() = replica;
     }
 
     pub(crate) fn leader(&self) -> Option<u64> {

@@ -1,8 +1,9 @@
 //! Cache of recent signatures, for messages with several receivers.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rsa::sha2::{Digest, Sha256};
 use tokio::sync::OnceCell;
 use zonemq_sqs::shared::SignatureVersion;
@@ -29,7 +30,7 @@ struct Entries {
 impl SignatureCache {
     pub(super) fn entry(&self, version: SignatureVersion, text: &str) -> Entry {
         let signed = (version, Sha256::digest(text).into());
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.lock();
         if let Some(entry) = entries.by_text.get(&signed) {
             return entry.clone();
         }
@@ -61,7 +62,7 @@ mod tests {
             entry(&number.to_string());
         }
         assert!(!Arc::ptr_eq(&first, &entry("first")));
-        let entries = cache.0.lock().unwrap();
+        let entries = cache.0.lock();
         assert_eq!(
             (entries.by_text.len(), entries.order.len()),
             (MAX_ENTRIES, MAX_ENTRIES)

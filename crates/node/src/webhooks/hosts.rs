@@ -2,12 +2,13 @@
 //! requests.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use axum::http::{Request, StatusCode};
 use bytes::Bytes;
 use http_body_util::Full;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_sns::EndpointUrl;
@@ -32,10 +33,6 @@ const BUSY_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 /// Response bodies are ignored: after a longer or slower one the connection is closed.
 const MAX_BODY_BYTES: usize = 64 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 pub(super) struct Hosts {
     by_origin: Mutex<BTreeMap<String, Weak<Host>>>,
@@ -67,7 +64,7 @@ impl Hosts {
         let origin = EndpointUrl::parse(url).map(|EndpointUrl { scheme, host, port }| {
             format!("{}://{}:{port}", scheme.as_str(), host.to_lowercase())
         });
-        let mut by_origin = locked(&self.by_origin);
+        let mut by_origin = self.by_origin.lock();
         let known = by_origin.entry(origin.unwrap_or_default()).or_default();
         known.upgrade().unwrap_or_else(|| {
             let host = Arc::new(Host {
@@ -85,7 +82,7 @@ impl Hosts {
 
     /// Closes idle connections, and removes hosts without subscriptions.
     pub(super) fn clean_up(&self) {
-        locked(&self.by_origin).retain(|_, host| {
+        self.by_origin.lock().retain(|_, host| {
             let host = host.upgrade();
             if let Some(host) = &host {
                 host.close_unused();
@@ -122,14 +119,14 @@ pub(super) struct Permit {
 impl Permit {
     /// Adjusts the limit by the outcome of the request.
     pub(super) fn learn(&self, load: Load) {
-        locked(&self.host.limit).learn(load, self.begun);
+        self.host.limit.lock().learn(load, self.begun);
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        locked(&self.host.limit).end();
-        *locked(&self.host.open.requests) -= 1;
+        self.host.limit.lock().end();
+        *self.host.open.requests.lock() -= 1;
         self.host.ended.notify_one();
     }
 }
@@ -149,8 +146,8 @@ impl Host {
     }
 
     fn free_permits(self: &Arc<Host>, wanted: usize) -> Vec<Permit> {
-        let mut limit = locked(&self.limit);
-        let mut open = locked(&self.open.requests);
+        let mut limit = self.limit.lock();
+        let mut open = self.open.requests.lock();
         let left = self.open.most.saturating_sub(*open);
         // Independent of other slow hosts.
         let left = left.max(usize::from(limit.is_idle()));
@@ -198,7 +195,7 @@ impl Host {
         let body = connection.read(answer.into_body(), MAX_BODY_BYTES);
         let is_read = matches!(timeout(BODY_TIMEOUT, body).await, Ok(Ok(_)));
         if is_read && connection.is_open() {
-            locked(&self.idle).push(IdleConnection {
+            self.idle.lock().push(IdleConnection {
                 connection,
                 server,
                 since: Instant::now(),
@@ -209,7 +206,7 @@ impl Host {
 
     /// The most recently used idle connection to this server, if it is still open.
     fn idle_connection(&self, server: &Server) -> Option<Connection> {
-        let mut idle = locked(&self.idle);
+        let mut idle = self.idle.lock();
         idle.retain(|it| it.since.elapsed() < IDLE_TIMEOUT);
         loop {
             let at = idle
@@ -229,13 +226,13 @@ impl Host {
     }
 
     fn close_unused(&self) {
-        let is_idle = locked(&self.limit).is_idle();
+        let is_idle = self.limit.lock().is_idle();
         let longest = if is_idle {
             IDLE_TIMEOUT
         } else {
             BUSY_IDLE_TIMEOUT
         };
-        locked(&self.idle).retain(|it| it.since.elapsed() < longest);
+        self.idle.lock().retain(|it| it.since.elapsed() < longest);
     }
 }
 

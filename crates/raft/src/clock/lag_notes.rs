@@ -2,8 +2,9 @@
 //! the queue time continues with the same lag, so it advances by the downtime only.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use zonemq_wal::{GroupId, Record, Wal};
 
@@ -42,12 +43,12 @@ impl LagNotes {
     }
 
     pub(crate) fn of(&self, group: GroupId) -> Option<NotedLag> {
-        self.locked().get(&group.0).copied()
+        self.by_group.lock().get(&group.0).copied()
     }
 
     /// Stores the lag if it has changed. No caller waits for that: an older note is only less exact.
     pub(crate) fn note(&self, group: GroupId, lag: NotedLag) {
-        let mut by_group = self.locked();
+        let mut by_group = self.by_group.lock();
         let is_same = |noted: &NotedLag| {
             noted.term == lag.term && noted.millis.abs_diff(lag.millis) < PRECISION_MILLIS
         };
@@ -62,9 +63,5 @@ impl LagNotes {
                 Box::new(|_| {}),
             );
         }
-    }
-
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<u32, NotedLag>> {
-        self.by_group.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -6,9 +6,10 @@
 //! node that has just started knows only a lower bound: see `clock_sync`.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -95,8 +96,7 @@ impl QueueTime {
     }
 
     fn locked(&self) -> MutexGuard<'_, Estimate> {
-        let estimate = self.0.estimate.lock();
-        estimate.unwrap_or_else(PoisonError::into_inner)
+        self.0.estimate.lock()
     }
 
     /// The current queue time. Until this node knows it, the wall clock is returned: for display only, never for

@@ -18,11 +18,12 @@ mod transfer;
 pub(crate) mod vote_guard;
 mod vote_requests;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::membership::members::Membership;
@@ -50,7 +51,7 @@ impl SharedMachine {
     }
 
     pub(crate) fn locked(&self) -> MutexGuard<'_, Machine> {
-        self.machine.lock().unwrap_or_else(PoisonError::into_inner)
+        self.machine.lock()
     }
 
     /// Passes the current time to the machine. It is read under the lock, so it never goes back.

@@ -2,11 +2,12 @@
 //! lost entries without noticing: its data directory was emptied, or replaced by an old copy.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_wal::GroupId;
@@ -35,14 +36,14 @@ pub(crate) struct Acknowledged(Arc<Mutex<BTreeMap<NodeId, LogId>>>);
 impl Acknowledged {
     /// Records an acknowledgement.
     pub(crate) fn note(&self, peer: NodeId, last: LogId) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         let most = known.entry(peer).or_insert(last);
         *most = (*most).max(last);
     }
 
     /// Returns what this peer has acknowledged.
     pub(crate) fn of(&self, peer: NodeId) -> AcknowledgedReply {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.lock();
         AcknowledgedReply {
             last: known.get(&peer).copied(),
         }
@@ -50,7 +51,7 @@ impl Acknowledged {
 
     /// The peers that have acknowledged more than this one.
     pub(crate) fn ahead_of(&self, peer: NodeId) -> Vec<NodeId> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.lock();
         let last = known.get(&peer);
         let ahead = known.iter().filter(|(_, other)| Some(*other) > last);
         ahead.map(|(node, _)| *node).collect()

@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 use std::hash::Hasher;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -55,18 +56,18 @@ pub(crate) struct Hashes(Arc<Mutex<BTreeMap<u64, u64>>>);
 
 impl Hashes {
     pub(crate) fn get(&self, index: u64) -> Option<u64> {
-        let hashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let hashes = self.0.lock();
         hashes.get(&index).copied()
     }
 
     /// The last entry after which a state was compared, and the hash of that state.
     pub(crate) fn last(&self) -> Option<(u64, u64)> {
-        let hashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let hashes = self.0.lock();
         hashes.last_key_value().map(|(index, hash)| (*index, *hash))
     }
 
     fn insert(&self, index: u64, hash: u64) {
-        let mut hashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut hashes = self.0.lock();
         hashes.insert(index, hash);
         if hashes.len() > MAX_HASHES {
             hashes.pop_first();

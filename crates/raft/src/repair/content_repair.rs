@@ -1,6 +1,5 @@
 //! Restores damaged message bodies: fetches them from the peers and writes them to the log again.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -51,7 +50,7 @@ impl ContentRepair {
     }
 
     fn wanted_of(&self, index: u64) -> Vec<ContentLocation> {
-        let applied = self.applied.read().unwrap_or_else(PoisonError::into_inner);
+        let applied = self.applied.read();
         let locations = applied.state.content_locations();
         entry::in_log_order(locations.filter(|location| location.index == index))
     }

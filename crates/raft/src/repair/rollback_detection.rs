@@ -9,10 +9,11 @@ mod reports;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -136,7 +137,7 @@ impl DiskTimes {
         wal: &Wal,
         groups: &[GroupId],
     ) -> Result<(), DecodeError> {
-        *self.affected() = groups.iter().map(|group| (*group, false)).collect();
+        *self.0.affected.lock() = groups.iter().map(|group| (*group, false)).collect();
         if let Some(noted) = wal.note_at_opening(NOTES) {
             *self.notes() = codec::decode_start(&noted)?;
         }
@@ -149,25 +150,18 @@ impl DiskTimes {
     }
 
     fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.0.notes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn affected(&self) -> MutexGuard<'_, BTreeMap<GroupId, bool>> {
-        self.0
-            .affected
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.0.notes.lock()
     }
 
     /// Adds a group that starts now. A rollback from which the node has not recovered yet counts for it.
     pub(crate) fn add_group(&self, group: GroupId) {
-        let mut affected = self.affected();
+        let mut affected = self.0.affected.lock();
         affected.entry(group).or_insert(self.is_rolled_back());
     }
 
     /// Removes a group whose replica has [recovered](DiskTimes::recover) for the last time.
     pub(crate) fn remove_group(&self, group: GroupId) {
-        self.affected().remove(&group);
+        self.0.affected.lock().remove(&group);
     }
 
     /// The latest disk time of a peer, which is sent to it in each greeting.
@@ -187,7 +181,7 @@ impl DiskTimes {
         };
         let forgotten = heard.filter(|heard| !sent.includes(*heard));
         if let Some(forgotten) = forgotten.filter(|_| !is_injected(Bug::OlderDiskUnnoticed)) {
-            let mut affected = self.affected();
+            let mut affected = self.0.affected.lock();
             if self.0.forgotten.fetch_max(forgotten, Ordering::SeqCst) < forgotten {
                 affected
                     .values_mut()
@@ -218,7 +212,7 @@ impl DiskTimes {
 
     /// Whether the disk was rolled back and this group has not recovered from that yet.
     pub(crate) fn is_rolled_back_for(&self, group: GroupId) -> bool {
-        self.is_rolled_back() && self.affected().get(&group) != Some(&false)
+        self.is_rolled_back() && self.0.affected.lock().get(&group) != Some(&false)
     }
 
     /// Waits until a rollback of this group is detected and `is_news` is true.
@@ -261,7 +255,7 @@ impl DiskTimes {
         let is_latest = || self.0.forgotten.load(Ordering::SeqCst) == forgotten;
         let mut is_last = false;
         self.write(records, |notes, now| {
-            let mut affected = self.affected();
+            let mut affected = self.0.affected.lock();
             affected.insert(group, !is_latest());
             // A new replica of a queue group does not show that the whole disk is new.
             let is_disk_affected = forgotten > 0 || group == GroupId::CLUSTER;
@@ -272,7 +266,7 @@ impl DiskTimes {
             }
         })
         .await?;
-        let _affected = self.affected();
+        let _affected = self.0.affected.lock();
         if is_last && is_latest() {
             self.0.forgotten.store(0, Ordering::SeqCst);
         }

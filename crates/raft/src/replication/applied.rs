@@ -1,8 +1,9 @@
 //! The applied state, shared by all its readers.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 
+use parking_lot::RwLock;
 use zonemq_queue::state::State;
 
 use crate::repair::consistency_check;
@@ -13,32 +14,29 @@ pub(crate) type Applied = Arc<RwLock<AppliedState>>;
 
 /// Reads the applied state.
 pub(crate) fn read<T>(applied: &Applied, read: impl FnOnce(&State) -> T) -> T {
-    read(&applied.read().unwrap_or_else(PoisonError::into_inner).state)
+    read(&applied.read().state)
 }
 
 /// The applied state with its last entry. A clone is cheap: pages of messages are copied on write.
 pub(crate) fn cloned(applied: &Applied) -> AppliedState {
-    applied
-        .read()
-        .unwrap_or_else(PoisonError::into_inner)
-        .clone()
+    applied.read().clone()
 }
 
 /// The index of the last applied entry, if there is one.
 pub(crate) fn applied_index(applied: &Applied) -> Option<u64> {
-    let applied = applied.read().unwrap_or_else(PoisonError::into_inner);
+    let applied = applied.read();
     applied.last_applied.map(|last| last.index)
 }
 
 /// The applied state, if this is its last entry. A clone is cheap: pages of messages are copied on write.
 pub(crate) fn state_at(applied: &Applied, index: u64) -> Option<State> {
-    let applied = applied.read().unwrap_or_else(PoisonError::into_inner);
+    let applied = applied.read();
     (applied.last_applied?.index == index).then(|| applied.state.clone())
 }
 
 /// The index of the last applied entry, and the hash of the state after it.
 pub(crate) fn fingerprint(applied: &Applied) -> (u64, u64) {
-    let applied = applied.read().unwrap_or_else(PoisonError::into_inner);
+    let applied = applied.read();
     let index = applied.last_applied.map_or(0, |last| last.index);
     (index, consistency_check::hash(applied.state.clone()))
 }

@@ -2,11 +2,12 @@
 //! it.
 
 use std::io;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -115,7 +116,7 @@ impl StateMachine {
                 Some((batch, logged))
             }
         };
-        let mut applied = self.applied.write().unwrap_or_else(PoisonError::into_inner);
+        let mut applied = self.applied.write();
         let done = decoded.map(|(mut batch, logged)| {
             if is_injected(Bug::ClockOfTheReplica) {
                 // The clocks of two machines always differ slightly.
@@ -148,7 +149,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        let applied = self.applied.read().unwrap_or_else(PoisonError::into_inner);
+        let applied = self.applied.read();
         Ok((applied.last_applied, applied.membership.clone()))
     }
 
@@ -178,7 +179,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        let applied = self.applied.read().unwrap_or_else(PoisonError::into_inner);
+        let applied = self.applied.read();
         SnapshotBuilder {
             // A clone is cheap: pages of messages are copied on write.
             applied: applied.clone(),
@@ -206,7 +207,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             .time
             .applied(term, installed.state.latest_stamp());
         let kept = installed.state.clone();
-        let mut applied = self.applied.write().unwrap_or_else(PoisonError::into_inner);
+        let mut applied = self.applied.write();
         let replaced = std::mem::replace(&mut *applied, installed);
         drop(applied);
         self.background_drop.free(replaced);
@@ -217,7 +218,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
-        let latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let latest = self.latest.lock();
         Ok(latest.clone().map(|snapshot_file| Snapshot {
             meta: snapshot_file.info.meta.clone(),
             snapshot: snapshot_file,
@@ -248,7 +249,7 @@ fn go_by_own_rules(state: &mut State, knows: RulesVersion, stamp: Millis) {
 }
 
 fn set_latest(latest: &Mutex<Option<SnapshotFile>>, snapshot_file: SnapshotFile) {
-    *latest.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot_file);
+    *latest.lock() = Some(snapshot_file);
 }
 
 /// The state at one moment, which is written while the original changes.

@@ -2,11 +2,13 @@
 //! part of a segment is live, that part is copied to the end of the log, so that the segment can be removed as well.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use zonemq_queue::message::ContentLocation;
@@ -79,7 +81,7 @@ impl Compactor {
         };
         background.compactor.spawn(async move {
             while waiting.recv().await.is_some() {
-                let snapshot = next.lock().unwrap_or_else(PoisonError::into_inner).take();
+                let snapshot = next.lock().take();
                 if let Some(snapshot) = snapshot {
                     // Only now: a pause that begins later is for a state that is not older than this snapshot.
                     while pauses.receiver_count() > 0 && !lacks_space.load(Relaxed) {
@@ -103,7 +105,7 @@ impl Compactor {
     /// it, since there may be no further one.
     pub(crate) fn snapshot_taken(&self, state: State, through: u64) {
         let snapshot = SnapshotTaken { state, through };
-        *self.next.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot);
+        *self.next.lock() = Some(snapshot);
         // If the channel is full, the task will wake up anyway.
         let _ = self.taken.try_send(());
     }

@@ -1,8 +1,9 @@
 //! Opens everything that a group has on the disk, and starts the tasks that maintain it.
 
 use std::path::Path;
-use std::sync::{Arc, OnceLock, RwLock};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::RwLock;
 use tokio::sync::{Mutex, mpsc, watch};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Event;

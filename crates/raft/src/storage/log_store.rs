@@ -9,12 +9,14 @@ mod in_memory;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use in_memory::{Log, TAIL_BYTES, payload_bytes};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -25,7 +27,6 @@ use zonemq_wal::{EntryId, GroupId, ReadError, Record, RecoveredGroup, Wal, WalFa
 use crate::codec::{self, DecodeError};
 use crate::storage::entry::{self, EntrySummary};
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
-use in_memory::{Log, TAIL_BYTES, payload_bytes};
 
 /// The entries of one append request are limited to this size, but there is always at least one.
 const READ_BYTES: usize = 2 << 20;
@@ -138,7 +139,7 @@ impl LogStore {
 
     // A panic while the lock is held means a broken invariant: continuing would risk the log.
     fn locked(&self) -> MutexGuard<'_, Log> {
-        self.log.lock().unwrap_or_else(PoisonError::into_inner)
+        self.log.lock()
     }
 
     /// Appends a record without waiting for it. The log keeps the order, so this is safe for records that only must not

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use openraft::RaftLogReader;
+use parking_lot::Mutex;
 
 use crate::storage::entry::EntrySummary;
 use crate::storage::log_store::LogStore;
@@ -25,7 +26,7 @@ struct Cache {
 impl RecentEntries {
     /// The cached entries from `first` on, if the log was not truncated since.
     fn known(&self, first: u64, truncations: u64) -> BTreeMap<u64, EntrySummary> {
-        let seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let seen = self.0.lock();
         if seen.truncations == truncations {
             let known = seen.entries.range(first..);
             known.map(|(at, entry)| (*at, entry.clone())).collect()
@@ -36,7 +37,7 @@ impl RecentEntries {
 
     /// Caches the latest entries, up to the limit.
     fn keep(&self, entries: &BTreeMap<u64, EntrySummary>, truncations: u64) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.0.lock();
         if seen.truncations != truncations {
             seen.entries.clear();
             seen.truncations = truncations;

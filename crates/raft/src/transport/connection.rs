@@ -2,11 +2,12 @@
 //! responding.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Buf;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{SetOnce, mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
@@ -37,20 +38,17 @@ const WRITE_BYTES: usize = 256 << 10;
 struct Unanswered(Mutex<Option<Instant>>);
 
 impl Unanswered {
-    fn locked(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn asked(&self) {
-        self.locked().get_or_insert_with(Instant::now);
+        self.0.lock().get_or_insert_with(Instant::now);
     }
 
     fn heard(&self) {
-        *self.locked() = None;
+        *self.0.lock() = None;
     }
 
     fn silence(&self) -> Duration {
-        self.locked()
+        self.0
+            .lock()
             .map_or(Duration::ZERO, |since| since.elapsed())
     }
 }

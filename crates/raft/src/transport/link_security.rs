@@ -9,8 +9,9 @@ mod raw_keys;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ServerConfig};
@@ -179,16 +180,12 @@ impl LinkSecurity {
 
     /// Records that this node was removed from the cluster.
     pub(crate) fn remove(&self, node: NodeId) {
-        let removed = self.0.removed.write();
-        removed.unwrap_or_else(PoisonError::into_inner).insert(node);
+        self.0.removed.write().insert(node);
     }
 
     /// Whether this node was removed from the cluster.
     pub(crate) fn was_removed(&self, node: NodeId) -> bool {
-        let removed = self.0.removed.read();
-        removed
-            .unwrap_or_else(PoisonError::into_inner)
-            .contains(&node)
+        self.0.removed.read().contains(&node)
     }
 
     /// Authenticates a client. A client without a key is refused, unless this node still accepts connections without

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use parking_lot::RwLock;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -107,7 +108,7 @@ impl Peers {
         if node == self.me.node {
             return Ok(());
         }
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.write();
         if let Some(peer) = known.get(&node) {
             peer.addresses.send_modify(|now| now.known = addresses);
             return Ok(());
@@ -124,7 +125,7 @@ impl Peers {
         at: &Address,
     ) -> Result<Option<Address>, LinkKeyError> {
         let heard = Some(at.clone());
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.write();
         if let Some(peer) = known.get(&node) {
             peer.addresses.send_modify(|now| now.heard = heard);
             let known_addresses = &peer.addresses.borrow().known;
@@ -168,7 +169,7 @@ impl Peers {
         // It must be able to authenticate in order to be notified.
         self.me.security.admit(node)?;
         self.me.security.remove(node);
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.write();
         known.remove(&node);
         Ok(())
     }
@@ -182,7 +183,7 @@ impl Peers {
     /// done so with an empty disk while the peer's cluster existed, and has to stop. Otherwise the peer is only
     /// refused: a node of another cluster with the same key may use a wrong address.
     pub(crate) fn note_other_cluster(&self, peer: NodeId) {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         let is_alone = known.values().all(Peer::has_only_called);
         if is_alone && self.me.cluster_id.is_mine() {
             self.peer_report
@@ -193,7 +194,7 @@ impl Peers {
     /// Whether a caller may belong to a copy of the cluster that this empty node is waiting for: its cluster is restored,
     /// and this node knows its id at another address.
     pub(crate) fn may_be_of_a_copy(&self, caller: &Greeting) -> bool {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         let is_elsewhere = |peer: &Peer| {
             let addresses = &peer.addresses.borrow().known;
             !addresses.is_empty() && !caller.at.as_ref().is_some_and(|at| addresses.contains(at))
@@ -309,7 +310,7 @@ impl Peers {
     /// Pauses the entries of a group to exactly these nodes, because their disks are full. They still get heartbeats
     /// and small snapshots: their free space is kept for votes, and for a snapshot that tells them what was deleted.
     pub fn pause_entries_to(&self, nodes: &BTreeSet<NodeId>, group: GroupId) {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         for (node, peer) in known.iter() {
             peer.paused.send_if_modified(|paused| {
                 if nodes.contains(node) {
@@ -322,7 +323,7 @@ impl Peers {
     }
 
     fn pauses_of(&self, node: NodeId) -> Option<watch::Receiver<BTreeSet<GroupId>>> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         known.get(&node).map(|peer| peer.paused.subscribe())
     }
 
@@ -374,12 +375,12 @@ impl Peers {
 
     /// All known nodes, including those that have only called.
     pub fn nodes(&self) -> Vec<NodeId> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         known.keys().copied().collect()
     }
 
     fn client(&self, node: NodeId, service: Service) -> Result<Arc<RpcClient>, RpcError> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         let client = known
             .get(&node)
             .and_then(|peer| peer.clients.get(&service.class()));

@@ -1,8 +1,8 @@
 //! The RPCs of a client that wait for messages of the peer.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::transport::frame::{Frame, FrameContent};
@@ -38,7 +38,7 @@ impl PendingRpcs {
     }
 
     // Each critical section is a single operation, so a panic cannot leave the map inconsistent.
-    pub(crate) fn locked(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, ReplySink>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn locked(&self) -> parking_lot::MutexGuard<'_, BTreeMap<u64, ReplySink>> {
+        self.0.lock()
     }
 }

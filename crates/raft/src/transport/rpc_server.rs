@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
-use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, JoinSet};
@@ -73,7 +74,7 @@ pub(crate) struct ServedGroups(Arc<RwLock<BTreeMap<GroupId, Arc<GroupService>>>>
 impl ServedGroups {
     /// Begins or stops to serve a group.
     pub(crate) fn set(&self, group: GroupId, service: Option<GroupService>) {
-        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.write();
         match service {
             Some(service) => all.insert(group, Arc::new(service)),
             None => all.remove(&group),
@@ -103,7 +104,7 @@ impl Services {
     }
 
     fn group(&self, group: GroupId) -> Result<Arc<GroupService>, Refusal> {
-        let all = self.groups.0.read().unwrap_or_else(PoisonError::into_inner);
+        let all = self.groups.0.read();
         let known = all.get(&group).cloned();
         known.ok_or_else(|| format!("there is no group {} here", group.0))
     }

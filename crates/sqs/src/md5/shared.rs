@@ -4,9 +4,10 @@
 //! receives that get their messages from the same entry. The first one that is answered computes the sums of all. No
 //! request waits for another to arrive.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::simd::LANES;
 use super::{Md5Sum, of_bodies, of_body};
@@ -33,11 +34,11 @@ pub(crate) enum BodyMd5 {
 impl BodyMd5 {
     pub(crate) fn share(&mut self, shared: &SharedMd5) {
         let BodyMd5::Alone(body) = self else { return };
-        let mut open = locked(&shared.0);
+        let mut open = shared.0.lock();
         let mut group = open.upgrade().unwrap_or_default();
         let index = loop {
             // A locked group is being computed on another thread.
-            if let Ok(mut members) = group.try_lock()
+            if let Some(mut members) = group.try_lock()
                 && members.sums.is_empty()
                 && members.bodies.len() < LANES
             {
@@ -55,7 +56,7 @@ impl BodyMd5 {
             BodyMd5::Known(sum) => sum,
             BodyMd5::Alone(body) => of_body(&body),
             BodyMd5::InGroup(group, index) => {
-                let mut group = locked(&group);
+                let mut group = group.lock();
                 if group.sums.is_empty() {
                     let bodies = std::mem::take(&mut group.bodies);
                     group.sums = of_bodies(&bodies.iter().map(Bytes::as_ref).collect::<Vec<_>>());
@@ -64,10 +65,6 @@ impl BodyMd5 {
             }
         }
     }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! The rules that are in force on a node.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use tokio::sync::watch;
 use zonemq_faults::FaultRules;
 
@@ -50,13 +51,13 @@ impl SharedFaultRules {
 
     /// Sets the address at which a node accepts its peers.
     pub fn locate(&self, node: u64, address: Address) {
-        let mut nodes = self.0.nodes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut nodes = self.0.nodes.write();
         nodes.insert(address, node);
     }
 
     /// Returns the node with this address.
     pub(super) fn node_at(&self, address: &Address) -> Option<u64> {
-        let nodes = self.0.nodes.read().unwrap_or_else(PoisonError::into_inner);
+        let nodes = self.0.nodes.read();
         nodes.get(address).copied()
     }
 

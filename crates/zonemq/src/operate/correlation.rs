@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use serde::Deserialize;
 use zonemq_admin::messages::CorrelationTrace;
 
 use crate::client::status::best_node;

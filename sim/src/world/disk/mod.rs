@@ -12,9 +12,10 @@ use std::future::Future;
 use std::io;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use rand::Rng;
 use tokio::time::sleep;
 use zonemq_scenario::DiskSettings;
@@ -206,7 +207,7 @@ impl SimDisk {
     }
 
     fn locked(&self) -> MutexGuard<'_, DiskState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn configure(&self, settings: DiskSettings) {

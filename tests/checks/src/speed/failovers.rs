@@ -1,10 +1,11 @@
 //! Measures how long sends pause when the leader is killed under load.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use zonemq_tests::cluster::TestCluster;
 
@@ -48,7 +49,7 @@ pub async fn run(args: &FailoversArgs, report: &mut Report) {
             let mut turn = client;
             while !is_over.load(Ordering::Relaxed) {
                 if load.send_one(turn).await.is_ok() {
-                    let mut times = acknowledged.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut times = acknowledged.lock();
                     times.push(Instant::now());
                 } else {
                     turn += 1;
@@ -60,8 +61,7 @@ pub async fn run(args: &FailoversArgs, report: &mut Report) {
     for _ in 0..args.kills {
         tokio::time::sleep(BEFORE).await;
         let leader = cluster.leader().await;
-        let take =
-            || std::mem::take(&mut *acknowledged.lock().unwrap_or_else(PoisonError::into_inner));
+        let take = || std::mem::take(&mut *acknowledged.lock());
         take();
         let begun = Instant::now();
         cluster.fault("kill", &format!("n{leader}"));

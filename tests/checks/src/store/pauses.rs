@@ -1,9 +1,10 @@
 //! Checks that checkpoints and compactions hardly increase the latency of sends.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use zonemq_tests::cluster::TestCluster;
 
@@ -106,7 +107,7 @@ async fn send(args: &PausesArgs, load: &Load) -> Vec<Sent> {
                 match load.send_one(turn).await {
                     Ok(()) => {
                         let took = at.elapsed();
-                        let mut seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
+                        let mut seen = seen.lock();
                         seen.push(Sent { at, took });
                     }
                     Err(_) => tokio::time::sleep(PAUSE_AFTER_ERROR).await,
@@ -132,7 +133,7 @@ async fn send(args: &PausesArgs, load: &Load) -> Vec<Sent> {
     }
     bar.finish_and_clear();
     tasks.join_all().await;
-    std::mem::take(&mut *seen.lock().unwrap_or_else(PoisonError::into_inner))
+    std::mem::take(&mut *seen.lock())
 }
 
 fn p99(sends: &[Sent]) -> Option<Duration> {

@@ -6,10 +6,9 @@
 
 pub(crate) mod ledger;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use axum::http::Request;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use zonemq_queue::ids::MessageId;
 
 use self::ledger::Ledger;
@@ -38,7 +37,7 @@ impl State {
 impl Chaos {
     // Each critical section leaves the state consistent.
     pub(crate) fn locked(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn set(&self, active: Vec<(Behaviour, Option<String>)>) {

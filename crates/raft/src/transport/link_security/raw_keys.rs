@@ -1,8 +1,9 @@
 //! Implements rustls's traits with raw public keys instead of certificates.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, Resumption};
@@ -49,20 +50,19 @@ impl From<PublicKeys> for Expected {
 
 impl Expected {
     pub(super) fn extend(&self, keys: PublicKeys) {
-        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.write();
         known.nodes.extend(keys.values());
         known.keys.extend(keys);
     }
 
     pub(super) fn include(&self, node: NodeId) -> bool {
         let known = self.0.read();
-        let known = known.unwrap_or_else(PoisonError::into_inner);
         known.nodes.contains(&node)
     }
 
     /// Returns the node that has this public key.
     pub(super) fn node_of(&self, key: &[u8]) -> Option<NodeId> {
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.read();
         known.keys.get(key).copied()
     }
 }

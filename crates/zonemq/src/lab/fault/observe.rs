@@ -1,9 +1,10 @@
 //! Watches the leader while a fault is injected, and reports what happened.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use zonemq_admin::prediction::{ClusterView, Leadership};
@@ -78,7 +79,7 @@ impl Watch {
                 loop {
                     let asked = Instant::now();
                     if let Ok(status) = client.status(&node.api).await {
-                        let mut answers = answers.lock().unwrap_or_else(PoisonError::into_inner);
+                        let mut answers = answers.lock();
                         answers.insert(node.id, (asked, led_term(&status, node.id, group)));
                     }
                     tokio::time::sleep(POLL_INTERVAL).await;
@@ -94,7 +95,7 @@ impl Watch {
 
     /// The current leader: the one in the latest term that reaches a majority. Some nodes cannot lead during the fault.
     fn current_leader(&self, during: Option<&ClusterView>) -> Leader {
-        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let answers = self.answers.lock();
         let leads = answers
             .iter()
             .filter(|(id, (asked, _))| {

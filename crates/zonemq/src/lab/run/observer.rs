@@ -1,8 +1,9 @@
 //! Records the roles and log positions of all nodes for the report.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use zonemq_admin::responses::Status;
 use zonemq_history::event::EventKind;
@@ -62,16 +63,12 @@ impl Observer {
 
     /// Stops the observer, and returns its data.
     pub(super) fn end(self) -> Observations {
-        let mut observations = std::mem::take(&mut *locked(&self.observations));
+        let mut observations = std::mem::take(&mut *self.observations.lock());
         // Nodes are polled in parallel.
         observations.roles.sort_by_key(|change| change.at);
         observations.progress.sort_by_key(|progress| progress.at);
         observations
     }
-}
-
-fn locked(observations: &Mutex<Observations>) -> MutexGuard<'_, Observations> {
-    observations.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Polls one node.
@@ -96,7 +93,8 @@ impl Poller {
                 .filter(|it| it.group > 0 && it.leader == Some(self.node.id))
                 .map(|it| (it.group, it.term));
             let now = micros(self.recorder.elapsed());
-            locked(&self.observations)
+            self.observations
+                .lock()
                 .group_leaders
                 .note(now, self.index, &led.collect());
             match status {
@@ -118,7 +116,7 @@ impl Poller {
 
     fn note(&mut self, at: u64, status: &Status) {
         self.is_now(at, status.role, status.term);
-        let mut observations = locked(&self.observations);
+        let mut observations = self.observations.lock();
         if let Some(number) = status.rules.filter(|rules| *rules > observations.rules) {
             observations.rules = number;
             self.recorder.note(EventKind::Rules { number });
@@ -144,7 +142,7 @@ impl Poller {
     fn is_now(&mut self, at: u64, role: Role, term: u64) {
         if self.last != Some((role, term)) {
             self.last = Some((role, term));
-            locked(&self.observations).roles.push(RoleChange {
+            self.observations.lock().roles.push(RoleChange {
                 at,
                 node: self.index,
                 role,
