@@ -2,15 +2,13 @@
 //! pass everything.
 
 use std::process::{Command, ExitCode};
-use std::sync::Mutex;
-use std::sync::PoisonError;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::Context;
-use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 use zonemq_bug_injection::Bug;
 
 use crate::args::BugsArgs;
+use crate::jobs;
 
 /// The exit code of a run that broke a guarantee.
 const BROKEN: i32 = 1;
@@ -30,62 +28,45 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
         args.bugs.clone()
     };
     let program = std::env::current_exe().context("this program's own file is not known")?;
-    let jobs = match args.jobs {
-        Some(jobs) => jobs.max(1),
-        None => std::thread::available_parallelism().map_or(1, usize::from),
-    };
-    let bar = ProgressBar::new(bugs.len() as u64).with_style(
-        ProgressStyle::with_template("{bar:40} {pos} of {len} bugs")
-            .context("the template of the progress bar")?,
-    );
-    let next = AtomicUsize::new(0);
+    let bar = jobs::progress(bugs.len() as u64, "bugs")?;
+
     let detections: Mutex<Vec<Detection>> = Mutex::default();
-    std::thread::scope(|scope| {
-        for _ in 0..jobs {
-            scope.spawn(|| {
-                while let Some(&bug) = bugs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let caught = (1..=args.seeds).find_map(|seed| {
-                        let mut command = Command::new(&program);
-                        match scenario_for(bug) {
-                            FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
-                            check if check.starts_with("groups ") => command.args(check.split(' ')),
-                            scenario if needs_queue_groups(bug) => {
-                                command.args(["run", "--brief", scenario, "--queue-groups", "3"])
-                            }
-                            scenario if needs_spread_queues(bug) => command.args([
-                                "run",
-                                "--brief",
-                                scenario,
-                                "--queue-groups",
-                                "3",
-                                "--spread",
-                            ]),
-                            scenario => command.args(["run", "--brief", scenario]),
-                        };
-                        command.args(["--plant", bug.as_str()]);
-                        let output = command.args(["--seed", &seed.to_string()]).output();
-                        let output = output.ok()?;
-                        let stdout = String::from_utf8_lossy(&output.stdout);
-                        let mut lines = stdout.lines();
-                        // The first line contains the run, or the bit.
-                        lines.find(|line| {
-                            line.starts_with("violation: ") || line.starts_with("bit ")
-                        });
-                        let violation = lines.next().unwrap_or_default();
-                        let violation = violation.trim().to_owned();
-                        (output.status.code() == Some(BROKEN)).then_some((seed, violation))
-                    });
-                    bar.inc(1);
-                    let mut detections = detections.lock().unwrap_or_else(PoisonError::into_inner);
-                    detections.push(Detection { bug, caught });
+    jobs::for_each(args.jobs, bugs.iter(), |&bug| {
+        let caught = (1..=args.seeds).find_map(|seed| {
+            let mut command = Command::new(&program);
+            match scenario_for(bug) {
+                FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
+                check if check.starts_with("groups ") => command.args(check.split(' ')),
+                scenario if needs_queue_groups(bug) => {
+                    command.args(["run", "--brief", scenario, "--queue-groups", "3"])
                 }
-            });
-        }
+                scenario if needs_spread_queues(bug) => command.args([
+                    "run",
+                    "--brief",
+                    scenario,
+                    "--queue-groups",
+                    "3",
+                    "--spread",
+                ]),
+                scenario => command.args(["run", "--brief", scenario]),
+            };
+            command.args(["--plant", bug.as_str()]);
+            let output = command.args(["--seed", &seed.to_string()]).output();
+            let output = output.ok()?;
+            let stdout = String::from_utf8_lossy(&output.stdout);
+            let mut lines = stdout.lines();
+            // The first line contains the run, or the bit.
+            lines.find(|line| line.starts_with("violation: ") || line.starts_with("bit "));
+            let violation = lines.next().unwrap_or_default();
+            let violation = violation.trim().to_owned();
+            (output.status.code() == Some(BROKEN)).then_some((seed, violation))
+        });
+        bar.inc(1);
+        let mut detections = detections.lock();
+        detections.push(Detection { bug, caught });
     });
     bar.finish_and_clear();
-    let mut detections = detections
-        .into_inner()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut detections = detections.into_inner();
     detections.sort_by_key(|detection| detection.bug);
     Ok(print_results(&detections))
 }

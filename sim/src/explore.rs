@@ -3,75 +3,58 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, ExitCode};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
-use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 
 use crate::args::{ExploreArgs, GroupsArgs};
 use crate::features::Pairs;
+use crate::jobs;
 use crate::report::HARNESS_FAILED;
 
 /// Runs this command of the simulator with all seeds, and counts their results.
 pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitCode> {
     let program = std::env::current_exe().context("this program's own file is not known")?;
-    let jobs = match args.jobs {
-        Some(jobs) => jobs.max(1),
-        None => std::thread::available_parallelism().map_or(1, usize::from),
-    };
     let total = args.seeds.end - args.seeds.start;
-    let bar = ProgressBar::new(total).with_style(
-        ProgressStyle::with_template("{bar:40} {pos} of {len} seeds, {eta} left  {msg}")
-            .context("the template of the progress bar")?,
-    );
-    let next = AtomicU64::new(args.seeds.start);
+    let bar = jobs::progress(total, "seeds, {eta} left  {msg}")?;
+
     let stops = AtomicBool::new(false);
     let codes: Mutex<BTreeMap<u8, u64>> = Mutex::default();
     let pairs: Mutex<Pairs> = Mutex::default();
-    std::thread::scope(|scope| {
-        for _ in 0..jobs {
-            scope.spawn(|| {
-                while !stops.load(Ordering::Relaxed) {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= args.seeds.end {
-                        return;
-                    }
-                    let run = Run {
-                        program: &program,
-                        command,
-                        scenario: &args.scenario,
-                        seed,
-                        groups: args.groups,
-                    };
-                    let (code, text) = if args.twice {
-                        run.twice()
-                    } else {
-                        run.once(&[])
-                    };
-                    (pairs.lock().unwrap_or_else(PoisonError::into_inner)).add(&text);
-                    if code != 0 {
-                        bar.suspend(|| println!("{}", text.trim_end()));
-                    }
-                    let mut codes = codes.lock().unwrap_or_else(PoisonError::into_inner);
-                    *codes.entry(code).or_default() += 1;
-                    let failed = codes.iter().filter(|(code, _)| **code != 0).map(|(_, n)| n);
-                    bar.set_message(format!("{} not passed", failed.sum::<u64>()));
-                    bar.inc(1);
-                    if code != 0 && !args.keep_going {
-                        stops.store(true, Ordering::Relaxed);
-                    }
-                }
-            });
+    let seeds = args
+        .seeds
+        .clone()
+        .take_while(|_| !stops.load(Ordering::Relaxed));
+    jobs::for_each(args.jobs, seeds, |seed| {
+        let run = Run {
+            program: &program,
+            command,
+            scenario: &args.scenario,
+            seed,
+            groups: args.groups,
+        };
+        let (code, text) = if args.twice {
+            run.twice()
+        } else {
+            run.once(&[])
+        };
+        pairs.lock().add(&text);
+        if code != 0 {
+            bar.suspend(|| println!("{}", text.trim_end()));
+        }
+        let mut codes = codes.lock();
+        *codes.entry(code).or_default() += 1;
+        let failed = codes.iter().filter(|(code, _)| **code != 0).map(|(_, n)| n);
+        bar.set_message(format!("{} not passed", failed.sum::<u64>()));
+        bar.inc(1);
+        if code != 0 && !args.keep_going {
+            stops.store(true, Ordering::Relaxed);
         }
     });
     bar.finish();
-    let codes = codes.into_inner().unwrap_or_else(PoisonError::into_inner);
-    if let Some(report) = pairs
-        .into_inner()
-        .unwrap_or_else(PoisonError::into_inner)
-        .report()
-    {
+    let codes = codes.into_inner();
+    if let Some(report) = pairs.into_inner().report() {
         println!("{report}");
     }
     let count = |code: u8| codes.get(&code).copied().unwrap_or(0);

@@ -22,6 +22,7 @@ mod full_disks;
 mod groups;
 mod instructions;
 mod invariants;
+mod jobs;
 mod joining;
 mod kinds;
 mod lecture;

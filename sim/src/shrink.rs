@@ -46,7 +46,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
         tries: AtomicU64::new(0),
         ends: Instant::now() + Duration::from_secs(args.within_seconds),
         enough: args.enough,
-        jobs: std::thread::available_parallelism().map_or(1, usize::from),
+        jobs: crate::jobs::count(None),
         violated: BTreeSet::new(),
         bar,
     };

@@ -5,17 +5,16 @@ use std::fmt;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::str::FromStr;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, bail};
-use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::Bug;
 use zonemq_world::World;
 
 use crate::args::SyncsArgs;
 use crate::cluster::Cluster;
+use crate::jobs;
 use crate::kinds::count;
 use crate::report::HARNESS_FAILED;
 
@@ -88,34 +87,21 @@ pub(crate) fn syncs(args: &SyncsArgs) -> anyhow::Result<ExitCode> {
     let calls = runs.calls(args.node.as_deref())?;
     let stride = usize::try_from(args.stride).unwrap_or(usize::MAX);
     let calls: Vec<FailingSync> = calls.into_iter().step_by(stride).collect();
-    let jobs = match args.jobs {
-        Some(jobs) => jobs.max(1),
-        None => std::thread::available_parallelism().map_or(1, usize::from),
-    };
-    let bar = ProgressBar::new(calls.len() as u64).with_style(
-        ProgressStyle::with_template("{bar:40} {pos} of {len} calls, {eta} left  {msg}")
-            .context("the template of the progress bar")?,
-    );
-    let next = AtomicUsize::new(0);
+    let bar = jobs::progress(calls.len() as u64, "calls, {eta} left  {msg}")?;
+
     let counts: Mutex<Counts> = Mutex::default();
-    std::thread::scope(|scope| {
-        for _ in 0..jobs {
-            scope.spawn(|| {
-                while let Some(call) = calls.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let ran = runs.with(call);
-                    if ran.code != 0 {
-                        bar.suspend(|| println!("{}", ran.text.trim_end()));
-                    }
-                    let mut counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
-                    counts.add(&ran);
-                    bar.set_message(format!("{} not passed", counts.not_passed()));
-                    bar.inc(1);
-                }
-            });
+    jobs::for_each(args.jobs, calls.iter(), |call| {
+        let ran = runs.with(call);
+        if ran.code != 0 {
+            bar.suspend(|| println!("{}", ran.text.trim_end()));
         }
+        let mut counts = counts.lock();
+        counts.add(&ran);
+        bar.set_message(format!("{} not passed", counts.not_passed()));
+        bar.inc(1);
     });
     bar.finish();
-    let counts = counts.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let counts = counts.into_inner();
     println!("{counts}");
     Ok(ExitCode::from(counts.exit_code()))
 }

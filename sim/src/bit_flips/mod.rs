@@ -10,12 +10,12 @@ mod setup;
 mod stored;
 mod trial;
 
+use crate::jobs;
 use std::collections::VecDeque;
 use std::io::{PipeWriter, Write};
 use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
-use indicatif::{ProgressBar, ProgressStyle};
 use serde::{Deserialize, Serialize};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -57,10 +57,7 @@ pub(crate) fn flips(args: &FlipsArgs) -> anyhow::Result<ExitCode> {
             let _ = send_progress(pipe, &Progress::Failed(format!("{error:#}")));
         }
     })?;
-    let bar = ProgressBar::new(0).with_style(
-        ProgressStyle::with_template("{bar:40} {pos} of {len} bits, {eta} left  {msg}")
-            .context("the template of the progress bar")?,
-    );
+    let bar = jobs::progress(0, "bits, {eta} left  {msg}")?;
     let mut counts = Counts::default();
     let mut expected = None;
     while let Some(line) = simulation.next_line()? {
@@ -153,10 +150,7 @@ fn simulate(args: &FlipsArgs, pipe: &mut PipeWriter) -> anyhow::Result<()> {
         numbers.last().is_some_and(|last| *last < bits),
         "there is no such bit: there are {bits}, in the files that are listed without --file"
     );
-    let jobs = match args.jobs {
-        Some(jobs) => jobs.max(1),
-        None => std::thread::available_parallelism().map_or(1, usize::from),
-    };
+    let jobs = jobs::count(args.jobs);
     if args.plant.is_none() {
         check_without_flip(&mut fixture)?;
     }

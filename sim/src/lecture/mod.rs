@@ -11,8 +11,9 @@ mod nodes;
 mod play;
 mod runner;
 
+use crate::jobs;
 use std::process::{Command, ExitCode};
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, bail, ensure};
 use zonemq_lessons::{Course, Lesson, Rule, Story, named};
@@ -35,31 +36,17 @@ pub(crate) fn record(args: &LectureArgs) -> anyhow::Result<ExitCode> {
             .map(|name| named(name).with_context(|| format!("there is no lesson {name}")))
             .collect::<anyhow::Result<_>>()?,
     };
-    let waiting = Mutex::new(lessons.iter());
-    let failed = Mutex::new(0);
-    let next = || waiting.lock().ok()?.next();
-    let work = || {
-        while let Some(lesson) = next() {
-            let name = &lesson.name;
-            match record_one(args, lesson) {
-                Ok(()) => println!("{name}: shows what it says"),
-                Err(error) => {
-                    println!("{name}: {error:#}");
-                    if let Ok(mut failed) = failed.lock() {
-                        *failed += 1;
-                    }
-                }
+    let has_failed = AtomicBool::new(false);
+    jobs::for_each(None, lessons.iter(), |lesson| {
+        match record_one(args, lesson) {
+            Ok(()) => println!("{}: shows what it says", lesson.name),
+            Err(error) => {
+                println!("{}: {error:#}", lesson.name);
+                has_failed.store(true, Ordering::Relaxed);
             }
         }
-    };
-    let jobs = std::thread::available_parallelism().map_or(1, usize::from);
-    std::thread::scope(|scope| {
-        for _ in 0..jobs {
-            scope.spawn(work);
-        }
     });
-    let is_failed = failed.lock().map_or(true, |failed| *failed > 0);
-    Ok(ExitCode::from(u8::from(is_failed)))
+    Ok(ExitCode::from(u8::from(has_failed.into_inner())))
 }
 
 fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
