@@ -27,7 +27,7 @@ use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;
 use crate::endpoints::Endpoints;
 use crate::errors::{NodeFailure, StartError};
-use crate::fault_injection::active_faults::keep_time;
+use crate::fault_injection::active_faults::remove_expired;
 use crate::file_descriptors::FileDescriptors;
 use crate::folder_marks::FolderMark;
 use crate::full_disks::coordination::exchange_reports;
@@ -242,7 +242,7 @@ impl Node {
         if let Some(faults) = &config.faults {
             faults.record_to(&recorder);
         }
-        background.spawn(keep_time(config.faults.clone()));
+        background.spawn(remove_expired(config.faults.clone()));
         let router = Router {
             me: config.id,
             peers,

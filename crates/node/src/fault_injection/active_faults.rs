@@ -15,7 +15,7 @@ use zonemq_world::faulty::SharedFaultRules;
 use super::chaos::Chaos;
 
 /// Ends faults when their time is over, if fault injection is enabled.
-pub(crate) async fn keep_time(injected: Option<ActiveFaults>) {
+pub(crate) async fn remove_expired(injected: Option<ActiveFaults>) {
     if let Some(injected) = injected {
         injected.run().await;
     }

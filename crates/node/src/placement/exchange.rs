@@ -21,7 +21,7 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
         news.mark_unchanged();
         placed.mark_unchanged();
         let encoded = node.router.reports.encoded();
-        node.router.reports.hear(&encoded, false);
+        node.router.reports.store(&encoded, false);
         let mut others = node.member_list.replicas(&node.groups.cluster().members());
         others.remove(&node.config.id);
         let send_to_all = async {
@@ -47,6 +47,6 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
 
 async fn send_report(node: &PlacementContext, other: u64, report: Bytes) {
     if let Ok(answer) = node.router.peers.forward(other, REPORTS, report).await {
-        node.router.reports.hear(&answer, true);
+        node.router.reports.store(&answer, true);
     }
 }

@@ -95,7 +95,7 @@ pub(crate) async fn serve(
     }) = forwarded.recv().await
     {
         if group == REPORTS {
-            reports.hear(&request, false);
+            reports.store(&request, false);
             tokio::spawn(reply.send(reports.encoded()));
             continue;
         }

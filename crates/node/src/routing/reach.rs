@@ -81,7 +81,7 @@ impl Groups {
     }
 
     /// Takes note of the ways of any node, and chooses the detours anew.
-    pub(crate) fn hear_ways(&self, node: u64, heard: &[Way], is_answer: bool) {
+    pub(crate) fn store_ways(&self, node: u64, heard: &[Way], is_answer: bool) {
         let (now, mut is_news) = (Instant::now(), false);
         for way in heard.iter().filter(|it| it.lags) {
             self.lagging.send_modify(|all| {
@@ -91,7 +91,7 @@ impl Groups {
         }
         let mut ways = self.ways.lock();
         if node != self.cluster().me() && !is_injected(Bug::UnheardPartitionSkipped) {
-            ways.hear(node, heard, is_answer, now);
+            ways.store(node, heard, is_answer, now);
         }
         for route in self.directory().all_groups().map(|it| self.route(it)) {
             let detour = (!self.is_direct(route, &ways))

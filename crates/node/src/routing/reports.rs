@@ -76,15 +76,15 @@ impl Reports {
         }
     }
 
-    /// Takes note of the report of any node. One of a later release may not be understood, and then counts as silence.
-    pub(crate) fn hear(&self, encoded: &[u8], is_answer: bool) {
+    /// Stores the report of any node. One of a later release may not be understood, and then counts as silence.
+    pub(crate) fn store(&self, encoded: &[u8], is_answer: bool) {
         let without_ways = |_| codec::decode(encoded).map(|report| (report, Vec::new()));
         if let Ok((report, ways)) =
             codec::decode::<(NodeReport, Vec<Way>)>(encoded).or_else(without_ways)
         {
             let node = report.node;
             self.take(report);
-            self.groups.hear_ways(node, &ways, is_answer);
+            self.groups.store_ways(node, &ways, is_answer);
         }
     }
 
@@ -101,11 +101,11 @@ impl Reports {
             }
             if status.hears_majority == Some(true) {
                 let mut commits = self.commits.lock();
-                let due = commits
+                let required_index = commits
                     .entry(id)
                     .or_default()
-                    .due(Instant::now(), status.committed_index);
-                led.push(self.of_group(&replica, &members, due));
+                    .required_index(Instant::now(), status.committed_index);
+                led.push(self.of_group(&replica, &members, required_index));
             }
         }
         NodeReport {
@@ -117,8 +117,13 @@ impl Reports {
         }
     }
 
-    /// Members that lack the entry `due` are behind.
-    fn of_group(&self, replica: &LeaderService, members: &Members, due: u64) -> GroupReport {
+    /// Members that lack the entry `required_index` are behind.
+    fn of_group(
+        &self,
+        replica: &LeaderService,
+        members: &Members,
+        required_index: u64,
+    ) -> GroupReport {
         let (group, status) = (&replica.group, replica.group.status());
         let placed = wanted_voters(members, group.id());
         let placed = GroupMembers {
@@ -129,7 +134,7 @@ impl Reports {
         let lagging = group
             .durable_indexes()
             .into_iter()
-            .filter(|(_, has)| *has < due);
+            .filter(|(_, has)| *has < required_index);
         GroupReport {
             group: group.id().0,
             leader: self.me,
@@ -149,7 +154,7 @@ impl Reports {
     fn take(&self, mut report: NodeReport) {
         for group in std::mem::take(&mut report.led) {
             if let Some(route) = self.groups.get(GroupId(group.group)) {
-                route.hear(group);
+                route.store(group);
             }
         }
         let mut heard = self.heard.lock();
@@ -197,20 +202,20 @@ impl Reports {
 #[derive(Debug, Default)]
 struct Commits {
     /// At least [`MAX_LAG`] old.
-    due: u64,
+    required_index: u64,
     next: Option<(Instant, u64)>,
 }
 
 impl Commits {
-    fn due(&mut self, now: Instant, committed: u64) -> u64 {
+    fn required_index(&mut self, now: Instant, committed: u64) -> u64 {
         if let Some((_, index)) = self
             .next
             .take_if(|(at, _)| now.duration_since(*at) >= MAX_LAG)
         {
-            self.due = index;
+            self.required_index = index;
         }
         self.next.get_or_insert((now, committed));
-        self.due
+        self.required_index
     }
 }
 
@@ -228,7 +233,7 @@ mod tests {
     #[test]
     fn member_is_behind_only_if_it_lacks_what_was_committed_a_second_ago() {
         let (start, mut commits) = (Instant::now(), Commits::default());
-        let due = [
+        let required = [
             (0, 10),
             (5, 11),
             (999, 20),
@@ -236,7 +241,9 @@ mod tests {
             (1_005, 22),
             (2_000, 30),
         ]
-        .map(|(millis, committed)| commits.due(start + Duration::from_millis(millis), committed));
-        assert_eq!(due, [0, 0, 0, 10, 10, 21]);
+        .map(|(millis, committed)| {
+            commits.required_index(start + Duration::from_millis(millis), committed)
+        });
+        assert_eq!(required, [0, 0, 0, 10, 10, 21]);
     }
 }

@@ -141,7 +141,7 @@ impl Route {
     }
 
     /// Keeps a report unless a later leader has just sent one. Terms can go back only by a recovery.
-    pub(crate) fn hear(&self, report: GroupReport) {
+    pub(crate) fn store(&self, report: GroupReport) {
         if self
             .current_report()
             .is_none_or(|it| it.term <= report.term)

@@ -39,7 +39,7 @@ pub(super) struct Ways(BTreeMap<u64, Neighbour>);
 
 impl Ways {
     /// A report that answers one of this node shows that the link works in both directions.
-    pub(super) fn hear(&mut self, node: u64, ways: &[Way], is_answer: bool, now: Instant) {
+    pub(super) fn store(&mut self, node: u64, ways: &[Way], is_answer: bool, now: Instant) {
         let neighbour = self.0.entry(node).or_default();
         neighbour.answered_at = is_answer.then_some(now).or(neighbour.answered_at);
         let dated = ways.iter().filter_map(|way| {
@@ -91,7 +91,7 @@ mod tests {
                 links,
                 lags: false,
             };
-            ways.hear(node, &[way], is_answer, start);
+            ways.store(node, &[way], is_answer, start);
         }
         let via = |millis| Some(ways.detour(7, start + Duration::from_millis(millis))?.via);
         assert_eq!([0, 1_000, 2_000].map(via), [Some(2), Some(3), None]);

@@ -151,7 +151,7 @@ impl Processes {
     }
 
     /// Starts a process that undoes the fault when its time is over. A stopped node cannot do that itself.
-    pub(crate) fn keep_time(&self, number: u64) -> anyhow::Result<()> {
+    pub(crate) fn undo_when_expired(&self, number: u64) -> anyhow::Result<()> {
         let program = std::env::current_exe().context("cannot find the zonemq program")?;
         Command::new(program)
             .args([

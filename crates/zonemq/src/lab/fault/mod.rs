@@ -341,7 +341,7 @@ async fn stop(
     })
     .await?;
     if until.is_some() {
-        processes.keep_time(number)?;
+        processes.undo_when_expired(number)?;
     }
     Ok(Outcome {
         number: Some(number),
