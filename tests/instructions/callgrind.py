@@ -12,7 +12,7 @@ LAYERS = {
     "encryption": r"zonemq_node::encryption|propose_encrypted",
     "SQS": r"zonemq_(sqs|sns)|zonemq_node::api::service_call",
     "routing": r"zonemq_node::(routing|leader)",
-    "HTTP": r"hyper|zonemq_node::(http|api|access|tls|metrics)",
+    "HTTP": r"hyper|zonemq_node::(http|endpoints|startup|api|access|policies|metrics)",
 }
 """The first pattern that matches the name of a function is its layer."""
 

@@ -1,4 +1,4 @@
-//! Authentication and authorization: who makes a request, and what the caller may do.
+//! Authentication: who makes a request, and who may use each of the node's own paths.
 
 pub(crate) mod authentication;
 pub(crate) mod console_login;

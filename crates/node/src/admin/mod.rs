@@ -1,4 +1,5 @@
-//! Endpoints for operators: status, health, access keys, dead letters, recovery, and what tests need.
+//! Endpoints with which operators and tests change something: access keys, single messages, queue groups, recovery, the
+//! queue time, and a reset.
 
 pub(crate) mod access_keys;
 pub(crate) mod chosen_messages;

@@ -1,4 +1,4 @@
-//! Endpoints of the API port, and the handler of SQS and SNS requests.
+//! The handler of SQS and SNS requests.
 
 mod arn_lookup;
 pub(crate) mod chaos;

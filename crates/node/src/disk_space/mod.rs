@@ -1,5 +1,4 @@
-//! Keeps disks from filling up: monitors free space, exchanges reports between nodes, and decides when sends are
-//! rejected.
+//! Keeps disks from filling up: monitors free space, and decides when sends are rejected.
 
 pub(crate) mod decision;
 pub(crate) mod monitor;

@@ -1,4 +1,4 @@
-//! The [decisions](super::decision) about full disks for one queue group, from the reports of all nodes.
+//! The [decisions](crate::disk_space::decision) about full disks for one queue group, from the reports of all nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

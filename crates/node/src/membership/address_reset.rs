@@ -1,4 +1,4 @@
-//! Replaces the addresses in copied data, after which this node [trusts](super::stored_addresses) them again.
+//! Replaces the addresses in copied data, after which this node [trusts](crate::member_list::stored_addresses) them again.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Sends the [report](super::reports) of this node to all others: regularly, and at once when there is news.
+//! Sends the [report](crate::routing::reports) of this node to all others: regularly, and at once when there is news.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Placement: which nodes hold and lead each queue group. `queue-groups.md` describes it.
 //!
 //! The cluster's own group stores the wanted placement (`planner`, `plan`). The leader of each queue group moves it
-//! there (`moves`), and reports to all nodes (`reports`, `exchange`). Each node starts and gives up its replicas
+//! there (`moves`), and reports to all nodes (`exchange`). Each node starts and gives up its replicas
 //! accordingly (`replicas`). In a cluster without queue groups, only the planner runs.
 
 pub(crate) mod context;

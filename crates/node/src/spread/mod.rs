@@ -1,4 +1,4 @@
-//! Spread queues as a whole: the operator's requests, their counts, and their repair after a recovery. `spread-queues.md`
+//! Spread queues as a whole: which queues are spread, their counts, and their repair after a recovery. `spread-queues.md`
 //! describes them. The path of their messages is in `routing/` and `leader/`.
 
 pub(crate) mod busy_queues;

@@ -1,4 +1,4 @@
-//! TLS on the same port as plain HTTP: the first byte shows which of them a client uses.
+//! Certificates, and the authorities that issue them.
 
 pub(crate) mod authorities;
 pub(crate) mod certificate;
