@@ -19,7 +19,15 @@ use self::content::Content;
 #[test]
 fn commands_keep_their_flags_variables_and_exit_codes() {
     let mut lines = BTreeSet::new();
-    commands::describe("", &mut lines);
+    // The help does not list the other names of a fault.
+    for command in [
+        "",
+        "fault clients-only",
+        "fault full-disk",
+        "fault throttle-disk",
+    ] {
+        commands::describe(command, &mut lines);
+    }
     baseline::check("commands.txt", &lines);
 }
 

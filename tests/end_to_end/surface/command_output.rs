@@ -50,6 +50,12 @@ const FAULTS: &[(&str, &str)] = &[
     (INJECT, "fault chaos duplicate --dry-run --json"),
     (INJECT, "fault full-disk leader --dry-run --json"),
     (INJECT, "fault clients-only leader --dry-run --json"),
+    (INJECT, "fault disk-full leader --dry-run --json"),
+    (INJECT, "fault cut-clients leader --dry-run --json"),
+    (
+        INJECT,
+        "fault throttled-disk leader --bytes-per-second 1000000 --dry-run --json",
+    ),
     (INJECT, "fault lose-responses leader --dry-run --json"),
     (INJECT, "fault pause leader --dry-run --json"),
     (INJECT, "fault resume leader --dry-run --json"),
