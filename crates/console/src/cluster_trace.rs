@@ -2,12 +2,11 @@
 
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use serde::Serialize;
 use serde_json::Value;
 use zonemq_admin::messages::TimelineEvent;
-use zonemq_node::Inspector;
 use zonemq_node::url_query::message_id;
+use zonemq_node::{Inspector, Refusal};
 
 /// The state of a message on all nodes, and its life.
 #[derive(Debug, Serialize)]
@@ -34,7 +33,7 @@ struct NodeTrace {
 pub(crate) async fn everywhere(
     State(node): State<Inspector>,
     Path(id): Path<String>,
-) -> Result<Json<Traces>, (StatusCode, String)> {
+) -> Result<Json<Traces>, Refusal> {
     let id = message_id(&id)?;
 
     let mut asked = Vec::new();

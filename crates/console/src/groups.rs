@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
 use zonemq_admin::responses::Contents;
-use zonemq_node::Inspector;
 use zonemq_node::url_query::number_in;
+use zonemq_node::{Inspector, Refusal};
 
 use crate::aggregation::nodes_json;
 use crate::viewers::Detail;
@@ -24,7 +24,7 @@ pub(crate) async fn one(
     State(node): State<Inspector>,
     Path(group): Path<u32>,
     uri: Uri,
-) -> Result<Response, (StatusCode, String)> {
+) -> Result<Response, Refusal> {
     let entries = number_in(&uri, "log", Detail::Stage.entries())?;
     let members = node.members_of(group)?;
     let answers = join_all(

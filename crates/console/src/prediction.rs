@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
 use serde::Serialize;
 use zonemq_admin::prediction::{ClusterView, Prediction, describe_groups, predict};
 use zonemq_admin::responses::QueueGroupStatus;
-use zonemq_node::Inspector;
+use zonemq_node::{Inspector, Refusal};
 
 /// As many as a page shows.
 const MAX_NODES: usize = 9;
@@ -28,12 +27,12 @@ pub(crate) struct Outlook {
 pub(crate) async fn outlook(
     State(node): State<Inspector>,
     Json(view): Json<ClusterView>,
-) -> Result<Json<Outlook>, (StatusCode, String)> {
+) -> Result<Json<Outlook>, Refusal> {
     if view.nodes.len() > MAX_NODES || view.effects.len() > MAX_EFFECTS {
-        let sentence = format!(
-            "a prediction covers at most {MAX_NODES} nodes and {MAX_EFFECTS} effects of faults\n"
+        let why = format!(
+            "a prediction covers at most {MAX_NODES} nodes and {MAX_EFFECTS} effects of faults"
         );
-        return Err((StatusCode::BAD_REQUEST, sentence));
+        return Err(Refusal::bad_request(why));
     }
     let timeout = node.config().request_timeout;
     let mut prediction = predict(&view, &[], timeout, None);

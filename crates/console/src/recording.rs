@@ -2,17 +2,17 @@
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use zonemq_admin::prediction::ELECTION_TIMEOUT_MILLIS;
 use zonemq_node::url_query::number_in;
-use zonemq_node::{Inspector, Member};
+use zonemq_node::{Inspector, Member, Refusal};
 use zonemq_recording::{ClockOffset, KEPT_MILLIS, Node, NodeBuffer, Recording, merge, micros};
 
 /// `GET /console/recording?millis=N`, with `&group=N` for a queue group.
 pub(crate) async fn everywhere(
     State(node): State<Inspector>,
     uri: Uri,
-) -> Result<Json<Recording>, (StatusCode, String)> {
+) -> Result<Json<Recording>, Refusal> {
     let millis = number_in(&uri, "millis", KEPT_MILLIS)?.min(KEPT_MILLIS);
     let end = now(&node);
     let start = end.saturating_sub(millis.saturating_mul(1000));
@@ -27,10 +27,9 @@ pub(crate) async fn everywhere(
     let mut buffers = Vec::new();
     for asking in asked {
         let buffer = asking.await;
-        buffers.push(buffer.map_err(|error| {
-            let sentence = format!("the recording failed: {error}\n");
-            (StatusCode::INTERNAL_SERVER_ERROR, sentence)
-        })?);
+        buffers.push(
+            buffer.map_err(|error| Refusal::internal(format!("the recording failed: {error}")))?,
+        );
     }
     let election_timeout = ELECTION_TIMEOUT_MILLIS * 1000;
     Ok(Json(Recording {

@@ -8,7 +8,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::header::{ACCEPT, AUTHORIZATION};
-use axum::http::{Method, Request, Response, StatusCode, Uri};
+use axum::http::{Method, Request, Response, Uri};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Redirect};
 use axum::routing::{get, post};
@@ -27,6 +27,7 @@ use crate::api::handler;
 use crate::contexts::Contexts;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::http::plain_http::PLAIN_HTTP_PATHS;
+use crate::http::refusal::Refusal;
 use crate::metrics::endpoint;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
@@ -98,8 +99,7 @@ impl Endpoints {
 }
 
 fn forbidden(why: &dyn Error) -> ApiResponse {
-    let refusal = (StatusCode::FORBIDDEN, format!("{why}\n"));
-    refusal.into_response().map(Either::Right)
+    Refusal::forbidden(why).into_response().map(Either::Right)
 }
 
 /// Whether a browser opened the address that `zonemq up` prints, where SQS has nothing to show.

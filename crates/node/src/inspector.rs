@@ -16,6 +16,7 @@ use zonemq_world::{Address, Clock, World};
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::{Member, NodeConfig};
+use crate::http::refusal::Refusal;
 use crate::inspection::context::InspectionContext;
 use crate::inspection::message_trace::message_in;
 use crate::inspection::node_queries::query_node;
@@ -57,7 +58,7 @@ impl Inspector {
     }
 
     /// The nodes that have a replica of a group, or should have one. Fails with status 404 if there is no such group.
-    pub fn members_of(&self, group: u32) -> Result<Vec<Member>, (StatusCode, String)> {
+    pub fn members_of(&self, group: u32) -> Result<Vec<Member>, Refusal> {
         members_of(&self.0.status, group)
     }
 

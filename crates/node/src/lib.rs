@@ -92,6 +92,7 @@ pub use config::setup::SetupProgress;
 pub use config::setup::SetupStage;
 pub use config::setup::TopicDefinition;
 pub use fault_injection::endpoints::FAULTS_ARE_OFF;
+pub use http::refusal::Refusal;
 pub use http::url_query;
 pub use inspection::recording::OwnRecording;
 pub use inspector::{Answer, Inspector};

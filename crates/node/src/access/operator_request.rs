@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use axum::body::{Body, to_bytes};
 use axum::extract::FromRequest;
-use axum::http::{Request, StatusCode};
-use axum::response::{IntoResponse, Response};
+use axum::http::Request;
 use bytes::Bytes;
 
 use super::authentication::Authenticator;
+use crate::http::refusal::Refusal;
 
 const MAX_BODY_BYTES: usize = 32 << 10;
 
@@ -17,27 +17,19 @@ const MAX_BODY_BYTES: usize = 32 << 10;
 pub(crate) struct OperatorRequest(pub(crate) Request<Bytes>);
 
 impl<C: AsRef<Authenticator> + Send + Sync> FromRequest<Arc<C>> for OperatorRequest {
-    type Rejection = Response;
+    type Rejection = Refusal;
 
     async fn from_request(
         request: Request<Body>,
         context: &Arc<C>,
-    ) -> Result<OperatorRequest, Response> {
+    ) -> Result<OperatorRequest, Refusal> {
         let (head, body) = request.into_parts();
-        let body = to_bytes(body, MAX_BODY_BYTES).await.map_err(|_| {
-            error_response(
-                StatusCode::BAD_REQUEST,
-                "the request is too long or incomplete",
-            )
-        })?;
+        let body = to_bytes(body, MAX_BODY_BYTES)
+            .await
+            .map_err(|_| Refusal::bad_request("the request is too long or incomplete"))?;
         let request = Request::from_parts(head, body);
         let checked = C::as_ref(context).check_operator(&request);
-        checked.map_err(|why| error_response(StatusCode::FORBIDDEN, &why))?;
+        checked.map_err(Refusal::forbidden)?;
         Ok(OperatorRequest(request))
     }
-}
-
-/// A response with one line of text.
-pub(crate) fn error_response(status: StatusCode, why: &str) -> Response {
-    (status, format!("{why}\n")).into_response()
 }

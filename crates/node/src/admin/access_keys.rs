@@ -26,8 +26,9 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
 
 use super::context::AdminContext;
-use crate::access::operator_request::{OperatorRequest, error_response};
+use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::group_queries::GroupQuery;
+use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 use crate::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::secrets::cluster_secrets::ensure_key;
@@ -104,23 +105,14 @@ pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
 async fn explain(
     State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
-) -> Response {
-    let question: PolicyQuestion = match serde_json::from_slice(request.body()) {
-        Ok(question) => question,
-        Err(error) => return error_response(StatusCode::BAD_REQUEST, &error.to_string()),
-    };
+) -> Result<String, Refusal> {
+    let question: PolicyQuestion =
+        serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
     let route = node.groups.route_to_queue(&question.queue());
     let query = GroupQuery::Policy(serde_json::json!(question));
-    match query
-        .ask(&node.router, route, |it| {
-            ready(explain_in(&it, question.clone()))
-        })
-        .await
-    {
-        Ok(Some(explanation)) => format!("{explanation}\n").into_response(),
-        Ok(None) => error_response(StatusCode::NOT_FOUND, "there is no such queue"),
-        Err(why) => error_response(StatusCode::SERVICE_UNAVAILABLE, &why.to_string()),
-    }
+    let here = |it: Arc<LeaderService>| ready(explain_in(&it, question.clone()));
+    let explanation = query.ask(&node.router, route, here).await?;
+    Ok(explanation.ok_or_else(|| Refusal::not_found("there is no such queue"))? + "\n")
 }
 
 /// `None` if the queue does not exist.
@@ -154,11 +146,12 @@ async fn answer(
 ) -> Response {
     match *request.method() {
         Method::GET => Json(list(&node)).into_response(),
-        Method::POST => change(&node, request.body()).await,
-        _ => error_response(
+        Method::POST => change(&node, request.body()).await.into_response(),
+        _ => Refusal::new(
             StatusCode::METHOD_NOT_ALLOWED,
             "GET lists keys, and POST changes one",
-        ),
+        )
+        .into_response(),
     }
 }
 
@@ -179,17 +172,13 @@ fn list(node: &AdminContext) -> Vec<KeyInfo> {
     })
 }
 
-async fn change(node: &AdminContext, body: &Bytes) -> Response {
-    let change_request: KeyChange = match serde_json::from_slice(body) {
-        Ok(change_request) => change_request,
-        Err(error) => return error_response(StatusCode::BAD_REQUEST, &error.to_string()),
-    };
+async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal> {
+    let change_request: KeyChange = serde_json::from_slice(body).map_err(Refusal::bad_request)?;
     if !node.router.supports_access_keys().await {
-        return error_response(
-            StatusCode::SERVICE_UNAVAILABLE,
+        return Err(Refusal::unavailable(
             "access keys are available ten minutes after all nodes run a release that supports them: see `zonemq \
              status`",
-        );
+        ));
     }
     let command = match change_request {
         KeyChange::Create {
@@ -202,31 +191,28 @@ async fn change(node: &AdminContext, body: &Bytes) -> Response {
             let lengths = [id.len(), user.len(), account.len(), sealed_secret.len()];
             let is_possible = |length: &usize| (1..=MAX_FIELD_BYTES).contains(length);
             if !lengths.iter().all(is_possible) {
-                return error_response(StatusCode::BAD_REQUEST, "a field is empty or too long");
+                return Err(Refusal::bad_request("a field is empty or too long"));
             }
             if !id
                 .bytes()
                 .all(|byte| byte.is_ascii_graphic() && byte != b',')
             {
                 let why = "an access key id consists of letters and digits: signatures cannot contain this one";
-                return error_response(StatusCode::BAD_REQUEST, why);
+                return Err(Refusal::bad_request(why));
             }
             if node.authenticator.is_root(&id) {
-                return error_response(StatusCode::CONFLICT, "this is the operator's own key");
+                return Err(Refusal::conflict("this is the operator's own key"));
             }
-            if let Some(policy) = &policy
-                && let Err(response) = check_policy(node, policy).await
-            {
-                return response;
+            if let Some(policy) = &policy {
+                check_policy(node, policy).await?;
             }
             let random = node.world.random();
             ensure_key(&node.secrets).await;
             let Some(sealed_secret) = node.secrets.keyring.reencrypt(&id, &sealed_secret, random)
             else {
-                return error_response(
-                    StatusCode::BAD_REQUEST,
+                return Err(Refusal::bad_request(
                     "its secret is not encrypted with the cluster key",
-                );
+                ));
             };
             match policy {
                 None => AccessKeyCommand::Create {
@@ -254,11 +240,12 @@ async fn change(node: &AdminContext, body: &Bytes) -> Response {
         },
         KeyChange::Delete { id } => AccessKeyCommand::Delete { id },
     };
-    execute(node, command).await
+    execute(node, command).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Stores a change, and waits until the queue groups know it.
-async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Response {
+async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), Refusal> {
     let revokes = matches!(
         command,
         AccessKeyCommand::Delete { .. }
@@ -268,52 +255,40 @@ async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Response {
             }
     );
     let command = Command::AccessKey(Box::new(command));
-    match node.router.execute(command, None).await {
+    node.router.execute(command, None).await??;
+    let spreading = node.router.spread_cluster_changes();
+    if !revokes {
         // A new key exists even if a group is down, and the client must show its secret.
-        Ok(Ok(_)) if !revokes => {
-            let _ = timeout(SPREAD_TIMEOUT, node.router.spread_cluster_changes()).await;
-            StatusCode::NO_CONTENT.into_response()
-        }
-        Ok(Ok(_)) => match node.router.spread_cluster_changes().await {
-            Ok(()) => StatusCode::NO_CONTENT.into_response(),
-            Err(why) => {
-                let why = format!(
-                    "the change is stored, but not all groups have confirmed that they know it: {why}"
-                );
-                error_response(StatusCode::SERVICE_UNAVAILABLE, &why)
-            }
-        },
-        Ok(Err(error)) => error_response(StatusCode::CONFLICT, &error.to_string()),
-        Err(unavailable) => {
-            error_response(StatusCode::SERVICE_UNAVAILABLE, &unavailable.to_string())
-        }
+        let _ = timeout(SPREAD_TIMEOUT, spreading).await;
+        return Ok(());
     }
+    spreading.await.map_err(|why| {
+        Refusal::unavailable(format!(
+            "the change is stored, but not all groups have confirmed that they know it: {why}"
+        ))
+    })
 }
 
 /// Rejects an invalid policy.
-async fn check_policy(node: &AdminContext, policy: &str) -> Result<(), Response> {
+async fn check_policy(node: &AdminContext, policy: &str) -> Result<(), Refusal> {
     if policy.len() > MAX_POLICY_BYTES {
         let why = format!("the policy is longer than {MAX_POLICY_BYTES} bytes");
-        return Err(error_response(StatusCode::BAD_REQUEST, &why));
+        return Err(Refusal::bad_request(why));
     }
-    Policy::read_new(Kind::Identity, policy).map_err(|error| {
-        error_response(StatusCode::BAD_REQUEST, &format!("the policy: {error}"))
-    })?;
+    Policy::read_new(Kind::Identity, policy)
+        .map_err(|error| Refusal::bad_request(format!("the policy: {error}")))?;
     if needs_next_rules(Kind::Identity, policy)
         && !node
             .router
             .rules_support(RulesVersion::supports_partitions)
             .await
     {
-        return Err(error_response(
-            StatusCode::SERVICE_UNAVAILABLE,
-            NEEDS_NEXT_RULES,
-        ));
+        return Err(Refusal::unavailable(NEEDS_NEXT_RULES));
     }
     if node.router.supports_encryption().await {
         return Ok(());
     }
     let why = "access keys can have policies ten minutes after all nodes run a release that supports them: see \
                `zonemq status`";
-    Err(error_response(StatusCode::SERVICE_UNAVAILABLE, why))
+    Err(Refusal::unavailable(why))
 }

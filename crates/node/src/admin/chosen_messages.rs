@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -19,6 +19,7 @@ use super::context::AdminContext;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::left_out::LeftOut;
 use crate::cluster_query::queue_key::{CATCH_UP_TIMEOUT, queue_named};
+use crate::http::refusal::Refusal;
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 
@@ -47,8 +48,6 @@ pub(crate) struct Deleted {
     deleted: usize,
 }
 
-type Refusal = (StatusCode, String);
-
 /// The chosen messages that a queue holds.
 struct Found {
     queue: QueueKey,
@@ -69,11 +68,11 @@ impl Doubt {
             not_found,
             left_out,
         } = self;
-        let sentence = format!(
+        let why = format!(
             "messages {verb}: {done}. Not found: {not_found}, but the queue may still hold them, because {left_out}. \
-             Repeat the request when all partitions are available\n"
+             Repeat the request when all partitions are available"
         );
-        (StatusCode::SERVICE_UNAVAILABLE, sentence)
+        Refusal::unavailable(why)
     }
 }
 
@@ -92,7 +91,8 @@ pub(crate) async fn return_messages(
     if !rules(&node).return_single_dead_letters() {
         return Err(needs_upgrade("redrive the whole queue"));
     }
-    match execute(&node, Command::ReturnDeadLetters { queue, messages }).await? {
+    let command = Command::ReturnDeadLetters { queue, messages };
+    match node.router.execute(command, None).await?? {
         Outcome::MessagesMoved { count } => match doubt {
             Some(doubt) => Err(doubt.refusal("returned", count)),
             None => Ok(Json(Returned { returned: count })),
@@ -116,7 +116,8 @@ pub(crate) async fn delete_messages(
     if !rules(&node).supports_deletes_by_id() {
         return Err(needs_upgrade("receive the message and delete it"));
     }
-    match execute(&node, Command::DeleteMessagesById { queue, messages }).await? {
+    let command = Command::DeleteMessagesById { queue, messages };
+    match node.router.execute(command, None).await?? {
         Outcome::DeletedById(ids) => match doubt {
             Some(doubt) => Err(doubt.refusal("deleted", ids.len() as u64)),
             None => Ok(Json(Deleted { deleted: ids.len() })),
@@ -135,8 +136,8 @@ impl Chosen {
         verb: &str,
     ) -> Result<Found, Refusal> {
         if self.messages.len() > MAX_MESSAGES {
-            let sentence = format!("a request can name {MAX_MESSAGES} messages: send several\n");
-            return Err((StatusCode::BAD_REQUEST, sentence));
+            let why = format!("a request can name {MAX_MESSAGES} messages: send several");
+            return Err(Refusal::bad_request(why));
         }
         let ids = self.messages.iter().map(|id| message_id(id));
         let ids = ids.collect::<Result<BTreeSet<_>, _>>()?;
@@ -184,24 +185,13 @@ fn rules(node: &AdminContext) -> RulesVersion {
 }
 
 fn needs_upgrade(instead: &str) -> Refusal {
-    (
-        StatusCode::CONFLICT,
-        format!("not possible before all nodes run this release: {instead} instead\n"),
-    )
-}
-
-async fn execute(node: &AdminContext, command: Command) -> Result<Outcome, Refusal> {
-    match node.router.execute(command, None).await {
-        Ok(reply) => reply.map_err(|refusal| (StatusCode::CONFLICT, format!("{refusal}\n"))),
-        Err(unavailable) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{unavailable}\n"))),
-    }
+    Refusal::conflict(format!(
+        "not possible before all nodes run this release: {instead} instead"
+    ))
 }
 
 fn unexpected(outcome: &Outcome) -> Refusal {
-    (
-        StatusCode::INTERNAL_SERVER_ERROR,
-        format!("unexpected reply: {outcome:?}\n"),
-    )
+    Refusal::internal(format!("unexpected reply: {outcome:?}"))
 }
 
 /// The places of those messages that the queue holds.

@@ -3,14 +3,15 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
 use axum::routing::{any, post};
 use serde::Deserialize;
+use serde_json::{Value, json};
 use zonemq_queue::command::{Command, Outcome};
 
 use crate::access::path_permissions::ADVANCE;
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
+use crate::http::refusal::Refusal;
 use crate::routing::router::Router;
 
 /// The clock cannot be set back, and advancing it may expire all messages: only test nodes allow it.
@@ -35,23 +36,12 @@ struct Advance {
 async fn advance(
     State(router): State<Router>,
     Json(Advance { millis }): Json<Advance>,
-) -> Response {
-    let advanced = async {
-        let reply = router
-            .execute(Command::AdvanceClock { millis }, None)
-            .await?;
-        router.spread_cluster_changes().await.map(|()| reply)
-    };
-    match advanced.await {
-        Ok(Ok(Outcome::ClockAdvanced(now))) => {
-            Json(serde_json::json!({ "now_millis": now.0 })).into_response()
-        }
-        Ok(reply) => {
-            let sentence = format!("unexpected reply: {reply:?}\n");
-            (StatusCode::INTERNAL_SERVER_ERROR, sentence).into_response()
-        }
-        Err(unavailable) => {
-            (StatusCode::SERVICE_UNAVAILABLE, format!("{unavailable}\n")).into_response()
-        }
+) -> Result<Json<Value>, Refusal> {
+    let command = Command::AdvanceClock { millis };
+    let reply = router.execute(command, None).await?;
+    router.spread_cluster_changes().await?;
+    match reply {
+        Ok(Outcome::ClockAdvanced(now)) => Ok(Json(json!({ "now_millis": now.0 }))),
+        reply => Err(Refusal::internal(format!("unexpected reply: {reply:?}"))),
     }
 }

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use axum::routing::post;
 use axum::{Json, Router};
 use serde::Deserialize;
@@ -20,10 +19,9 @@ use zonemq_queue::spread::Spreading;
 use super::context::AdminContext;
 use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::queue_key::queue_named;
+use crate::http::refusal::Refusal;
 use crate::placement::planner;
 use crate::routing::router::Unavailable;
-
-type Refusal = (StatusCode, String);
 
 /// The request to `/admin/scale`. Field names are part of the API.
 #[derive(Debug, Deserialize)]
@@ -42,18 +40,13 @@ pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
         .with_state(node.clone())
 }
 
-fn refusal(status: StatusCode, why: impl std::fmt::Display) -> Refusal {
-    (status, format!("{why}\n"))
-}
-
 fn accepted(result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
-    match result.map_err(|why| refusal(StatusCode::SERVICE_UNAVAILABLE, why))? {
+    match result? {
         Ok(_) => Ok(()),
-        Err(why @ (CommandError::CopiesPending | CommandError::ChannelFull)) => Err(refusal(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("{why}: see `zonemq status`"),
-        )),
-        Err(why) => Err(refusal(StatusCode::CONFLICT, why)),
+        Err(why @ (CommandError::CopiesPending | CommandError::ChannelFull)) => {
+            Err(Refusal::unavailable(format!("{why}: see `zonemq status`")))
+        }
+        Err(why) => Err(Refusal::conflict(why)),
     }
 }
 
@@ -63,8 +56,7 @@ async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
     node.router
         .rules_support(RulesVersion::supports_spread_queues)
         .await;
-    let current = node.router.until_current(node.groups.of_cluster()).await;
-    current.map_err(|why| refusal(StatusCode::SERVICE_UNAVAILABLE, why))?;
+    node.router.until_current(node.groups.of_cluster()).await?;
     if node
         .groups
         .cluster()
@@ -73,7 +65,7 @@ async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
         return Ok(());
     }
     let why = "this is possible ten minutes after all nodes run a release that supports it: see `zonemq status`";
-    Err(refusal(StatusCode::CONFLICT, why))
+    Err(Refusal::conflict(why))
 }
 
 /// `POST /admin/scale`. It can be repeated.
@@ -81,23 +73,20 @@ async fn scale(
     State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<Scale>, Refusal> {
-    let asked: ScaleRequest = serde_json::from_slice(request.body())
-        .map_err(|error| refusal(StatusCode::BAD_REQUEST, error))?;
+    let asked: ScaleRequest =
+        serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
     if asked
         .queue_groups
         .is_some_and(|count| !(1..=MAX_QUEUE_GROUPS).contains(&count))
     {
         let why = format!("a cluster can have 1 to {MAX_QUEUE_GROUPS} queue groups");
-        return Err(refusal(StatusCode::BAD_REQUEST, why));
+        return Err(Refusal::bad_request(why));
     }
     prepare(&node).await?;
     let members = node.groups.cluster().read(|state| state.members().clone());
     match (members.placement().len(), asked.queue_groups) {
         _ if !members.are_known() => {
-            return Err(refusal(
-                StatusCode::SERVICE_UNAVAILABLE,
-                MemberError::NotBootstrapped,
-            ));
+            return Err(Refusal::unavailable(MemberError::NotBootstrapped));
         }
         (0, count) => {
             let command = planner::founding(
@@ -106,12 +95,12 @@ async fn scale(
                 count.unwrap_or(DEFAULT_QUEUE_GROUPS),
             )
             .await;
-            let command = command.map_err(|why| refusal(StatusCode::CONFLICT, why))?;
+            let command = command.map_err(Refusal::conflict)?;
             accepted(node.router.execute(command, None).await)?;
         }
         (has, Some(count)) if has != count as usize => {
             let why = format!("the cluster has {has} queue groups, and their number cannot change");
-            return Err(refusal(StatusCode::CONFLICT, why));
+            return Err(Refusal::conflict(why));
         }
         _ => {}
     }
@@ -123,7 +112,7 @@ async fn scale(
         .is_err()
     {
         let why = "the queue groups are still being created, which needs all nodes, and continues by itself: see `zonemq status`";
-        return Err(refusal(StatusCode::SERVICE_UNAVAILABLE, why));
+        return Err(Refusal::unavailable(why));
     }
     Ok(Json(Scale {
         queue_groups: node.groups.queue_groups().len(),
@@ -148,7 +137,7 @@ async fn spread(
     }
     if !node.groups.is_sharded() {
         let why = "the cluster has no queue groups: `zonemq scale` turns them on";
-        return Err(refusal(StatusCode::CONFLICT, why));
+        return Err(Refusal::conflict(why));
     }
     let queue = queue_named(&node.router, &node.config, &name, request.uri()).await?;
     let command = Command::Group(Box::new(GroupCommand::Spread(queue.clone())));

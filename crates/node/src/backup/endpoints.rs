@@ -22,7 +22,7 @@ use zonemq_world::{Clock, World};
 
 use super::context::BackupContext;
 use super::cut::{self, Cut};
-use crate::access::operator_request::error_response;
+use crate::http::refusal::Refusal;
 
 /// The path that responds to a POST request with a backup file.
 pub const BACKUP_PATH: &str = "/admin/backup";
@@ -41,11 +41,11 @@ pub(crate) fn routes(node: &Arc<BackupContext>) -> Router {
 }
 
 /// A failure after the beginning of the response is the last record of the file.
-async fn backup(State(node): State<Arc<BackupContext>>) -> Response {
+async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refusal> {
     let Ok(turn) = node.backups.clone().try_acquire_owned() else {
         let why =
             format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
-        return error_response(StatusCode::TOO_MANY_REQUESTS, &why);
+        return Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, why));
     };
     let mut stopping = node.router.stopping.clone();
     let cut = tokio::select! {
@@ -53,10 +53,7 @@ async fn backup(State(node): State<Arc<BackupContext>>) -> Response {
         _ = stopping.wait_for(|it| *it) => Err("this node is stopping".to_owned()),
         cut = cut::take(&node) => cut,
     };
-    let cut = match cut {
-        Ok(cut) => cut,
-        Err(why) => return error_response(StatusCode::SERVICE_UNAVAILABLE, &why),
-    };
+    let cut = cut.map_err(Refusal::unavailable)?;
     let (to, mut file) = mpsc::channel(1);
     tokio::spawn(async move {
         let _turn = turn;
@@ -79,11 +76,8 @@ async fn backup(State(node): State<Arc<BackupContext>>) -> Response {
         file.poll_recv(context)
             .map(|it| it.map(Ok::<_, Infallible>))
     });
-    (
-        [(header::CONTENT_TYPE, "application/octet-stream")],
-        Body::from_stream(body),
-    )
-        .into_response()
+    let headers = [(header::CONTENT_TYPE, "application/octet-stream")];
+    Ok((headers, Body::from_stream(body)).into_response())
 }
 
 fn header_of(node: &BackupContext, cut: &Cut) -> BackupHeader {
@@ -135,13 +129,8 @@ async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Resul
     Ok(())
 }
 
-async fn resume_webhooks(State(node): State<Arc<BackupContext>>) -> Response {
+async fn resume_webhooks(State(node): State<Arc<BackupContext>>) -> Result<StatusCode, Refusal> {
     let command = Command::AccessKey(Box::new(AccessKeyCommand::resume_webhooks()));
-    match node.router.execute(command, None).await {
-        Ok(Ok(_)) => StatusCode::NO_CONTENT.into_response(),
-        Ok(Err(refused)) => error_response(StatusCode::CONFLICT, &refused.to_string()),
-        Err(unavailable) => {
-            error_response(StatusCode::SERVICE_UNAVAILABLE, &unavailable.to_string())
-        }
-    }
+    node.router.execute(command, None).await??;
+    Ok(StatusCode::NO_CONTENT)
 }

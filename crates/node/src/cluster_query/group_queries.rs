@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,7 @@ use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_raft::GroupId;
 
 use super::queue_query::{PeekQuery, PreviewQuery, QueueQuery};
+use crate::http::refusal::Refusal;
 use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::routing::route::Route;
@@ -201,9 +202,9 @@ impl GroupQuery {
 #[error("no node with a replica of queue group {} answers: see `zonemq status`", .0.first().unwrap_or(&0))]
 pub(crate) struct Unanswered(pub(crate) Vec<u32>);
 
-impl From<Unanswered> for (StatusCode, String) {
+impl From<Unanswered> for Refusal {
     fn from(unanswered: Unanswered) -> Self {
-        (StatusCode::SERVICE_UNAVAILABLE, format!("{unanswered}\n"))
+        Refusal::unavailable(unanswered)
     }
 }
 

@@ -4,7 +4,7 @@ use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 use zonemq_queue::ids::QueueKey;
@@ -13,6 +13,7 @@ use zonemq_queue::state::State;
 use super::group_queries::{GroupQuery, complete};
 use super::left_out::{is_spread, lacks_partition};
 use crate::config::NodeConfig;
+use crate::http::refusal::Refusal;
 use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
@@ -27,8 +28,7 @@ pub(crate) async fn queue_named(
     config: &NodeConfig,
     name: &str,
     uri: &Uri,
-) -> Result<QueueKey, (StatusCode, String)> {
-    let refused = |sentence| Err((StatusCode::NOT_FOUND, sentence));
+) -> Result<QueueKey, Refusal> {
     let (account, region) = (text_in(uri, "account"), text_in(uri, "region"));
     let preferred = QueueKey {
         account: account.as_ref().unwrap_or(&config.account).clone(),
@@ -85,22 +85,24 @@ pub(crate) async fn queue_named(
             .replica()
             .is_some_and(|it| !it.group.status().knows_committed) =>
         {
-            let sentence = format!(
-                "this node cannot tell whether there is a queue {name} before it has heard a leader: see `zonemq status`\n"
+            let why = format!(
+                "this node cannot tell whether there is a queue {name} before it has heard a leader: see `zonemq status`"
             );
-            Err((StatusCode::SERVICE_UNAVAILABLE, sentence))
+            Err(Refusal::unavailable(why))
         }
-        0 => refused(format!("there is no queue {name} on this node\n")),
+        0 => Err(Refusal::not_found(format!(
+            "there is no queue {name} on this node"
+        ))),
         1 => Ok(found.swap_remove(0)),
         _ => {
             let locations = found.iter();
             let locations =
                 locations.map(|key| format!("{} of account {}", key.region, key.account));
             let locations: Vec<String> = locations.collect();
-            refused(format!(
-                "there are several queues {name}: in {}. Name the region and the account\n",
+            Err(Refusal::not_found(format!(
+                "there are several queues {name}: in {}. Name the region and the account",
                 locations.join(", ")
-            ))
+            )))
         }
     }
 }

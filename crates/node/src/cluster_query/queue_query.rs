@@ -1,9 +1,10 @@
 //! Parameters of queries that list queues and messages.
 
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::ids::MessageKey;
 
+use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
 
 const QUEUES: usize = 50;
@@ -55,12 +56,12 @@ const SHOWN: [(&str, Show); 4] = [
 ];
 
 impl QueueQuery {
-    pub(crate) fn of(uri: &Uri) -> Result<QueueQuery, (StatusCode, String)> {
+    pub(crate) fn of(uri: &Uri) -> Result<QueueQuery, Refusal> {
         let named = text_in(uri, "show").unwrap_or_else(|| "all".to_owned());
         let show = SHOWN.iter().find(|(name, _)| *name == named);
         let (_, show) = show.ok_or_else(|| {
-            let sentence = "show is one of all, attention, busy and dead-letters\n";
-            (StatusCode::BAD_REQUEST, sentence.to_owned())
+            let why = "show is one of all, attention, busy and dead-letters";
+            Refusal::bad_request(why)
         })?;
         Ok(QueueQuery {
             show: *show,
@@ -92,7 +93,7 @@ mod tests {
         assert_eq!(found.show, Show::DeadLetters);
         assert_eq!((found.search.as_str(), found.limit), ("or d", MAX_QUEUES));
         assert_eq!(query("/admin/queues").unwrap().show, Show::All);
-        let (_, sentence) = query("/admin/queues?show=some").unwrap_err();
+        let sentence = query("/admin/queues?show=some").unwrap_err().why;
         assert!(sentence.contains("attention"), "{sentence}");
     }
 }

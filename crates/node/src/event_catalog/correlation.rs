@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use zonemq_admin::messages::{CloudEvent, CorrelationTrace, Event};
 use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
@@ -13,6 +12,7 @@ use zonemq_world::World;
 
 use super::context::CatalogContext;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
+use crate::http::refusal::Refusal;
 
 /// Log entries that are searched.
 const ENTRIES: u64 = 50_000;
@@ -37,7 +37,7 @@ fn belongs_to(correlation_id: &str, content: &Content) -> bool {
 pub(super) async fn trace(
     State(node): State<Arc<CatalogContext>>,
     Path(correlation_id): Path<String>,
-) -> Result<Json<CorrelationTrace>, (StatusCode, String)> {
+) -> Result<Json<CorrelationTrace>, Refusal> {
     let question = GroupQuery::Correlation(correlation_id.clone());
     let parts = question.ask_all(&node.router, |replicas| {
         trace_in(&node, replicas, correlation_id.clone())
@@ -48,10 +48,8 @@ pub(super) async fn trace(
         ..CorrelationTrace::default()
     };
     for part in parts {
-        let part = part.map_err(|why| {
-            let sentence = format!("the log cannot be read: {why}\n");
-            (StatusCode::INTERNAL_SERVER_ERROR, sentence)
-        })?;
+        let part =
+            part.map_err(|why| Refusal::internal(format!("the log cannot be read: {why}")))?;
         trace.events.extend(part.events);
         trace.since_millis = trace.since_millis.max(part.since_millis);
     }

@@ -4,7 +4,6 @@ use std::future::ready;
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::Value;
@@ -16,6 +15,7 @@ use super::asyncapi::{System, document};
 use super::context::CatalogContext;
 use super::{correlation, topics};
 use crate::cluster_query::group_queries::{GroupQuery, complete};
+use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 
 const EVENTS: &str = "/admin/events";
@@ -31,9 +31,7 @@ pub(crate) fn routes(node: &Arc<CatalogContext>) -> Router {
 }
 
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
-async fn events(
-    State(node): State<Arc<CatalogContext>>,
-) -> Result<Json<Value>, (StatusCode, String)> {
+async fn events(State(node): State<Arc<CatalogContext>>) -> Result<Json<Value>, Refusal> {
     let parts = GroupQuery::Catalog.ask_all(&node.router, |replicas| ready(catalog_in(&replicas)));
     let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
     let (mut topics, mut queues) = (topics.concat(), queues.concat());

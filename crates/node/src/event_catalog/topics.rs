@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -21,6 +20,7 @@ use zonemq_sqs::shared::arn_of_topic;
 
 use super::context::CatalogContext;
 use crate::cluster_query::group_queries::GroupQuery;
+use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
 
@@ -221,11 +221,11 @@ pub(super) struct Recipients {
 pub(super) async fn recipients(
     State(node): State<Arc<CatalogContext>>,
     Json(event): Json<TestMessage>,
-) -> Result<Json<Recipients>, (StatusCode, String)> {
+) -> Result<Json<Recipients>, Refusal> {
     let route = node.groups.route_to_topic(&event.topic.key());
     let question = GroupQuery::Recipients(json!(event));
     let found = question.ask(&node.router, route, |it| ready(recipients_in(&it, &event)));
-    let missing = || (StatusCode::NOT_FOUND, "there is no such topic\n".to_owned());
+    let missing = || Refusal::not_found("there is no such topic");
     let recipients = found.await?.ok_or_else(missing)?;
     // A node of an earlier release does not answer this.
     let question = GroupQuery::Omissions(json!(event));

@@ -8,6 +8,7 @@ pub(crate) mod cors;
 pub(crate) mod listener;
 pub(crate) mod origin_check;
 pub(crate) mod plain_http;
+pub(crate) mod refusal;
 pub(crate) mod request_body;
 pub(crate) mod server;
 pub(crate) mod tls_acceptor;

@@ -2,21 +2,23 @@
 
 use std::str::FromStr;
 
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use zonemq_queue::ids::MessageId;
+
+use crate::http::refusal::Refusal;
 
 /// A number in the query string; `default` if absent, and an error message if it is invalid.
 pub fn number_in<N: FromStr + std::fmt::Display>(
     uri: &Uri,
     name: &str,
     default: N,
-) -> Result<N, (StatusCode, String)> {
+) -> Result<N, Refusal> {
     let Some(text) = text_in(uri, name) else {
         return Ok(default);
     };
     text.parse().map_err(|_| {
-        let sentence = format!("{name} must be a whole number, as in ?{name}={default}\n");
-        (StatusCode::BAD_REQUEST, sentence)
+        let why = format!("{name} must be a whole number, as in ?{name}={default}");
+        Refusal::bad_request(why)
     })
 }
 
@@ -33,17 +35,19 @@ pub(crate) fn with_query(path: &str, parameters: &[(&str, &str)]) -> String {
 }
 
 /// Parses a message id in its printed form.
-pub fn message_id(text: &str) -> Result<MessageId, (StatusCode, String)> {
+pub fn message_id(text: &str) -> Result<MessageId, Refusal> {
     let digits = text.replace('-', "");
     let number = (digits.len() == 32).then(|| u128::from_str_radix(&digits, 16).ok());
     number.flatten().map(MessageId).ok_or_else(|| {
-        let sentence = "a message id looks like 123e4567-e89b-42d3-a456-426614174000\n";
-        (StatusCode::BAD_REQUEST, sentence.to_owned())
+        let why = "a message id looks like 123e4567-e89b-42d3-a456-426614174000";
+        Refusal::bad_request(why)
     })
 }
 
 #[cfg(test)]
 mod tests {
+    use axum::http::StatusCode;
+
     use super::*;
 
     #[test]
@@ -52,9 +56,9 @@ mod tests {
         assert_eq!(number("/admin/log"), Ok(20));
         assert_eq!(number("/admin/log?last=7"), Ok(7));
         assert_eq!(number("/admin/log?lastly=3&last=8"), Ok(8));
-        let (status, sentence) = number("/admin/log?last=-1").unwrap_err();
+        let Refusal { status, why } = number("/admin/log?last=-1").unwrap_err();
         assert_eq!(status, StatusCode::BAD_REQUEST);
-        assert!(sentence.contains("?last=20"), "{sentence}");
+        assert!(why.contains("?last=20"), "{why}");
     }
 
     #[test]

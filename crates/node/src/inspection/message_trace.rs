@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -21,6 +21,7 @@ use super::context::InspectionContext;
 use super::message_timeline::timeline_of;
 use super::shown_message::{shown_at, with_content};
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
+use crate::http::refusal::Refusal;
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 
@@ -59,7 +60,7 @@ pub(super) struct Trace {
 pub(super) async fn here(
     State(node): State<Arc<InspectionContext>>,
     Path(id): Path<String>,
-) -> Result<Json<Trace>, (StatusCode, String)> {
+) -> Result<Json<Trace>, Refusal> {
     Ok(Json(trace_of(&node, message_id(&id)?).await))
 }
 
@@ -227,18 +228,20 @@ fn timeline_in_all_groups(
 pub(super) async fn body(
     State(node): State<Arc<InspectionContext>>,
     Path(id): Path<String>,
-) -> Result<Response, (StatusCode, String)> {
+) -> Result<Response, Refusal> {
     let id = message_id(&id)?;
-    let missing = |why| (StatusCode::NOT_FOUND, format!("{why}\n"));
+
     let question = GroupQuery::Body(id);
     let mut parts = question
         .ask_all(&node.router, |replicas| body_in(&node, replicas, id))
         .await;
     let Some(body) = parts.iter_mut().flatten().find_map(Option::take) else {
         complete(parts)?;
-        return Err(missing(format!("no queue holds the message {id}")));
+        return Err(Refusal::not_found(format!(
+            "no queue holds the message {id}"
+        )));
     };
-    let body = body.map_err(missing)?;
+    let body = body.map_err(Refusal::not_found)?;
     let saved = format!("attachment; filename=\"{id}.txt\"");
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream"),
@@ -262,6 +265,8 @@ async fn entry_that_sent(group: &Group, id: MessageId) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
+    use axum::http::StatusCode;
+
     use super::*;
 
     #[test]
@@ -269,9 +274,9 @@ mod tests {
         let id = MessageId(0x123e_4567_e89b_42d3_a456_4266_1417_4000);
         assert_eq!(message_id(&id.to_string()), Ok(id));
         for wrong in ["", "123", "123e4567-e89b-42d3-a456-42661417400g", "é"] {
-            let (status, sentence) = message_id(wrong).unwrap_err();
+            let Refusal { status, why } = message_id(wrong).unwrap_err();
             assert_eq!(status, StatusCode::BAD_REQUEST);
-            assert!(sentence.contains("looks like"), "{sentence}");
+            assert!(why.contains("looks like"), "{why}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Answers queries about this node, and lets the console ask this node like any other.
 
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use zonemq_raft::MAX_RECENT_ENTRIES;
 
@@ -14,6 +14,7 @@ use super::recording::recorded_here;
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::config::Member;
 use crate::event_catalog::topics::{topics_in, topics_of};
+use crate::http::refusal::Refusal;
 use crate::http::url_query::{message_id, text_in};
 use crate::status::node_status::status_with_replicas;
 use crate::status::replicas::QueueNames;
@@ -72,7 +73,7 @@ pub(super) async fn answer_of_leader(
     leader: Option<u64>,
     uri: &Uri,
     query: &Inspection,
-) -> Result<Response, (StatusCode, String)> {
+) -> Result<Response, Refusal> {
     let members = node.member_list.current();
     let mut others = members.iter();
     let leader = others.find(|it| Some(it.id) == leader && it.id != node.config.id);
@@ -84,10 +85,7 @@ pub(super) async fn answer_of_leader(
         Some(json) => Some(json),
         None => answer(node, query).await,
     };
-    let json = json.ok_or_else(|| {
-        let sentence = "not found on this node\n".to_owned();
-        (StatusCode::NOT_FOUND, sentence)
-    })?;
+    let json = json.ok_or_else(|| Refusal::not_found("not found on this node"))?;
     Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use zonemq_admin::responses::Status;
 use zonemq_faults::Fault;
@@ -16,6 +16,7 @@ use super::context::InspectionContext;
 use super::raft_log::{Log, log_of};
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::fault_injection::active_faults::ActiveFaults;
+use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::message_counts::Counts;
 use crate::leader::service::LeaderService;
@@ -78,7 +79,7 @@ struct QueueOverview {
 pub(super) async fn overview(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
-) -> Result<Json<Overview>, (StatusCode, String)> {
+) -> Result<Json<Overview>, Refusal> {
     let entries = number_in(&uri, "log", 0)?;
     let has_queues = text_in(&uri, "queues").is_none_or(|queues| queues != "none");
     Ok(Json(overview_of(&node, entries, has_queues).await))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use serde_json::{Value, json};
 use zonemq_admin::messages::Peeked;
 use zonemq_queue::ids::{MessageKey, QueueKey};
@@ -19,6 +19,7 @@ use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
 use crate::cluster_query::left_out::{LeftOut, lacks_partition};
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::PeekQuery;
+use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::service::LeaderService;
 
@@ -58,7 +59,7 @@ pub(super) async fn peek(
     State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
     uri: Uri,
-) -> Result<Json<Value>, (StatusCode, String)> {
+) -> Result<Json<Value>, Refusal> {
     let search = text_in(&uri, "search").filter(|text| !text.is_empty());
     let query = PeekQuery {
         limit: number_in(&uri, "limit", MESSAGES)?.min(MAX_MESSAGES),
@@ -69,12 +70,7 @@ pub(super) async fn peek(
         search: search.map(|text| text.to_lowercase()),
     };
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
-    let missing = || {
-        (
-            StatusCode::NOT_FOUND,
-            format!("there is no queue {name} on this node\n"),
-        )
-    };
+    let missing = || Refusal::not_found(format!("there is no queue {name} on this node"));
     let mut peeked = peek_all(&node, &queue, &query).await?.ok_or_else(missing)?;
     if query.after.is_none() && query.search.is_none() {
         peeked["in_channels"] = json!(channel_messages::of_queue(&node, &queue, query.limit).await);

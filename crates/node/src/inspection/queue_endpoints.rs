@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
@@ -17,6 +17,7 @@ use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::cluster_query::left_out::is_spread;
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::QueueQuery;
+use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::queue_history::{Curves, Window};
 use crate::leader::service::LeaderService;
@@ -39,16 +40,15 @@ struct QueueCurves {
 pub(super) async fn list(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
-) -> Result<Response, (StatusCode, String)> {
+) -> Result<Response, Refusal> {
     let query = QueueQuery::of(&uri)?;
     if !node.groups.is_sharded() {
         let leader = node.groups.cluster().status().leader;
         return answer_of_leader(&node, leader, &uri, &Inspection::Queues(query)).await;
     }
     if query.offset > MAX_MERGED_OFFSET {
-        let sentence =
-            format!("offset can be at most {MAX_MERGED_OFFSET}: narrow the list with search\n");
-        return Err((StatusCode::BAD_REQUEST, sentence));
+        let why = format!("offset can be at most {MAX_MERGED_OFFSET}: narrow the list with search");
+        return Err(Refusal::bad_request(why));
     }
     // Any node may have all queues of the page, and of those before it.
     let first = QueueQuery {
@@ -83,7 +83,7 @@ pub(super) async fn one(
     State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
     uri: Uri,
-) -> Result<Response, (StatusCode, String)> {
+) -> Result<Response, Refusal> {
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
     let answer = answer_of_leader(
@@ -123,7 +123,7 @@ pub(super) async fn history(
     State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
     uri: Uri,
-) -> Result<Response, (StatusCode, String)> {
+) -> Result<Response, Refusal> {
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
     // Without a replica, this node has recorded nothing of the queue.

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use serde::Serialize;
 use zonemq_raft::{EntrySummary, Group, GroupId, MAX_RECENT_ENTRIES};
 
 use super::context::InspectionContext;
+use crate::http::refusal::Refusal;
 use crate::http::url_query::number_in;
 
 const ENTRIES: u64 = 20;
@@ -58,15 +59,10 @@ impl Log {
 pub(super) async fn log(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
-) -> Result<Json<Log>, (StatusCode, String)> {
+) -> Result<Json<Log>, Refusal> {
     let last = number_in(&uri, "last", ENTRIES)?;
     let group = number_in(&uri, "group", 0)?;
-    let missing = || {
-        (
-            StatusCode::NOT_FOUND,
-            format!("this node has no replica of queue group {group}\n"),
-        )
-    };
+    let missing = || Refusal::not_found(format!("this node has no replica of queue group {group}"));
     log_of_group(&node, group, last)
         .await
         .map(Json)

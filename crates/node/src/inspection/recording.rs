@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES};
 use zonemq_recording::{EntryCommand, KEPT_MILLIS, Recorded};
 
 use super::context::InspectionContext;
+use crate::http::refusal::Refusal;
 use crate::http::url_query::number_in;
 use crate::routing::route::Route;
 
@@ -55,7 +56,7 @@ pub(crate) async fn recorded_here(
 pub(crate) async fn here(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
-) -> Result<Json<OwnRecording>, (StatusCode, String)> {
+) -> Result<Json<OwnRecording>, Refusal> {
     let millis = number_in(&uri, "millis", KEPT_MILLIS)?;
     Ok(Json(
         recorded_here(&node, number_in(&uri, "group", 0)?, millis).await,

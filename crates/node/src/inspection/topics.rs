@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use axum::response::{IntoResponse, Response};
 
 use super::context::InspectionContext;
@@ -13,12 +13,13 @@ use super::node_queries::answer_of_leader;
 use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
 use crate::cluster_query::inspection::Inspection;
 use crate::event_catalog::topics::{topics_in, topics_of};
+use crate::http::refusal::Refusal;
 
 /// `GET /admin/topics`
 pub(super) async fn topics(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
-) -> Result<Response, (StatusCode, String)> {
+) -> Result<Response, Refusal> {
     if node.groups.is_sharded() {
         let parts =
             GroupQuery::Topics.ask_all(&node.router, |replicas| ready(topics_in(&replicas)));

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
@@ -21,9 +20,10 @@ use zonemq_world::Address;
 
 use super::context::MembershipContext;
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
-use crate::access::operator_request::{OperatorRequest, error_response};
+use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
+use crate::http::refusal::Refusal;
 use crate::routing::route::Route;
 use crate::status::node_status::status_of;
 use crate::status::survey;
@@ -164,11 +164,9 @@ async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, 
 async fn change(
     State(node): State<Arc<MembershipContext>>,
     OperatorRequest(request): OperatorRequest,
-) -> Response {
-    let change_request: ChangeRequest = match serde_json::from_slice(request.body()) {
-        Ok(change_request) => change_request,
-        Err(error) => return error_response(StatusCode::BAD_REQUEST, &error.to_string()),
-    };
+) -> Result<Response, Refusal> {
+    let change_request: ChangeRequest =
+        serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
     if let ChangeRequest::Join(NewNode {
         id: Some(id), zone, ..
     }) = &change_request
@@ -190,7 +188,7 @@ async fn change(
             "this node hears no majority, which every change needs. If the data of the missing nodes is lost for \
              good, see `zonemq recover`"
         };
-        return error_response(StatusCode::SERVICE_UNAVAILABLE, why);
+        return Err(Refusal::unavailable(why));
     }
     // In a new cluster this takes only a moment.
     let bootstrap_barrier = &node.router.bootstrap_barrier;
@@ -200,10 +198,9 @@ async fn change(
         .cluster()
         .read(|state| state.cluster().rules.supports_members())
     {
-        return error_response(
-            StatusCode::SERVICE_UNAVAILABLE,
+        return Err(Refusal::unavailable(
             "nodes can join and leave ten minutes after all nodes run a release that supports it: see `zonemq status`",
-        );
+        ));
     }
     let change = match change_request {
         ChangeRequest::Join(new_node) => return join(&node, new_node).await,
@@ -223,34 +220,31 @@ async fn change(
             .filter(|_| diagnosis.needs_recovery())
         {
             let why = format!("members cannot be changed while {group}. {step}");
-            return error_response(StatusCode::CONFLICT, &why);
+            return Err(Refusal::conflict(why));
         }
     }
-    match apply_change(&node, change).await {
-        Ok(accepted) => Json(accepted).into_response(),
-        Err(response) => response,
-    }
+    Ok(Json(apply_change(&node, change).await?).into_response())
 }
 
 /// Returns the other members to a member that has lost its disk.
-async fn rejoin(node: &Arc<MembershipContext>, id: u64, zone: &str) -> Response {
+async fn rejoin(node: &Arc<MembershipContext>, id: u64, zone: &str) -> Result<Response, Refusal> {
     let seen = query_members(node).await;
     let Some((known, _, status)) = seen.iter().find(|(member, ..)| member.id == id) else {
         let why = format!("n{id} is no node of this cluster: without --id, this one gets a new id");
-        return error_response(StatusCode::NOT_FOUND, &why);
+        return Err(Refusal::not_found(why));
     };
     if status.is_some() {
         let why = format!("n{id} runs: without --id, this one gets a new id");
-        return error_response(StatusCode::CONFLICT, &why);
+        return Err(Refusal::conflict(why));
     }
     if known.zone != zone {
         let why = format!("n{id} belongs to zone {}, not to {zone}", known.zone);
-        return error_response(StatusCode::CONFLICT, &why);
+        return Err(Refusal::conflict(why));
     }
-    join_response(node, id)
+    Ok(join_response(node, id))
 }
 
-async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Response {
+async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Response, Refusal> {
     let NewNode {
         disk,
         zone,
@@ -260,37 +254,27 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Response {
     } = new_node;
     let addresses = NodeAddresses { zone, api, peer };
     let Ok(disk) = u128::from_str_radix(&disk, 16) else {
-        return error_response(
-            StatusCode::BAD_REQUEST,
-            "disk must be 32 hexadecimal digits",
-        );
+        return Err(Refusal::bad_request("disk must be 32 hexadecimal digits"));
     };
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     let zone = &addresses.zone;
     if zone.is_empty() || zone.len() > MAX_ZONE_LENGTH || !zone.bytes().all(is_plain) {
-        return error_response(
-            StatusCode::BAD_REQUEST,
+        return Err(Refusal::bad_request(
             "a zone's name has 1 to 32 letters, digits, hyphens or underscores",
-        );
+        ));
     }
     let is_wrong = |address: &&String| address.parse::<Address>().is_err();
     if let Some(wrong) = [&addresses.api, &addresses.peer].into_iter().find(is_wrong) {
         let why = format!("{wrong:?} is not an address with a port");
-        return error_response(StatusCode::BAD_REQUEST, &why);
+        return Err(Refusal::bad_request(why));
     }
     if let Some((id, address)) = address_conflict(node, disk, &addresses).await {
         let why = format!("n{id} runs at {address}: give this node addresses of its own");
-        return error_response(StatusCode::CONFLICT, &why);
+        return Err(Refusal::conflict(why));
     }
-    let id = match execute(node, MemberCommand::Join { disk, addresses }).await {
-        Ok(Outcome::Member(id)) => id,
-        Ok(_) => {
-            return error_response(
-                StatusCode::INTERNAL_SERVER_ERROR,
-                "unexpected reply of the state machine",
-            );
-        }
-        Err(response) => return response,
+    let command = MemberCommand::Join { disk, addresses };
+    let Outcome::Member(id) = execute(node, command).await? else {
+        return Err(Refusal::internal("unexpected reply of the state machine"));
     };
     // Wait until its entry is applied, so that nodes that join at the same time learn about each other.
     let is_known = node.groups.cluster().wait_for(|_| {
@@ -301,7 +285,7 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Response {
     let _ = timeout(node.config.request_timeout, is_known).await;
     let members = node.groups.cluster().read(|state| state.members().clone());
     node.member_list.update(&members, &node.router);
-    join_response(node, id)
+    Ok(join_response(node, id))
 }
 
 /// A running member with an address of the new node. A member that is down may have moved.
@@ -354,7 +338,7 @@ fn join_response(node: &MembershipContext, id: u64) -> Response {
 async fn apply_change(
     node: &Arc<MembershipContext>,
     change: Change,
-) -> Result<AcceptedChange, Response> {
+) -> Result<AcceptedChange, Refusal> {
     let revision = node
         .groups
         .cluster()
@@ -368,12 +352,9 @@ async fn apply_change(
             answers: status.is_some(),
         })
         .collect();
-    let Plan { wanted, voters } = plan(&seen, change).map_err(|error| {
-        let status = match error {
-            PlanError::Unknown(_) => StatusCode::NOT_FOUND,
-            _ => StatusCode::CONFLICT,
-        };
-        error_response(status, &error.to_string())
+    let Plan { wanted, voters } = plan(&seen, change).map_err(|error| match error {
+        PlanError::Unknown(_) => Refusal::not_found(error),
+        _ => Refusal::conflict(error),
     })?;
     let is_new = |node: &&u64| {
         let before = seen.iter().find(|it| it.id == **node);
@@ -390,14 +371,7 @@ async fn apply_change(
     })
 }
 
-async fn execute(node: &MembershipContext, command: MemberCommand) -> Result<Outcome, Response> {
+async fn execute(node: &MembershipContext, command: MemberCommand) -> Result<Outcome, Refusal> {
     let command = Command::Member(Box::new(command));
-    match node.router.execute(command, None).await {
-        Ok(Ok(outcome)) => Ok(outcome),
-        Ok(Err(error)) => Err(error_response(StatusCode::CONFLICT, &error.to_string())),
-        Err(unavailable) => {
-            let why = unavailable.to_string();
-            Err(error_response(StatusCode::SERVICE_UNAVAILABLE, &why))
-        }
-    }
+    Ok(node.router.execute(command, None).await??)
 }

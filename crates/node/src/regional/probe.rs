@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
@@ -13,6 +12,7 @@ use zonemq_world::World;
 
 use crate::encryption::keyring::nonce;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
+use crate::http::refusal::Refusal;
 use crate::secrets::certificates::issue_for_router;
 use crate::secrets::context::SecretsContext;
 use crate::status::context::StatusContext;
@@ -87,15 +87,14 @@ async fn report(State(node): State<Arc<StatusContext>>) -> Json<Report> {
     Json(report)
 }
 
-async fn certificate(State(node): State<Arc<SecretsContext>>) -> Response {
-    let pem = match issue_for_router(&node).await {
-        Ok(pem) => pem,
-        Err(refusal) => return refusal.into_response(),
-    };
+async fn certificate(
+    State(node): State<Arc<SecretsContext>>,
+) -> Result<Json<SealedCertificate>, Refusal> {
+    let pem = issue_for_router(&node).await?;
     let seal = |key: &ClusterKey| {
         let nonce = nonce(node.world.random());
         to_hex(&Sealer::of_cluster(key).seal(SEALED, pem.expose().as_bytes(), nonce))
     };
     let sealed = node.config.cluster_keys.iter().map(seal).collect();
-    Json(SealedCertificate { sealed }).into_response()
+    Ok(Json(SealedCertificate { sealed }))
 }

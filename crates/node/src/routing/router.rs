@@ -19,6 +19,7 @@ use super::recovery_orders;
 use super::reports::Reports;
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
+use crate::http::refusal::Refusal;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
@@ -37,6 +38,12 @@ const ATTEMPT_FAILS_FIRST: Duration = Duration::from_millis(20);
 #[error("{reason}")]
 pub(crate) struct Unavailable {
     reason: String,
+}
+
+impl From<Unavailable> for Refusal {
+    fn from(error: Unavailable) -> Refusal {
+        Refusal::unavailable(error)
+    }
 }
 
 impl Unavailable {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use rcgen::SanType;
@@ -17,6 +17,7 @@ use zonemq_world::Host;
 use super::cluster_secrets;
 use super::context::SecretsContext;
 use crate::config::{ClientTls, NodeConfig};
+use crate::http::refusal::Refusal;
 use crate::tls::certificate::ShownCertificate;
 use crate::tls::certificate_authority::{Authority, AuthorityError, PATH, subject_alt_name};
 
@@ -114,20 +115,15 @@ async fn root_certificate(State(node): State<Arc<SecretsContext>>) -> Response {
 pub(crate) async fn issue_for_router(node: &SecretsContext) -> Result<Secret<String>, Refusal> {
     let authority = served_authority(node).await?;
     let issued = authority.issue_pem("router", names(&node.config));
-    issued.map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")))
+    issued.map_err(Refusal::internal)
 }
-
-/// The status and the text of a response.
-type Refusal = (StatusCode, String);
 
 async fn served_authority(node: &SecretsContext) -> Result<Authority, Refusal> {
     if !matches!(node.config.tls, ClientTls::Auto) {
-        let why = "this node has no certificate of the cluster's own authority: start it with --tls auto\n";
-        return Err((StatusCode::NOT_FOUND, why.to_owned()));
+        let why =
+            "this node has no certificate of the cluster's own authority: start it with --tls auto";
+        return Err(Refusal::not_found(why));
     }
-    match cluster_authority(node).await {
-        Ok(Some(authority)) => Ok(authority),
-        Ok(None) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_YET}\n"))),
-        Err(error) => Err((StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n"))),
-    }
+    let authority = cluster_authority(node).await.map_err(Refusal::internal)?;
+    authority.ok_or_else(|| Refusal::unavailable(NOT_YET))
 }

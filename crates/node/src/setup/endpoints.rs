@@ -11,11 +11,10 @@ use super::leftovers;
 use crate::api::context::ApiContext;
 use crate::api::queue_file;
 use crate::config::setup::{SetupProgress, SetupStage};
+use crate::http::refusal::Refusal;
 
 /// The path.
 pub const SETUP_PATH: &str = "/admin/setup";
-
-type Refusal = (StatusCode, String);
 
 pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
     let path = post(apply_file).put(report);
@@ -31,10 +30,8 @@ async fn apply_file(State(node): State<Arc<ApiContext>>) -> Result<String, Refus
         return Err(nothing_pending());
     };
     let applied = queue_file::file(&node).await;
-    applied.map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, format!("{why}\n")))?;
-    let lines = leftovers::of(&node, file).await;
-    let lines = lines.map_err(|why| (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")))?;
-    Ok(lines.join("\n"))
+    applied.map_err(|why| Refusal::new(StatusCode::UNPROCESSABLE_ENTITY, why))?;
+    Ok(leftovers::of(&node, file).await?.join("\n"))
 }
 
 /// `PUT`.
@@ -50,6 +47,5 @@ async fn report(
 }
 
 fn nothing_pending() -> Refusal {
-    let sentence = "this node does not wait for a setup\n";
-    (StatusCode::CONFLICT, sentence.to_owned())
+    Refusal::conflict("this node does not wait for a setup")
 }

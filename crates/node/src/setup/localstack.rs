@@ -22,6 +22,7 @@ use crate::api::queue_lookup;
 use crate::cluster_query::preview::{Preview, preview};
 use crate::cluster_query::queue_query::PreviewQuery;
 use crate::config::setup::{SetupProgress, SetupStage};
+use crate::http::refusal::Refusal;
 use crate::status::context::StatusContext;
 use crate::status::health::health;
 
@@ -123,11 +124,7 @@ async fn messages(
     let request_id = request_id(node.world.random());
     let (head, body) = request.into_parts();
     let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else {
-        return (
-            StatusCode::BAD_REQUEST,
-            "the request is too long or incomplete\n",
-        )
-            .into_response();
+        return Refusal::bad_request("the request is too long or incomplete").into_response();
     };
     let peek = match Peek::decode(&Request::from_parts(head, body), &node.defaults, in_path) {
         Ok(peek) => peek,
@@ -139,7 +136,7 @@ async fn messages(
             peek.answer(found, signatures, &request_id)
         }
         Ok(None) => peek.queue_does_not_exist(&request_id),
-        Err(why) => return (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
+        Err(why) => return Refusal::unavailable(why).into_response(),
     };
     response.map(Body::from)
 }

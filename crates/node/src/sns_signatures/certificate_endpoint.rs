@@ -12,6 +12,7 @@ use zonemq_sqs::shared::CERTIFICATE;
 
 use super::key::{PATH_PREFIX, path_of};
 use super::signer::Signer;
+use crate::http::refusal::Refusal;
 
 pub(crate) fn routes(signer: &Arc<Signer>) -> Router {
     Router::new()
@@ -26,15 +27,11 @@ async fn certificate(State(signer): State<Arc<Signer>>, Path(name): Path<String>
     }
     let Some(key) = signer.signing_key().await else {
         let why =
-            "Messages of topics are not signed here: the cluster has no key, or no majority now.\n";
-        return (StatusCode::NOT_FOUND, why).into_response();
+            "Messages of topics are not signed here: the cluster has no key, or no majority now.";
+        return Refusal::not_found(why).into_response();
     };
     if path != CERTIFICATE && path != path_of(key) {
-        return (
-            StatusCode::NOT_FOUND,
-            "The cluster signs with another key.\n",
-        )
-            .into_response();
+        return Refusal::not_found("The cluster signs with another key.").into_response();
     }
     let content_type = [(header::CONTENT_TYPE, "application/x-pem-file")];
     (content_type, key.certificate.clone()).into_response()

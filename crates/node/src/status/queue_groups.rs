@@ -1,11 +1,11 @@
 //! The queue groups as this node sees them, for `/admin/status` and `/health`.
 
-use axum::http::StatusCode;
 use zonemq_admin::responses::{QueueGroup, QueueGroupStatus};
 use zonemq_raft::CopyState;
 
 use super::context::StatusContext;
 use crate::config::Member;
+use crate::http::refusal::Refusal;
 use crate::routing::reports::wanted_voters;
 use crate::routing::route::Route;
 
@@ -38,22 +38,15 @@ pub(crate) fn queue_groups(node: &StatusContext) -> Vec<QueueGroupStatus> {
 }
 
 /// The nodes that have a replica of a group, or should have one.
-pub(crate) fn members_of(
-    node: &StatusContext,
-    group: u32,
-) -> Result<Vec<Member>, (StatusCode, String)> {
+pub(crate) fn members_of(node: &StatusContext, group: u32) -> Result<Vec<Member>, Refusal> {
     let mut members = node.member_list.current().to_vec();
     if group > 0 {
         let found = queue_groups(node)
             .into_iter()
             .map(|it| it.report)
             .find(|it| it.group == group);
-        let found = found.ok_or_else(|| {
-            (
-                StatusCode::NOT_FOUND,
-                format!("there is no queue group {group}\n"),
-            )
-        })?;
+        let found =
+            found.ok_or_else(|| Refusal::not_found(format!("there is no queue group {group}")))?;
         members.retain(|it| {
             found
                 .voters

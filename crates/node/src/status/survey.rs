@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -17,8 +15,8 @@ use zonemq_raft::GroupId;
 use super::context::StatusContext;
 use super::node_status::status_with_replicas;
 use super::replicas::QueueNames;
-use crate::access::operator_request::error_response;
 use crate::cluster_query::inspection::Inspection;
+use crate::http::refusal::Refusal;
 
 /// A node without a response by then is silent.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -53,14 +51,15 @@ pub(crate) async fn run(node: Arc<StatusContext>) {
 }
 
 /// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
-pub(crate) async fn statuses(State(node): State<Arc<StatusContext>>) -> Response {
+pub(crate) async fn statuses(
+    State(node): State<Arc<StatusContext>>,
+) -> Result<Json<Vec<Status>>, Refusal> {
     let Ok(_turn) = node.surveys.try_acquire() else {
-        return error_response(
-            StatusCode::SERVICE_UNAVAILABLE,
+        return Err(Refusal::unavailable(
             "too many callers ask for this at once",
-        );
+        ));
     };
     let mut statuses = ask_all(&node).await;
     statuses.iter_mut().for_each(Status::hide_queue_names);
-    Json(statuses).into_response()
+    Ok(Json(statuses))
 }
