@@ -15,7 +15,6 @@ use zonemq_raft::{
     ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica,
     timing,
 };
-use zonemq_recording::Recorder;
 use zonemq_wal::{Options, Wal};
 use zonemq_world::{AnyWorld, Clock, Random, World};
 
@@ -140,8 +139,7 @@ impl Node {
             return Err(StartError::NoMember(FolderMark::Removed.file(&config.data)));
         }
         // Detects a running instance or a port in use before anything is written.
-        let recorder = config.recorder.clone();
-        let peers = links(&world, &config, &recorder).await?;
+        let peers = links(&world, &config).await?;
         let api = listen(&world, config.api).await?;
         let api = LocalhostListener::of(api, world.network()).await;
         let peer_listener = listen(&world, config.peers).await?;
@@ -240,7 +238,7 @@ impl Node {
             PeerServer::start::<AnyWorld>(peer_listener, &host, passed_on, inspect, most);
 
         if let Some(faults) = &config.faults {
-            faults.record_to(&recorder);
+            faults.record_to(&config.recorder);
         }
         background.spawn(remove_expired(config.faults.clone()));
         let router = Router {
@@ -421,16 +419,13 @@ fn log_options(config: &NodeConfig, file_descriptors: &FileDescriptors) -> Optio
 }
 
 /// Connects to the configured peers. Fails if another process runs as this node.
-async fn links(
-    world: &AnyWorld,
-    config: &NodeConfig,
-    recorder: &Recorder,
-) -> Result<Peers, StartError> {
+async fn links(world: &AnyWorld, config: &NodeConfig) -> Result<Peers, StartError> {
     let node = config.id;
     let at = &config.own().ok_or(StartError::NotAMember(node))?.peer;
     let me = NodeIdentity::new(&config.cluster, node, &config.link_keys);
     let me = me.map_err(StartError::LinkKeys)?;
-    let me = me.listening_at(at.clone()).recorded_by(recorder.clone());
+    let me = me.listening_at(at.clone());
+    let me = me.recorded_by(config.recorder.clone());
     let peers = Peers::new(world, &me);
     for member in &config.members {
         let known = peers.know(member.id, vec![member.peer.clone()]);

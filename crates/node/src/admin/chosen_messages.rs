@@ -10,7 +10,6 @@ use axum::http::Uri;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_world::World;
@@ -88,7 +87,7 @@ pub(crate) async fn return_messages(
         messages,
         doubt,
     } = chosen.find(&node, &name, &uri, "returned").await?;
-    if !rules(&node).return_single_dead_letters() {
+    if !node.router.rules().return_single_dead_letters() {
         return Err(needs_upgrade("redrive the whole queue"));
     }
     let command = Command::ReturnDeadLetters { queue, messages };
@@ -113,7 +112,7 @@ pub(crate) async fn delete_messages(
         messages,
         doubt,
     } = chosen.find(&node, &name, &uri, "deleted").await?;
-    if !rules(&node).supports_deletes_by_id() {
+    if !node.router.rules().supports_deletes_by_id() {
         return Err(needs_upgrade("receive the message and delete it"));
     }
     let command = Command::DeleteMessagesById { queue, messages };
@@ -178,10 +177,6 @@ impl Chosen {
             }),
         }
     }
-}
-
-fn rules(node: &AdminContext) -> RulesVersion {
-    node.groups.cluster().read(|state| state.cluster().rules)
 }
 
 fn needs_upgrade(instead: &str) -> Refusal {

@@ -56,12 +56,8 @@ async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
     node.router
         .rules_support(RulesVersion::supports_spread_queues)
         .await;
-    node.router.until_current(node.groups.of_cluster()).await?;
-    if node
-        .groups
-        .cluster()
-        .read(|state| state.cluster().rules.supports_spread_queues())
-    {
+    node.router.until_cluster_is_current().await?;
+    if node.router.rules().supports_spread_queues() {
         return Ok(());
     }
     let why = "this is possible ten minutes after all nodes run a release that supports it: see `zonemq status`";
@@ -83,7 +79,7 @@ async fn scale(
         return Err(Refusal::bad_request(why));
     }
     prepare(&node).await?;
-    let members = node.groups.cluster().read(|state| state.members().clone());
+    let members = node.groups.members();
     match (members.placement().len(), asked.queue_groups) {
         _ if !members.are_known() => {
             return Err(Refusal::unavailable(MemberError::NotBootstrapped));
@@ -127,12 +123,7 @@ async fn spread(
     Path(name): Path<String>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<SpreadQueue>, Refusal> {
-    if !node.groups.is_sharded()
-        || !node
-            .groups
-            .cluster()
-            .read(|it| it.cluster().rules.supports_spread_queues())
-    {
+    if !node.groups.is_sharded() || !node.router.rules().supports_spread_queues() {
         prepare(&node).await?;
     }
     if !node.groups.is_sharded() {

@@ -195,15 +195,10 @@ impl TestMessage {
 
 impl TopicName {
     fn key(&self) -> TopicKey {
-        let TopicName {
-            account,
-            region,
-            name,
-        } = self.clone();
         TopicKey {
-            account,
-            region,
-            name,
+            account: self.account.clone(),
+            region: self.region.clone(),
+            name: self.name.clone(),
         }
     }
 }

@@ -12,7 +12,6 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_raft::{Group, Leadership};
 
-use super::request_ids::Session;
 use super::service::LeaderService;
 
 /// Pause between two checks of all queues.
@@ -24,7 +23,7 @@ const MAX_QUEUES_PER_CHECK: usize = 1_000;
 
 /// Runs until the group ends.
 pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
-    let LeaderService { group, session, .. } = &*service;
+    let group = &service.group;
     let mut leadership = group.leadership();
     let leads = |now: &Leadership| now.leader == Some(me);
     while leadership.wait_for(leads).await.is_ok() {
@@ -33,12 +32,7 @@ pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
         // Its retention period may have been raised since.
         expired.retain(|queue| !service.is_set_back(queue));
         let pause = PAUSE.max(began.elapsed() * PAUSE_FACTOR);
-        join_all(
-            expired
-                .into_iter()
-                .map(|queue| refresh(group, session, queue)),
-        )
-        .await;
+        join_all(expired.into_iter().map(|queue| refresh(&service, queue))).await;
         sleep(pause).await;
     }
 }
@@ -54,9 +48,8 @@ fn expired(group: &Group) -> Vec<QueueKey> {
     })
 }
 
-async fn refresh(group: &Group, session: &Arc<Session>, queue: QueueKey) {
-    let ticket = session.begin();
-    let get = ticket.request(Command::GetQueueAttributes { queue });
+async fn refresh(service: &LeaderService, queue: QueueKey) {
+    let get = Command::GetQueueAttributes { queue };
     // The next leader repeats it, and a deleted queue needs nothing.
-    let _ = group.propose(get).await;
+    let _ = service.propose_own(get).await;
 }

@@ -5,12 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Notify;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MoveTaskId, QueueKey};
 use zonemq_raft::{Group, Leadership, ProposeError};
 
+use super::service::LeaderService;
 use crate::leader::request_ids::Session;
 
 /// Pause between steps of a task with a rate limit.
@@ -19,7 +19,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Runs until the group ends. `started` is notified when this node has started a task.
-pub(crate) async fn run(me: u64, group: Arc<Group>, session: Arc<Session>, started: Arc<Notify>) {
+pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
+    let group = &service.group;
     let mut pauses = interval(PAUSE);
     pauses.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut leadership = group.leadership();
@@ -27,10 +28,10 @@ pub(crate) async fn run(me: u64, group: Arc<Group>, session: Arc<Session>, start
     while leadership.wait_for(leads).await.is_ok() {
         if group.read(|state| state.running_move_tasks().next().is_none()) {
             // Either way, the tasks are checked again.
-            let _ = timeout(IDLE_PAUSE, started.notified()).await;
+            let _ = timeout(IDLE_PAUSE, service.move_task_started.notified()).await;
             continue;
         }
-        match steps(&group, &session).await {
+        match steps(group, &service.session).await {
             Ok(1..) => continue,
             // A step that moved nothing waits for its rate limit.
             Ok(0) => {}

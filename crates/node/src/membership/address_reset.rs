@@ -45,11 +45,8 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
 /// Replaces the addresses of the original. Returns `None` if the cluster does not serve.
 async fn reset(node: &MembershipContext) -> Option<()> {
     let (me, configured) = (node.config.own()?, &node.config.members);
-    node.router
-        .until_current(node.groups.of_cluster())
-        .await
-        .ok()?;
-    let members = node.groups.cluster().read(|state| state.members().clone());
+    node.router.until_cluster_is_current().await.ok()?;
+    let members = node.groups.members();
     // Another leader has kept them up to date, or has replaced them.
     if node.groups.cluster().led_term().is_none() && !is_foreign(configured, &members) {
         return Some(());
@@ -85,8 +82,5 @@ async fn reset(node: &MembershipContext) -> Option<()> {
     {
         record(me.id, addresses_of(me)).await?;
     }
-    node.router
-        .until_current(node.groups.of_cluster())
-        .await
-        .ok()
+    node.router.until_cluster_is_current().await.ok()
 }

@@ -12,12 +12,9 @@ use crate::routing::router::Router;
 
 /// Records the members without these nodes, or returns why that is not possible yet.
 pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result<(), String> {
-    let current = router.until_current(router.groups.of_cluster()).await;
+    let current = router.until_cluster_is_current().await;
     current.map_err(|error| error.to_string())?;
-    let members = router
-        .groups
-        .cluster()
-        .read(|state| state.members().clone());
+    let members = router.groups.members();
     let voters = members
         .nodes()
         .values()
@@ -46,8 +43,6 @@ pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result
 
 async fn execute(router: &Router, command: Command) -> Result<(), String> {
     let reply = router.execute(command, None).await;
-    reply
-        .map_err(|error| error.to_string())?
-        .map(drop)
-        .map_err(|error| error.to_string())
+    let reply = reply.map_err(|error| error.to_string())?;
+    reply.map(drop).map_err(|error| error.to_string())
 }

@@ -68,7 +68,7 @@ async fn list(
 ) -> Json<Vec<MemberInfo>> {
     let seen = query_members(&node).await;
     let members = node.groups.cluster().members();
-    let desired = node.groups.cluster().read(|state| state.members().clone());
+    let desired = node.groups.members();
     let queue_groups = |id: u64| {
         let reports = node
             .groups
@@ -130,7 +130,7 @@ async fn list(
 
 /// Queries the progress of all members at once.
 async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, Option<Status>)> {
-    let known = node.groups.cluster().read(|state| state.members().clone());
+    let known = node.groups.members();
     // Includes nodes that have just joined.
     node.member_list.update(&known, &node.router);
     let mut asking = JoinSet::new();
@@ -193,11 +193,7 @@ async fn change(
     // In a new cluster this takes only a moment.
     let bootstrap_barrier = &node.router.bootstrap_barrier;
     bootstrap_barrier.wait(node.groups.cluster()).await;
-    if !node
-        .groups
-        .cluster()
-        .read(|state| state.cluster().rules.supports_members())
-    {
+    if !node.router.rules().supports_members() {
         return Err(Refusal::unavailable(
             "nodes can join and leave ten minutes after all nodes run a release that supports it: see `zonemq status`",
         ));
@@ -283,7 +279,7 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     });
     // If this takes too long, the response contains the members known by now.
     let _ = timeout(node.config.request_timeout, is_known).await;
-    let members = node.groups.cluster().read(|state| state.members().clone());
+    let members = node.groups.members();
     node.member_list.update(&members, &node.router);
     Ok(join_response(node, id))
 }
@@ -339,10 +335,7 @@ async fn apply_change(
     node: &Arc<MembershipContext>,
     change: Change,
 ) -> Result<AcceptedChange, Refusal> {
-    let revision = node
-        .groups
-        .cluster()
-        .read(|state| state.members().revision());
+    let revision = node.groups.members().revision();
     let seen = query_members(node).await.into_iter();
     let seen: Vec<MemberStatus> = seen
         .map(|(member, wanted, status)| MemberStatus {

@@ -22,16 +22,10 @@ pub(crate) fn start(
     events: mpsc::Receiver<Vec<Event>>,
     tasks: &mut JoinSet<()>,
 ) {
-    let (me, group, session) = (router.me, &service.group, &service.session);
+    let me = router.me;
     tasks.spawn(service.clone().wake_receivers(me, events));
     tasks.spawn(queue_readings::keep_history(me, service.clone()));
-    let started = service.move_task_started.clone();
-    tasks.spawn(message_moves::run(
-        me,
-        group.clone(),
-        session.clone(),
-        started,
-    ));
+    tasks.spawn(message_moves::run(me, service.clone()));
     tasks.spawn(expirations::run(me, service.clone()));
     tasks.spawn(channel_delivery::run(router.clone(), service.clone()));
     tasks.spawn(busy_queues::run(router.clone(), service.clone()));

@@ -31,7 +31,7 @@ async fn check(node: &PlacementContext, service: &LeaderService) {
         return;
     }
     let (required, _) = service.revisions(node.groups.cluster());
-    let current = node.router.until_current(node.groups.of_cluster());
+    let current = node.router.until_cluster_is_current();
     if !matches!(timeout(PAUSE, current).await, Ok(Ok(()))) {
         return hand_over(node, service).await;
     }

@@ -97,17 +97,8 @@ impl Mover<'_> {
     async fn take(&self, step: Step, revision: u64) {
         let (router, id) = (self.router, self.group.id().0);
         if !matches!(step, Step::EndJoint(_)) {
-            let is_current = router
-                .until_current(router.groups.of_cluster())
-                .await
-                .is_ok();
-            if !is_current
-                || router
-                    .groups
-                    .cluster()
-                    .read(|state| state.members().revision())
-                    != revision
-            {
+            let is_current = router.until_cluster_is_current().await.is_ok();
+            if !is_current || router.groups.members().revision() != revision {
                 return;
             }
         }

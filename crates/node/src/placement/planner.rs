@@ -27,7 +27,7 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
     let [shortest, longest] = PAUSES;
     let (mut pause, warnings) = (shortest, LogThrottle::default());
     loop {
-        let members = node.groups.cluster().read(|state| state.members().clone());
+        let members = node.groups.members();
         if publish(&node, &members) {
             pause = shortest;
         }

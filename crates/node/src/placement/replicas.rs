@@ -185,12 +185,7 @@ impl ReplicaSupervisor {
         };
         let voters = || node.groups.cluster().read(|state| voters(state.members()));
         voters()?;
-        while node
-            .router
-            .until_current(node.groups.of_cluster())
-            .await
-            .is_err()
-        {}
+        while node.router.until_cluster_is_current().await.is_err() {}
         voters()
     }
 

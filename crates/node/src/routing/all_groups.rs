@@ -57,4 +57,9 @@ impl Router {
         let is_behind = || Unavailable::because("This node is behind the leader: try again.");
         applied.await.map_err(|_| is_behind())
     }
+
+    /// The same for the cluster's own group.
+    pub(crate) async fn until_cluster_is_current(&self) -> Result<(), Unavailable> {
+        self.until_current(self.groups.of_cluster()).await
+    }
 }

@@ -83,6 +83,11 @@ impl Groups {
         &self.cluster.group
     }
 
+    /// The desired members, as applied on this node.
+    pub(crate) fn members(&self) -> Members {
+        self.cluster().read(|state| state.members().clone())
+    }
+
     /// The service of that group.
     pub(crate) fn of_cluster(&self) -> &Arc<LeaderService> {
         &self.cluster

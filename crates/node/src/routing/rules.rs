@@ -31,7 +31,7 @@ impl Router {
     }
 
     /// Every node supports the rules that are in force here.
-    pub(super) fn rules(&self) -> RulesVersion {
+    pub(crate) fn rules(&self) -> RulesVersion {
         self.groups.cluster().read(|state| state.cluster().rules)
     }
 }

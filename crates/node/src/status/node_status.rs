@@ -20,7 +20,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
     let silent = (group.role == Role::Leader).then_some(&silent[..]);
     let member_list = node.member_list.current();
     let raft_members = node.groups.cluster().members();
-    let desired = node.groups.cluster().read(|state| state.members().clone());
+    let desired = node.groups.members();
     let describe = |member: &Member| StatusMember {
         id: member.id,
         zone: member.zone.clone(),

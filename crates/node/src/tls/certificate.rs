@@ -81,14 +81,8 @@ impl Certificate {
 }
 
 /// The certificate that clients get. Clones share it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ShownCertificate(watch::Sender<Option<Certificate>>);
-
-impl Default for ShownCertificate {
-    fn default() -> Self {
-        ShownCertificate(watch::Sender::new(None))
-    }
-}
 
 impl ShownCertificate {
     /// Replaces the certificate. Existing connections continue.
