@@ -1,9 +1,7 @@
 //! `/console/events`: the view of the cluster as server-sent events, whenever it has changed.
 
 use std::convert::Infallible;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -11,7 +9,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use hyper::body::Frame;
+use futures_util::{StreamExt, stream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use zonemq_node::Inspector;
@@ -37,14 +35,16 @@ pub(crate) async fn events(
         let sentence = format!("the limit of {MAX_VIEWERS} open consoles is reached: close one\n");
         return (StatusCode::SERVICE_UNAVAILABLE, sentence).into_response();
     };
-    let (views, taken) = mpsc::channel(1);
+    let (views, mut taken) = mpsc::channel(1);
     tokio::spawn(stream_views(viewer, views, node.stopping()));
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream"),
         (header::CACHE_CONTROL, "no-store"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    (headers, Body::new(ViewStream(taken))).into_response()
+    // The body ends when its sender is dropped.
+    let body = stream::poll_fn(move |context| taken.poll_recv(context));
+    (headers, Body::from_stream(body.map(Ok::<_, Infallible>))).into_response()
 }
 
 /// Forwards views until the viewer disconnects or is too slow, or the node stops.
@@ -69,22 +69,6 @@ async fn stream_views(
         () = published => {}
         () = to.closed() => {}
         _ = stopping.wait_for(|stopping| *stopping) => {}
-    }
-}
-
-/// The body of the response: ends when its sender is dropped.
-struct ViewStream(mpsc::Receiver<Bytes>);
-
-impl hyper::body::Body for ViewStream {
-    type Data = Bytes;
-    type Error = Infallible;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let next = self.0.poll_recv(context);
-        next.map(|view| view.map(|bytes| Ok(Frame::data(bytes))))
     }
 }
 

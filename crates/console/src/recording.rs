@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
+use futures_util::future::try_join_all;
 use zonemq_admin::prediction::ELECTION_TIMEOUT_MILLIS;
 use zonemq_node::url_query::number_in;
 use zonemq_node::{Inspector, Member, Refusal};
@@ -16,21 +17,13 @@ pub(crate) async fn everywhere(
     let millis = number_in(&uri, "millis", KEPT_MILLIS)?.min(KEPT_MILLIS);
     let end = now(&node);
     let start = end.saturating_sub(millis.saturating_mul(1000));
-    let mut asked = Vec::new();
     let group = number_in(&uri, "group", 0)?;
-    for member in node.members_of(group)? {
+    let asked = node.members_of(group)?.into_iter().map(|member| {
         let node = node.clone();
-        asked.push(tokio::spawn(async move {
-            buffer_of(&node, member, group, millis).await
-        }));
-    }
-    let mut buffers = Vec::new();
-    for asking in asked {
-        let buffer = asking.await;
-        buffers.push(
-            buffer.map_err(|error| Refusal::internal(format!("the recording failed: {error}")))?,
-        );
-    }
+        tokio::spawn(async move { buffer_of(&node, member, group, millis).await })
+    });
+    let failed = |error| Refusal::internal(format!("the recording failed: {error}"));
+    let buffers = try_join_all(asked).await.map_err(failed)?;
     let election_timeout = ELECTION_TIMEOUT_MILLIS * 1000;
     Ok(Json(Recording {
         election_timeout,

@@ -56,35 +56,20 @@ impl Detail {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct ClusterViews([PublishedView; 4]);
+pub(crate) struct ClusterViews([PublishedView; Detail::ALL.len()]);
 
 impl ClusterViews {
     pub(crate) fn of(&self, detail: Detail) -> &PublishedView {
-        let [nodes, stage, log, queues] = &self.0;
-        match detail {
-            Detail::Nodes => nodes,
-            Detail::Stage => stage,
-            Detail::Log => log,
-            Detail::Queues => queues,
-        }
+        &self.0[detail as usize]
     }
 }
 
 /// Distributes a view to all of its viewers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct PublishedView {
     /// The latest view as it is sent; empty if there is none.
     views: watch::Sender<Bytes>,
     pub(crate) viewers: watch::Sender<usize>,
-}
-
-impl Default for PublishedView {
-    fn default() -> PublishedView {
-        PublishedView {
-            views: watch::Sender::new(Bytes::new()),
-            viewers: watch::Sender::new(0),
-        }
-    }
 }
 
 /// A viewer. The view is aggregated as long as there is one.
