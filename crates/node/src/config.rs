@@ -2,10 +2,12 @@
 
 pub(crate) mod setup;
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use zonemq_admin::responses::PeerInfo;
 use zonemq_keys::{ClusterKey, KmsKeys};
 use zonemq_policy::Subnet;
 use zonemq_queue::cluster::rules::Build;
@@ -34,6 +36,24 @@ pub struct Member {
     pub api: Address,
     /// Address for peers.
     pub peer: Address,
+}
+
+/// The value of `zonemq node --member`.
+impl fmt::Display for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}@{}/{}", self.id, self.zone, self.api, self.peer)
+    }
+}
+
+impl From<&Member> for PeerInfo {
+    fn from(member: &Member) -> PeerInfo {
+        PeerInfo {
+            id: member.id,
+            zone: member.zone.clone(),
+            api: member.api.to_string(),
+            peer: member.peer.to_string(),
+        }
+    }
 }
 
 impl NodeConfig {

@@ -318,14 +318,7 @@ fn join_response(node: &MembershipContext, id: u64) -> Response {
     let joined = Joined {
         id,
         cluster: node.config.cluster.clone(),
-        members: others
-            .map(|member| PeerInfo {
-                id: member.id,
-                zone: member.zone.clone(),
-                api: member.api.to_string(),
-                peer: member.peer.to_string(),
-            })
-            .collect(),
+        members: others.map(PeerInfo::from).collect(),
     };
     Json(joined).into_response()
 }

@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
+use zonemq_node::Member;
 use zonemq_signature::UnixSeconds;
 use zonemq_workload::Credentials;
 use zonemq_world::{Clock, Random, World, real::RealWorld};
@@ -13,7 +14,6 @@ use zonemq_world::{Clock, Random, World, real::RealWorld};
 pub(crate) use self::folder::DataFolder;
 use crate::failure::Failure;
 use crate::files::key_file;
-use crate::options::members::MemberArg;
 use crate::options::service::ServiceArgs;
 use crate::options::{Auth, Tls, zone};
 
@@ -113,8 +113,8 @@ impl LocalNode {
     }
 
     /// The value of `zonemq node --member`.
-    pub(crate) fn member(&self) -> MemberArg {
-        MemberArg {
+    pub(crate) fn member(&self) -> Member {
+        Member {
             id: self.id,
             zone: self.zone.clone(),
             api: self.api.into(),

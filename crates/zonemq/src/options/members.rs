@@ -2,18 +2,10 @@
 
 use std::str::FromStr;
 
+use zonemq_node::Member;
 use zonemq_world::Address;
 
 use crate::options::zone;
-
-/// A node of a cluster: `ID=ZONE@API/PEER`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct MemberArg {
-    pub(crate) id: u64,
-    pub(crate) zone: String,
-    pub(crate) api: Address,
-    pub(crate) peer: Address,
-}
 
 /// The addresses of a node: `API/PEER`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,37 +26,22 @@ impl FromStr for Advertised {
     }
 }
 
-impl FromStr for MemberArg {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let parts = || {
-            let (id, rest) = text.split_once('=')?;
-            let (zone, addresses) = rest.split_once('@')?;
-            let (api, peer) = addresses.split_once('/')?;
-            Some((
-                id.parse().ok()?,
-                zone,
-                api.parse().ok()?,
-                peer.parse().ok()?,
-            ))
-        };
-        let (id, name, api, peer) = parts().ok_or(
+/// Parses a node of a cluster: `ID=ZONE@API/PEER`.
+pub(crate) fn member(text: &str) -> Result<Member, String> {
+    let parts = || {
+        let (id, rest) = text.split_once('=')?;
+        let (zone, addresses) = rest.split_once('@')?;
+        Some((id.parse().ok()?, zone, addresses.parse().ok()?))
+    };
+    let (id, name, Advertised { api, peer }) = parts().ok_or(
             "expected a member such as 1=a@10.0.0.1:9324/10.0.0.1:9424, with IP addresses or host names",
         )?;
-        Ok(MemberArg {
-            id,
-            zone: zone(name)?,
-            api,
-            peer,
-        })
-    }
-}
-
-impl std::fmt::Display for MemberArg {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}={}@{}/{}", self.id, self.zone, self.api, self.peer)
-    }
+    Ok(Member {
+        id,
+        zone: zone(name)?,
+        api,
+        peer,
+    })
 }
 
 #[cfg(test)]
@@ -77,10 +54,9 @@ mod tests {
             "1=a@127.0.0.1:9324/127.0.0.1:9424",
             "2=b@zonemq-2:9324/zonemq-2:9424",
         ] {
-            let member: MemberArg = text.parse().expect("well formed");
-            assert_eq!(member.to_string(), text);
+            assert_eq!(member(text).expect("well formed").to_string(), text);
         }
-        assert!("1=a@127.0.0.1:9324".parse::<MemberArg>().is_err());
-        assert!("1=@127.0.0.1:1/127.0.0.1:2".parse::<MemberArg>().is_err());
+        assert!(member("1=a@127.0.0.1:9324").is_err());
+        assert!(member("1=@127.0.0.1:1/127.0.0.1:2").is_err());
     }
 }

@@ -7,11 +7,11 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use zonemq_node::{Setup, Subnet};
+use zonemq_node::{Member, Setup, Subnet};
 use zonemq_world::{Address, Host};
 
 use crate::options::heading::{CLUSTER, NETWORK, SECURITY};
-use crate::options::members::{Advertised, MemberArg};
+use crate::options::members::{Advertised, member};
 use crate::options::service::ServiceArgs;
 use crate::options::{DurationArg, zone};
 
@@ -59,10 +59,11 @@ pub(crate) struct NodeArgs {
         help_heading = CLUSTER,
         long = "member",
         value_name = "MEMBER",
+        value_parser = member,
         value_delimiter = ',',
         env = "ZONEMQ_MEMBERS"
     )]
-    pub(crate) members: Vec<MemberArg>,
+    pub(crate) members: Vec<Member>,
     /// Join a running cluster through any of its nodes, for example `10.0.0.1:9324`. The cluster assigns an id and
     /// sends its name and members. Use the same options for later starts. With --id, a node that has lost its disk
     /// rejoins
@@ -239,12 +240,12 @@ pub(crate) enum LogFormat {
 }
 
 /// The address on which this node listens for clients.
-pub(crate) fn api_at(args: &NodeArgs, me: &MemberArg) -> SocketAddr {
+pub(crate) fn api_at(args: &NodeArgs, me: &Member) -> SocketAddr {
     args.listen.unwrap_or_else(|| listens_at(&me.api))
 }
 
 /// The address on which this node listens for other nodes.
-pub(crate) fn peers_at(args: &NodeArgs, me: &MemberArg) -> SocketAddr {
+pub(crate) fn peers_at(args: &NodeArgs, me: &Member) -> SocketAddr {
     args.listen_peers.unwrap_or_else(|| listens_at(&me.peer))
 }
 

@@ -9,7 +9,7 @@ use serde_json::json;
 use tracing::warn;
 use zonemq_admin::responses::{Joined, PeerInfo, Status};
 use zonemq_bench::Endpoint;
-use zonemq_node::{FolderMark, LinkKey};
+use zonemq_node::{FolderMark, LinkKey, Member};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, Random, World};
 
@@ -19,7 +19,6 @@ use crate::files::durable_file;
 use crate::files::identity::Identity;
 use crate::files::node_folder::{joined_file, marks, store_folder};
 use crate::local::cluster::{DEFAULT_PORT, PEER_PORT_OFFSET};
-use crate::options::members::MemberArg;
 use crate::server::args::NodeArgs;
 use crate::server::peer_keys;
 
@@ -81,7 +80,7 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     // Addresses in the options take precedence, because nodes may have moved.
     for known in joined.members {
         if args.members.iter().all(|member| member.id != known.id) {
-            args.members.push(known.try_into()?);
+            args.members.push(member_of(known)?);
         }
     }
     Ok(args)
@@ -235,28 +234,13 @@ async fn local_address(url: &str) -> Result<IpAddr, Failure> {
     Ok(here.ip())
 }
 
-impl From<&MemberArg> for PeerInfo {
-    fn from(member: &MemberArg) -> PeerInfo {
-        PeerInfo {
-            id: member.id,
-            zone: member.zone.clone(),
-            api: member.api.to_string(),
-            peer: member.peer.to_string(),
-        }
-    }
-}
-
-impl TryFrom<PeerInfo> for MemberArg {
-    type Error = Failure;
-
-    fn try_from(known: PeerInfo) -> Result<MemberArg, Failure> {
-        Ok(MemberArg {
-            id: known.id,
-            api: parsed(known.id, &known.api)?,
-            peer: parsed(known.id, &known.peer)?,
-            zone: known.zone,
-        })
-    }
+fn member_of(known: PeerInfo) -> Result<Member, Failure> {
+    Ok(Member {
+        id: known.id,
+        api: parsed(known.id, &known.api)?,
+        peer: parsed(known.id, &known.peer)?,
+        zone: known.zone,
+    })
 }
 
 fn parsed(id: u64, address: &str) -> Result<Address, Failure> {

@@ -17,7 +17,6 @@ use anyhow::Context;
 use tracing::{error, info, warn};
 use zonemq_faults::Fault;
 use zonemq_keys::ClusterKey;
-use zonemq_node::ActiveFaults;
 use zonemq_node::Authentication;
 use zonemq_node::Authorities;
 use zonemq_node::BodyEncryption;
@@ -27,7 +26,6 @@ use zonemq_node::ClockCommand;
 use zonemq_node::Cooldown;
 use zonemq_node::KmsKeys;
 use zonemq_node::LinkKey;
-use zonemq_node::Member;
 use zonemq_node::Node;
 use zonemq_node::NodeConfig;
 use zonemq_node::NodeFailure;
@@ -39,6 +37,7 @@ use zonemq_node::StartError;
 use zonemq_node::TopicSignatures;
 use zonemq_node::ZoneRisk;
 use zonemq_node::zone_risk;
+use zonemq_node::{ActiveFaults, Member};
 use zonemq_world::AnyWorld;
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
@@ -50,7 +49,6 @@ use crate::files::identity::Identity;
 use crate::files::node_folder::{last_key, lock_folder, marks, store_folder, test_server_file};
 use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
-use crate::options::members::MemberArg;
 use crate::options::{Auth, Switch};
 use crate::terminal::read_progress;
 use crate::terminal::stop_signal::{Stop, StopSignal};
@@ -192,7 +190,7 @@ fn authentication(args: &NodeArgs, api: SocketAddr, has_key: bool) -> Authentica
 
 fn config(
     args: &NodeArgs,
-    me: &MemberArg,
+    me: &Member,
     keys: Keys,
     open_files: usize,
     progress: Progress,
@@ -232,16 +230,7 @@ fn config(
         data: store_folder(&args.data),
         marks: marks(&args.data),
         last_key: last_key(&args.data),
-        members: args
-            .members
-            .iter()
-            .map(|member| Member {
-                id: member.id,
-                zone: member.zone.clone(),
-                api: member.api.clone(),
-                peer: member.peer.clone(),
-            })
-            .collect(),
+        members: args.members.clone(),
         bootstrap: args.is_bootstrap_node(),
         queue_groups: args.service.queue_groups.unwrap_or(0),
         spreading: args.service.spread_queues,
@@ -319,7 +308,7 @@ fn active_faults(
 }
 
 /// Checks the member list, and returns this node.
-fn check_members(args: &NodeArgs) -> Result<&MemberArg, Failure> {
+fn check_members(args: &NodeArgs) -> Result<&Member, Failure> {
     if args.cluster.is_empty() || args.members.is_empty() {
         return Err(Failure::Usage(
             "a node of a new cluster needs --cluster, --id and all members with --member; a node that joins a \
@@ -362,7 +351,7 @@ fn check_zones(args: &NodeArgs) -> Result<(), Failure> {
 }
 
 /// Checks the identity of the data folder, or writes it.
-fn claim_folder(args: &NodeArgs, me: &MemberArg, disk: &FileSystem) -> Result<(), Failure> {
+fn claim_folder(args: &NodeArgs, me: &Member, disk: &FileSystem) -> Result<(), Failure> {
     let shown = args.data.display();
     let wanted = Identity {
         cluster: args.cluster.clone(),

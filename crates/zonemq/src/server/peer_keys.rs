@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 use zonemq_keys::ClusterKey;
-use zonemq_node::{KmsKeys, LinkKey, Node};
+use zonemq_node::{KmsKeys, LinkKey, Member, Node};
 use zonemq_world::World;
 use zonemq_world::real::{FileSystem, RealWorld};
 
@@ -18,7 +18,6 @@ use crate::files::key_file::{NONE, files_in, new_key, read_file, warn_if_open};
 use crate::files::node_folder::{last_key, note_key, store_folder};
 use crate::files::{durable_file, text_file};
 use crate::options::Auth;
-use crate::options::members::MemberArg;
 use crate::server::args::{NodeArgs, peers_at};
 
 /// The first and the longest pause between two checks which key decrypts the data.
@@ -34,7 +33,7 @@ pub(crate) fn read_all(args: &NodeArgs) -> Result<Vec<LinkKey>, Failure> {
 pub(crate) fn for_links(
     keys: &[LinkKey],
     args: &NodeArgs,
-    me: &MemberArg,
+    me: &Member,
 ) -> Result<Vec<LinkKey>, Failure> {
     let clusters = cluster_keys(keys).map(ClusterKey::fingerprint);
     let fingerprints: Vec<String> = clusters.collect();
