@@ -1,5 +1,6 @@
 //! Reads and creates files with a cluster key.
 
+use std::fmt::Display;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -48,18 +49,26 @@ pub(crate) fn read_first(named: &Path) -> Result<Option<ClusterKey>, Failure> {
 }
 
 pub(crate) fn read_file(path: &Path) -> Result<ClusterKey, Failure> {
+    read_secret(path, "as a cluster key", ClusterKey::parse)
+}
+
+/// Reads a file with keys, and warns if other users can read it. `purpose` says in an error what it was named for.
+pub(crate) fn read_secret<T, E: Display>(
+    path: &Path,
+    purpose: &str,
+    parse: fn(&str) -> Result<T, E>,
+) -> Result<T, Failure> {
     let shown = path.display();
-    let refused = |reason: &dyn std::fmt::Display| {
-        Failure::Usage(format!("{shown} cannot be used as a cluster key: {reason}"))
-    };
+    let refused =
+        |why: &dyn Display| Failure::Usage(format!("{shown} cannot be used {purpose}: {why}"));
     let text = text_file::read(path).map_err(|error| refused(&error))?;
-    let key = ClusterKey::parse(&text).map_err(|error| refused(&error))?;
+    let secret = parse(&text).map_err(|error| refused(&error))?;
     warn_if_open(path);
-    Ok(key)
+    Ok(secret)
 }
 
 /// Logs a warning if more users than necessary can read a file with secrets.
-pub(crate) fn warn_if_open(path: &Path) {
+fn warn_if_open(path: &Path) {
     let Ok(file) = fs::metadata(path) else { return };
     let user = geteuid();
     let is_read_only = statvfs(path).is_ok_and(|it| it.f_flag.contains(StatVfsMountFlags::RDONLY));

@@ -49,8 +49,7 @@ pub(crate) fn last_key(folder: &Path) -> Option<String> {
 /// Records that fingerprint.
 pub(crate) fn note_key(disk: &FileSystem, folder: &Path, fingerprint: &str) -> anyhow::Result<()> {
     let file = key_fingerprint_file(folder);
-    let written = durable_file::replace(disk, &file, &format!("{fingerprint}\n"));
-    written.with_context(|| format!("{} cannot be written", file.display()))
+    durable_file::write(disk, &file, &format!("{fingerprint}\n"))
 }
 
 /// The marks of the stored data.

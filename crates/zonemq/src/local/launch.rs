@@ -1,9 +1,9 @@
 //! Starts node processes, sends them signals, and waits until they have ended.
 
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZero;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -57,13 +57,10 @@ pub(crate) fn start(
     let home = folder.node_folder(node);
     let made = RealWorld::new().disk().create_folder(&home);
     made.with_context(|| format!("{} cannot be created", home.display()))?;
-    let log_file = log_file(folder, node);
-    let log = durable_file::open_or_create(OpenOptions::new().append(true), &log_file)
-        .with_context(|| format!("{} cannot be written", log_file.display()))?;
 
     // Cooldowns slow tests down.
     let cooldowns = cluster.service.aws_cooldowns.unwrap_or(Switch::Off);
-    let mut command = server("node", folder, log, lifetime)?;
+    let mut command = server("node", folder, &log_file(folder, node), lifetime)?;
     command
         .arg("--enable-faults")
         .args(["--cluster", &cluster.name])
@@ -137,9 +134,11 @@ pub(crate) fn start(
 pub(super) fn server(
     subcommand: &str,
     folder: &DataFolder,
-    log: File,
+    log_file: &Path,
     lifetime: Lifetime,
 ) -> anyhow::Result<Command> {
+    let log = durable_file::open_or_create(OpenOptions::new().append(true), log_file)
+        .with_context(|| format!("{} cannot be written", log_file.display()))?;
     let program = std::env::current_exe().context("cannot find the zonemq program")?;
     let mut command = Command::new(program);
     // Environment variables of this command must not override the options of its servers.

@@ -1,6 +1,5 @@
 //! The router of a local cluster, which serves its regional address.
 
-use std::fs::OpenOptions;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use zonemq_world::AnyWorld;
 use zonemq_world::real::RealWorld;
 
 use crate::failure::Failure;
-use crate::files::{durable_file, key_file};
+use crate::files::key_file;
 use crate::http::{self, Client};
 use crate::local::cluster::{Cluster, DataFolder, PEER_PORT_OFFSET, free_ports};
 use crate::local::launch::{self, Lifetime};
@@ -91,9 +90,7 @@ pub(crate) async fn start(
     lifetime: Lifetime,
 ) -> anyhow::Result<()> {
     let log_file = folder.router_log();
-    let log = durable_file::open_or_create(OpenOptions::new().append(true), &log_file)
-        .with_context(|| format!("{} cannot be written", log_file.display()))?;
-    let mut command = launch::server("router", folder, log, lifetime)?;
+    let mut command = launch::server("router", folder, &log_file, lifetime)?;
     command
         .args(["--listen", &listened(cluster, address.port()).to_string()])
         .arg("--cluster-key")

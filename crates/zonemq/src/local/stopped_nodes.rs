@@ -2,7 +2,6 @@
 //! says which processes were stopped on purpose, and until when. Numbers of faults are given here.
 
 use std::fs;
-use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -10,6 +9,7 @@ use anyhow::{Context, anyhow};
 use serde::{Deserialize, Serialize};
 use zonemq_world::{Clock, World, real::RealWorld};
 
+use crate::files::durable_file::ignore_missing;
 use crate::files::lock::{self, Held};
 use crate::local::cluster::DataFolder;
 
@@ -142,10 +142,6 @@ pub(crate) fn stopped_nodes(folder: &DataFolder) -> Vec<u64> {
 
 /// Removes the file, because the whole cluster starts or stops.
 pub(crate) fn forget(folder: &DataFolder) -> anyhow::Result<()> {
-    match fs::remove_file(folder.faults_file()) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(error).context("the list of faults cannot be removed")
-        }
-        _ => Ok(()),
-    }
+    ignore_missing(fs::remove_file(folder.faults_file()))
+        .context("the list of faults cannot be removed")
 }

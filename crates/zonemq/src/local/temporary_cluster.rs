@@ -3,7 +3,6 @@
 
 use std::ffi::OsStr;
 use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -14,6 +13,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
 
 use crate::failure::Failure;
+use crate::files::durable_file::ignore_missing;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::terminal::stop_signal::StopSignal;
 
@@ -81,12 +81,8 @@ impl TemporaryCluster {
     pub(crate) async fn end(self) -> anyhow::Result<()> {
         end(self.up).await?;
         // `up` removes it, unless it was killed.
-        match fs::remove_dir_all(&self.data) {
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(error).context("the temporary folder was not removed")
-            }
-            _ => Ok(()),
-        }
+        ignore_missing(fs::remove_dir_all(&self.data))
+            .context("the temporary folder was not removed")
     }
 }
 

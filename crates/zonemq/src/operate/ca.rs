@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
@@ -40,9 +40,7 @@ pub(crate) async fn run(args: EndpointArgs) -> Result<(), Failure> {
 /// Saves the certificate in the file to which the environment variables of a local cluster refer.
 pub(crate) async fn save(folder: &DataFolder, cluster: &Cluster) -> Result<(), Failure> {
     let certificate = ask(&Client::default(), &pages(cluster)).await?;
-    let (disk, file) = (RealWorld::new(), folder.ca_file());
-    durable_file::replace(disk.disk(), &file, &certificate)
-        .with_context(|| format!("{} cannot be written", file.display()))?;
+    durable_file::write(RealWorld::new().disk(), &folder.ca_file(), &certificate)?;
     Ok(())
 }
 

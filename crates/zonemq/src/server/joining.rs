@@ -1,15 +1,14 @@
 //! `zonemq node --join`: asks a running cluster for an id and its members, and stores them for later starts.
 
 use std::net::{IpAddr, SocketAddr};
-use std::{fs, io};
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::warn;
 use zonemq_admin::responses::{Joined, PeerInfo, Status};
 use zonemq_bench::Endpoint;
-use zonemq_node::{FolderMark, LinkKey, Member};
+use zonemq_node::{FolderMark, Member};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, Random, World};
 
@@ -37,21 +36,13 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     };
     let world = RealWorld::new();
     let file = joined_file(&args.data);
-    let shown = file.display();
-    let mut joining = match fs::read(&file) {
-        Ok(text) => serde_json::from_slice(&text)
-            .map_err(|error| Failure::Usage(format!("{shown} cannot be read: {error}")))?,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => new(&args)?,
-        Err(error) => {
-            return Err(anyhow!(error)
-                .context(format!("{shown} cannot be read"))
-                .into());
-        }
+    let mut joining = match durable_file::read_json(&file, "cannot be read")? {
+        Some(joining) => joining,
+        None => new(&args)?,
     };
     let keep = |joining: &Joining| {
         let text = serde_json::to_string(joining).context("the state cannot be written as JSON")?;
-        let kept = durable_file::replace(world.disk(), &file, &(text + "\n"));
-        kept.with_context(|| format!("{shown} cannot be written"))
+        durable_file::write(world.disk(), &file, &(text + "\n"))
     };
     let before = joining.joined.take();
     let mut joined = if let Some(joined) = before.clone() {
@@ -151,10 +142,7 @@ async fn ask(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure>
     let zone =
         zone.ok_or_else(|| missing("--join needs the availability zone of this node: add --zone"))?;
     let keys = peer_keys::read_all(args)?;
-    let key = keys.iter().find_map(|key| match key {
-        LinkKey::Cluster(key) => Some(key),
-        LinkKey::None => None,
-    });
+    let key = peer_keys::cluster_keys(&keys).next();
     let key = key.ok_or_else(|| {
         missing("--join needs the cluster key: copy the file from another node, and name it with --cluster-key")
     })?;

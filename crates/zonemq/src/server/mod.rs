@@ -46,6 +46,7 @@ use zonemq_world::{Clock, World};
 use self::args::{NodeArgs, api_at, peers_at};
 use crate::failure::Failure;
 use crate::files::identity::Identity;
+use crate::files::key_file::read_secret;
 use crate::files::node_folder::{last_key, lock_folder, marks, store_folder, test_server_file};
 use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
@@ -78,15 +79,12 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     let me = check_members(&args)?.clone();
     check_zones(&args)?;
     let keys = peer_keys::read_all(&args)?;
+    let read_kms_keys = |file| read_secret(file, "for --kms-keys", KmsKeys::parse);
     let mut keys = Keys {
         links: peer_keys::for_links(&keys, &args, &me)?,
         cluster: peer_keys::of_cluster(&keys, args.service.auth)?,
         own: None,
-        kms: args
-            .kms_keys
-            .as_deref()
-            .map(peer_keys::read_kms_keys)
-            .transpose()?,
+        kms: args.kms_keys.as_deref().map(read_kms_keys).transpose()?,
     };
     let tls = certificate_files::client_tls(&args, &keys.cluster)?;
     let open_files = open_files::raise_limit()?;

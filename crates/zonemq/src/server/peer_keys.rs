@@ -4,19 +4,18 @@ use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 use zonemq_keys::ClusterKey;
-use zonemq_node::{KmsKeys, LinkKey, Member, Node};
+use zonemq_node::{LinkKey, Member, Node};
 use zonemq_world::World;
 use zonemq_world::real::{FileSystem, RealWorld};
 
 use crate::failure::Failure;
-use crate::files::key_file::{NONE, files_in, new_key, read_file, warn_if_open};
+use crate::files::durable_file;
+use crate::files::key_file::{NONE, files_in, new_key, read_file};
 use crate::files::node_folder::{last_key, note_key, store_folder};
-use crate::files::{durable_file, text_file};
 use crate::options::Auth;
 use crate::server::args::{NodeArgs, peers_at};
 
@@ -92,8 +91,7 @@ pub(crate) fn of_itself(
         return Ok(None);
     }
     let key = new_key();
-    durable_file::replace(disk, &file, &key.to_text())
-        .with_context(|| format!("{} cannot be written", file.display()))?;
+    durable_file::write(disk, &file, &key.to_text())?;
     Ok(Some(key))
 }
 
@@ -123,19 +121,7 @@ pub(crate) fn may_be_missing(links: &[LinkKey]) -> bool {
     links.iter().any(|key| matches!(key, LinkKey::None))
 }
 
-/// Reads the file with keys for encrypted queues.
-pub(crate) fn read_kms_keys(path: &Path) -> Result<KmsKeys, Failure> {
-    let shown = path.display();
-    let refused = |reason: &dyn std::fmt::Display| {
-        Failure::Usage(format!("{shown} cannot be used for --kms-keys: {reason}"))
-    };
-    let text = text_file::read(path).map_err(|error| refused(&error))?;
-    let keys = KmsKeys::parse(&text).map_err(|error| refused(&error))?;
-    warn_if_open(path);
-    Ok(keys)
-}
-
-fn cluster_keys(keys: &[LinkKey]) -> impl Iterator<Item = &ClusterKey> {
+pub(super) fn cluster_keys(keys: &[LinkKey]) -> impl Iterator<Item = &ClusterKey> {
     keys.iter().filter_map(|key| match key {
         LinkKey::Cluster(key) => Some(key),
         LinkKey::None => None,

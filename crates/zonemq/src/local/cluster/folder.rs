@@ -118,40 +118,19 @@ impl DataFolder {
 
     /// Reads `cluster.json`.
     pub(crate) fn load(&self) -> Result<Option<Cluster>, Failure> {
-        let file = self.cluster_file();
-        let text = match fs::read(&file) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => {
-                return Err(anyhow::Error::new(error)
-                    .context(format!("{} cannot be read", file.display()))
-                    .into());
-            }
-        };
-        serde_json::from_slice(&text).map(Some).map_err(|error| {
-            Failure::Usage(format!(
-                "{} is not a valid cluster file: {error}",
-                file.display()
-            ))
-        })
+        durable_file::read_json(&self.cluster_file(), "is not a valid cluster file")
     }
 
     /// Writes `cluster.json` atomically and durably.
     pub(crate) fn save(&self, cluster: &Cluster) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(cluster)? + "\n";
-        durable_file::replace(RealWorld::new().disk(), &self.cluster_file(), &text)
-            .with_context(|| format!("{} cannot be written", self.cluster_file().display()))
+        durable_file::write(RealWorld::new().disk(), &self.cluster_file(), &text)
     }
 
     /// Writes the setup for all nodes that start from now on.
     pub(crate) fn save_setup(&self, setup: &Setup) -> anyhow::Result<()> {
-        let file = self.setup_file();
-        durable_file::replace(
-            RealWorld::new().disk(),
-            &file,
-            &serde_json::to_string(setup)?,
-        )
-        .with_context(|| format!("{} cannot be written", file.display()))
+        let text = serde_json::to_string(setup)?;
+        durable_file::write(RealWorld::new().disk(), &self.setup_file(), &text)
     }
 
     /// Creates the cluster key if there is none. No node may be running.
@@ -164,9 +143,7 @@ impl DataFolder {
 
     /// Writes the cluster key.
     pub(crate) fn save_key(&self, key: &ClusterKey) -> anyhow::Result<()> {
-        let file = self.key_file();
-        durable_file::replace(RealWorld::new().disk(), &file, &key.to_text())
-            .with_context(|| format!("{} cannot be written", file.display()))
+        durable_file::write(RealWorld::new().disk(), &self.key_file(), &key.to_text())
     }
 
     /// Takes the lock of `up`, so that only one process starts or supervises this cluster.
@@ -219,11 +196,9 @@ impl DataFolder {
     /// Deletes the data of a node that was removed from the cluster.
     pub(crate) fn remove_node(&self, node: &LocalNode) -> anyhow::Result<()> {
         let folder = self.node_folder(node);
-        match fs::remove_dir_all(&folder) {
-            // Its loss may be why the node is removed.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.with_context(|| format!("{} cannot be removed", folder.display())),
-        }
+        // Its loss may be why the node is removed.
+        durable_file::ignore_missing(fs::remove_dir_all(&folder))
+            .with_context(|| format!("{} cannot be removed", folder.display()))
     }
 
     /// The lock of `up`. Supervised nodes stop when it is released.

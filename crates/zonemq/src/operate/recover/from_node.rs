@@ -1,17 +1,17 @@
 //! `zonemq recover NODE`: nodes that have lost their data continue with that of one node.
 
 use std::fs;
-use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
 use ::http::{Method, StatusCode};
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
 use crate::client::operator::local_client;
 use crate::failure::Failure;
+use crate::files::durable_file::ignore_missing;
 use crate::files::folder_owner;
 use crate::files::identity::Identity;
 use crate::files::node_folder::{joined_file, lock_stopped, store_folder};
@@ -128,14 +128,8 @@ pub(super) async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     let inherited = stored.inherit(&world, &store, voter).await;
     inherited.map_err(|error| refused(&error))?;
     let joined = joined_file(folder);
-    match fs::remove_file(&joined) {
-        Err(error) if error.kind() != ErrorKind::NotFound => {
-            return Err(anyhow!(error)
-                .context(format!("{} cannot be removed", joined.display()))
-                .into());
-        }
-        _ => {}
-    }
+    ignore_missing(fs::remove_file(&joined))
+        .with_context(|| format!("{} cannot be removed", joined.display()))?;
     let identity = Identity {
         id: voter,
         zone: addresses.zone.clone(),
