@@ -26,6 +26,10 @@ impl Failure {
     /// Exit code of a node whose data was removed.
     pub(crate) const REMOVED: u8 = 66;
 
+    pub(crate) fn usage(why: impl fmt::Display) -> Failure {
+        Failure::Usage(why.to_string())
+    }
+
     pub(crate) fn exit_code(&self) -> ExitCode {
         match self {
             Failure::Usage(_) => Self::USAGE.into(),
@@ -56,6 +60,12 @@ impl From<TargetError> for Failure {
             | TargetError::TooSmall(_)
             | TargetError::NoLink(_) => Failure::Usage(unmet.to_string()),
         }
+    }
+}
+
+impl From<serde_json::Error> for Failure {
+    fn from(error: serde_json::Error) -> Self {
+        Failure::Runtime(error.into())
     }
 }
 

@@ -271,7 +271,7 @@ pub(crate) fn trust(endpoints: &[Endpoint], ca: Option<&Path>) -> Result<Trust, 
     }
     let Some(file) = ca else {
         return Trust::of_this_machine().map_err(|_| {
-            Failure::Usage("this machine has no CA certificates: name a file with --ca".to_owned())
+            Failure::usage("this machine has no CA certificates: name a file with --ca")
         });
     };
     let shown = file.display();

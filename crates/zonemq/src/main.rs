@@ -108,7 +108,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Bench(args) => lab::bench::run(args).await,
         Command::Learn(args) => lab::learn::run(args).await,
         Command::Sandbox(args) => lab::sandbox::run(args).await,
-        Command::Play(args) => return Ok(lab::play::run(&args).await),
+        Command::Play(args) => return Ok(verdict(lab::play::run(&args).await)),
         Command::Check(args) => return Ok(lab::check::run(&args)),
         Command::Health(args) => operate::health::run(args).await,
         Command::Completions { shell } => {
@@ -118,14 +118,22 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Container(_) => operate::container::run().await,
         Command::ManualPages { folder } => manual::write_pages(&folder),
         Command::Compare(args) => lab::compare::run(&args),
-        Command::Sweep(args) => return Ok(lab::sweep::run(args).await),
-        Command::Run(args) => return Ok(lab::run::run(args).await),
+        Command::Sweep(args) => return Ok(verdict(lab::sweep::run(&args).await)),
+        Command::Run(args) => return Ok(verdict(lab::run::run(&args).await)),
         Command::With(args) if args.scenario.is_some() => {
             return Box::pin(lab::application::run(args)).await;
         }
         Command::With(args) => return operate::with::run(args).await,
     };
     done.map(|()| ExitCode::SUCCESS)
+}
+
+/// The exit code of a command that judges a run. The usual codes of failures would look like verdicts.
+fn verdict(judged: Result<ExitCode, Failure>) -> ExitCode {
+    judged.unwrap_or_else(|failure| {
+        print_error!("{failure}");
+        lab::simulator::NO_VERDICT.into()
+    })
 }
 
 fn fail(failure: &Failure) -> ExitCode {

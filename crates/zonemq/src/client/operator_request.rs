@@ -5,7 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use ::http::{Method, StatusCode};
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use zonemq_admin::responses::Status;
 use zonemq_bench::Endpoint;
@@ -58,7 +59,7 @@ impl ClusterArgs {
             None if self.at.endpoint.is_some() => {
                 let missing =
                     "this command needs the cluster key: name its file with --cluster-key";
-                return Err(Failure::Usage(missing.to_owned()));
+                return Err(Failure::usage(missing));
             }
             None => DataFolder::existing(&self.at.data.data)?.0.key_file(),
         };
@@ -135,4 +136,9 @@ pub(crate) async fn ask_nodes(
         };
     }
     Err(anyhow!("no node responds{silent}").into())
+}
+
+/// The JSON in the response of a node.
+pub(crate) fn parsed<T: DeserializeOwned>(answer: &str) -> Result<T, Failure> {
+    Ok(serde_json::from_str(answer).context("a node sent an unexpected response")?)
 }

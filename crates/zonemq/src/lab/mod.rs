@@ -9,5 +9,5 @@ pub(crate) mod learn;
 pub(crate) mod play;
 pub(crate) mod run;
 pub(crate) mod sandbox;
-mod simulator;
+pub(crate) mod simulator;
 pub(crate) mod sweep;

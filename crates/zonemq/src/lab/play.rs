@@ -11,10 +11,9 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use zonemq_lessons::{BUNDLED, Lesson, Rule};
 
-use super::simulator::{self, NO_VERDICT};
+use super::simulator;
 use crate::failure::Failure;
 use crate::files::text_file;
-use crate::terminal::output::print_error;
 
 /// The longest script takes some seconds.
 const TIMEOUT: Duration = Duration::from_mins(2);
@@ -42,14 +41,7 @@ fn rules() -> PossibleValuesParser {
 }
 
 /// Runs the script, and prints its steps and the verdict.
-pub(crate) async fn run(args: &PlayArgs) -> ExitCode {
-    play(args).await.unwrap_or_else(|failure| {
-        print_error!("{failure}");
-        NO_VERDICT.into()
-    })
-}
-
-async fn play(args: &PlayArgs) -> Result<ExitCode, Failure> {
+pub(crate) async fn run(args: &PlayArgs) -> Result<ExitCode, Failure> {
     let script = Script::read(&args.script)?;
     let file = script.save()?;
     let mut command = simulator::command("play")?;

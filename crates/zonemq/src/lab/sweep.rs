@@ -13,7 +13,7 @@ use zonemq_scenario::{Variant, Variation};
 use super::run::{self, Engine, PlantArgs, RunArgs};
 use crate::failure::Failure;
 use crate::files::report_file;
-use crate::terminal::output::{print_error, print_line};
+use crate::terminal::output::print_line;
 use crate::terminal::stop_signal::StopSignal;
 use crate::terminal::table;
 
@@ -71,23 +71,14 @@ enum PlotArg {
 }
 
 /// Runs the sweep. The exit code is that of its worst run.
-pub(crate) async fn run(args: SweepArgs) -> ExitCode {
-    sweep(&args).await.unwrap_or_else(|failure| {
-        print_error!("{failure}");
-        run::NO_VERDICT.into()
-    })
-}
-
-async fn sweep(args: &SweepArgs) -> Result<ExitCode, Failure> {
+pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     args.bug.check(args.engine)?;
     let variants = variants(args)?;
     let [page, csv, svg, folder] =
         ["html", "csv", "svg", "runs"].map(|end| args.report.with_extension(end));
     if page != args.report {
-        return Err(Failure::Usage(
-            "the file of --report must end in .html".to_owned(),
-        ));
+        return Err(Failure::usage("the file of --report must end in .html"));
     }
     for output in [&page, &csv, &svg] {
         report_file::check_output(output, [&args.scenario])?;
@@ -194,8 +185,7 @@ fn variants(args: &SweepArgs) -> Result<Vec<Variant>, Failure> {
             MAX_VARIANTS_BYTES >> 20
         )));
     }
-    let variants = zonemq_scenario::variants(&text, &args.set);
-    let variants = variants.map_err(|error| Failure::Usage(error.to_string()))?;
+    let variants = zonemq_scenario::variants(&text, &args.set).map_err(Failure::usage)?;
     for Variant { scenario, .. } in &variants {
         run::check_possible(scenario, args.engine)?;
     }

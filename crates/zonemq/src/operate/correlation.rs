@@ -25,7 +25,7 @@ pub(crate) async fn follow(view: &View, id: &str, as_json: bool) -> Result<(), F
         print_line!("{answer}");
         return Ok(());
     }
-    let trace: CorrelationTrace = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
+    let trace: CorrelationTrace = serde_json::from_str(&answer)?;
     output::styled_text(&render(&trace, id));
     Ok(())
 }

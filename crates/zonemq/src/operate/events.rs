@@ -19,8 +19,7 @@ pub(crate) async fn run(args: EventsArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster).await?;
     let node = best_node(&view).await?;
     let answer = view.get_text(node, "/admin/events").await?;
-    let document: Value = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
-    let text = serde_json::to_string_pretty(&document).map_err(anyhow::Error::from)?;
-    print_line!("{text}");
+    let document: Value = serde_json::from_str(&answer)?;
+    print_line!("{}", serde_json::to_string_pretty(&document)?);
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
@@ -13,7 +13,7 @@ use zonemq_admin::responses::{AcceptedChange, Joined, MemberInfo, MemberStanding
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
-use crate::client::operator_request::ask_at;
+use crate::client::operator_request::{ask_at, parsed};
 use crate::client::status::ask_all;
 use crate::client::status::scale::unused_nodes;
 use crate::client::view::View;
@@ -94,7 +94,7 @@ pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
             if json {
                 print_line!("{}", answer.trim_end());
             } else {
-                print_line!("{}", render_table(&parsed(&answer)?));
+                print_line!("{}", render_table(&parsed::<Vec<_>>(&answer)?));
                 let view = View::of(&operator).await?;
                 diagnosis::print(&ask_all(&view).await?.diagnosis, view.endpoint());
             }
@@ -142,9 +142,7 @@ async fn request_change(
     operator: &ClusterArgs,
 ) -> Result<AcceptedChange, Failure> {
     let asked = json!({ "action": change, "node": node });
-    let answer = ask_at(PATH, operator, Some(asked)).await?;
-    let accepted = serde_json::from_str(&answer).context("a node sent an unexpected response")?;
-    Ok(accepted)
+    parsed(&ask_at(PATH, operator, Some(asked)).await?)
 }
 
 /// Replaces a node of a local cluster, and waits until it is removed.
@@ -206,7 +204,7 @@ async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> Watched {
         let Ok(answer) = ask_at(PATH, operator, None).await else {
             return Watched::Silence;
         };
-        if parsed(&answer).is_ok_and(|listed| is_over(&listed, change, node)) {
+        if parsed(&answer).is_ok_and(|listed: Vec<_>| is_over(&listed, change, node)) {
             return Watched::Over;
         }
         sleep(POLL_INTERVAL).await;
@@ -246,7 +244,7 @@ pub(super) async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Fa
 
 async fn add(zone: String, data: DataArgs) -> Result<(), Failure> {
     let node = start_another(zone, &data).await?;
-    let listed = parsed(&ask_at(PATH, &ClusterArgs::local(&data), None).await?)?;
+    let listed: Vec<MemberInfo> = parsed(&ask_at(PATH, &ClusterArgs::local(&data), None).await?)?;
     let has_groups = listed.iter().any(|it| it.is_needed_by_queue_groups);
     print_line!(
         "{} is running in zone {} at http://{}, and is receiving a copy of {}. `zonemq member status{}` \
@@ -285,8 +283,7 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
         "peer": peer.to_string(),
     });
     let answer = ask_at(PATH, &ClusterArgs::local(data), Some(asked)).await?;
-    let joined: Joined =
-        serde_json::from_str(&answer).context("a node sent an unexpected response")?;
+    let joined: Joined = parsed(&answer)?;
     let node = LocalNode {
         id: joined.id,
         zone,
@@ -297,11 +294,6 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
     folder.save(&cluster)?;
     start_nodes(&folder, &cluster, std::slice::from_ref(&node)).await?;
     Ok(node)
-}
-
-fn parsed(answer: &str) -> Result<Vec<MemberInfo>, Failure> {
-    let listed = serde_json::from_str(answer).context("a node sent an unexpected response")?;
-    Ok(listed)
 }
 
 fn is_settled(member: &MemberInfo) -> bool {

@@ -62,9 +62,9 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
     let text = match &args.queue {
         None => {
             let answer = view.get_text(node, "/admin/overview").await?;
-            let overview: Overview = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
+            let overview: Overview = serde_json::from_str(&answer)?;
             if args.json {
-                serde_json::to_string(&overview).map_err(anyhow::Error::from)? + "\n"
+                serde_json::to_string(&overview)? + "\n"
             } else {
                 listed(&overview, node.id)
             }
@@ -82,7 +82,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
             if args.json {
                 answer + "\n"
             } else {
-                let peeked = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
+                let peeked = serde_json::from_str(&answer)?;
                 render(queue, &peeked)
             }
         }

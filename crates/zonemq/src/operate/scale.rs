@@ -1,12 +1,12 @@
 //! `zonemq scale` turns queue groups on in a running cluster, and `zonemq spread` spreads one queue over them.
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use clap::Args;
 use serde_json::json;
 use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_node::Spreading;
 
-use crate::client::operator_request::ask_at;
+use crate::client::operator_request::{ask_at, parsed};
 use crate::client::status::ask_all;
 use crate::client::status::scale::spreading_rule;
 use crate::client::view::View;
@@ -72,8 +72,7 @@ pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
     }
     let asked = json!({ "queue_groups": args.queue_groups, "spread_queues": args.spread_queues });
     let answer = ask_at("/admin/scale", &args.cluster, Some(asked)).await?;
-    let scale: Scale =
-        serde_json::from_str(&answer).context("a node sent an unexpected response")?;
+    let scale: Scale = parsed(&answer)?;
     let rule = spreading_rule(scale.spread_queues, scale.is_large);
     print_line!(
         "{}",
@@ -95,8 +94,7 @@ pub(crate) async fn spread(args: SpreadArgs) -> Result<(), Failure> {
         filters.collect::<Vec<_>>().join("&")
     );
     let answer = ask_at(path.trim_end_matches('?'), &args.cluster, Some(json!({}))).await?;
-    let SpreadQueue { queue, groups } =
-        serde_json::from_str(&answer).context("a node sent an unexpected response")?;
+    let SpreadQueue { queue, groups } = parsed(&answer)?;
     print_line!(
         "{queue} has a partition in each of {} groups. `zonemq status` shows their nodes.",
         groups.len()

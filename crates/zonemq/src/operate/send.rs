@@ -201,8 +201,8 @@ impl MessageArgs {
 
 fn read_input() -> Result<String, Failure> {
     if io::stdin().is_terminal() {
-        return Err(Failure::Usage(
-            "the body is missing: give it as an argument, or through a pipe".to_owned(),
+        return Err(Failure::usage(
+            "the body is missing: give it as an argument, or through a pipe",
         ));
     }
     let mut body = Vec::new();
@@ -211,12 +211,10 @@ fn read_input() -> Result<String, Failure> {
         .read_to_end(&mut body)
         .map_err(|error| anyhow!("the standard input cannot be read: {error}"))?;
     if body.len() as u64 > MAX_BODY_BYTES {
-        return Err(Failure::Usage("the body is longer than 1 MiB".to_owned()));
+        return Err(Failure::usage("the body is longer than 1 MiB"));
     }
     String::from_utf8(body).map_err(|_| {
-        Failure::Usage(
-            "the body is not UTF-8 text: convert it, or encode it with base64".to_owned(),
-        )
+        Failure::usage("the body is not UTF-8 text: convert it, or encode it with base64")
     })
 }
 
@@ -232,8 +230,7 @@ impl Service {
     async fn of(cluster: &ClusterArgs, name: &'static str) -> Result<Service, Failure> {
         let view = View::of(cluster).await?;
         let node = best_node(&view).await?;
-        let status: Value = serde_json::from_str(&view.get_text(node, "/admin/status").await?)
-            .map_err(anyhow::Error::from)?;
+        let status: Value = serde_json::from_str(&view.get_text(node, "/admin/status").await?)?;
         let region = status["region"].as_str().unwrap_or("us-east-1").to_owned();
         Ok(Service {
             name,

@@ -48,8 +48,7 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     status.add_spread_names(&view).await;
     status.add_names_of_troubled_spread_queues(&view).await;
     if args.json {
-        let text = serde_json::to_string_pretty(&status).map_err(anyhow::Error::from)?;
-        print_line!("{text}");
+        print_line!("{}", serde_json::to_string_pretty(&status)?);
     } else {
         styled_text(&format!("{}\n\n", table(&status)));
         if !status.queue_groups.is_empty() {

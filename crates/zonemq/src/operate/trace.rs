@@ -85,15 +85,14 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
         (None, Some(correlation)) => {
             return correlation::follow(&view, correlation, args.json).await;
         }
-        (None, None) => return Err(Failure::Usage("a message id is required".to_owned())),
+        (None, None) => return Err(Failure::usage("a message id is required")),
     };
     let nodes = match view.named() {
         Some(named) => ask_one_node(&view, named, id).await?,
         None => ask_each_node(&view, id).await?,
     };
     if args.json {
-        let text = serde_json::to_string_pretty(&nodes).map_err(anyhow::Error::from)?;
-        print_line!("{text}");
+        print_line!("{}", serde_json::to_string_pretty(&nodes)?);
     } else {
         output::styled_text(&render(&nodes));
     }
@@ -116,10 +115,8 @@ fn message_id(id: &str) -> Result<String, String> {
 
 /// Asks one node, which asks all others.
 async fn ask_one_node(view: &View, node: &ViewedNode, id: &str) -> Result<Vec<NodeTrace>, Failure> {
-    let answer = view
-        .get_text(node, &format!("/console/messages/{id}"))
-        .await?;
-    let traces: Traces = serde_json::from_str(&answer).map_err(anyhow::Error::from)?;
+    let path = format!("/console/messages/{id}");
+    let traces: Traces = serde_json::from_str(&view.get_text(node, &path).await?)?;
     Ok(traces.nodes)
 }
 

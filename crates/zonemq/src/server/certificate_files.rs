@@ -26,10 +26,9 @@ pub(crate) fn client_tls(args: &NodeArgs, keys: &[ClusterKey]) -> Result<ClientT
     let files = args.tls_cert.as_deref().zip(args.tls_key.as_deref());
     match (args.service.tls, files) {
         // A single node has a key of its own.
-        (Some(Tls::Auto), _) if keys.is_empty() && args.members.len() > 1 => Err(Failure::Usage(
+        (Some(Tls::Auto), _) if keys.is_empty() && args.members.len() > 1 => Err(Failure::usage(
             "--tls auto needs a cluster key, which protects the private key of the cluster's CA: create one \
-             with `zonemq cluster-key > cluster.key`, and start each node with --cluster-key cluster.key"
-                .to_owned(),
+             with `zonemq cluster-key > cluster.key`, and start each node with --cluster-key cluster.key",
         )),
         (Some(Tls::Auto), _) => Ok(ClientTls::Auto),
         (None, Some((certificate, key))) => {
@@ -39,9 +38,8 @@ pub(crate) fn client_tls(args: &NodeArgs, keys: &[ClusterKey]) -> Result<ClientT
             };
             Ok(ClientTls::Given(files.show()?))
         }
-        (None, None) if args.require_tls => Err(Failure::Usage(
-            "--require-tls needs a certificate: use --tls auto, or --tls-cert and --tls-key"
-                .to_owned(),
+        (None, None) if args.require_tls => Err(Failure::usage(
+            "--require-tls needs a certificate: use --tls auto, or --tls-cert and --tls-key",
         )),
         (None, None) => Ok(ClientTls::Off),
     }

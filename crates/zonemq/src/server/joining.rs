@@ -137,14 +137,14 @@ fn new(args: &NodeArgs) -> Result<Joining, Failure> {
 }
 
 async fn ask(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure> {
-    let missing = |what: &str| Failure::Usage(what.to_owned());
     let zone = args.zone.as_deref();
-    let zone =
-        zone.ok_or_else(|| missing("--join needs the availability zone of this node: add --zone"))?;
+    let zone = zone.ok_or_else(|| {
+        Failure::usage("--join needs the availability zone of this node: add --zone")
+    })?;
     let keys = peer_keys::read_all(args)?;
     let key = peer_keys::cluster_keys(&keys).next();
     let key = key.ok_or_else(|| {
-        missing("--join needs the cluster key: copy the file from another node, and name it with --cluster-key")
+        Failure::usage("--join needs the cluster key: copy the file from another node, and name it with --cluster-key")
     })?;
     let url = if join.contains("://") {
         join.to_owned()

@@ -308,10 +308,9 @@ fn active_faults(
 /// Checks the member list, and returns this node.
 fn check_members(args: &NodeArgs) -> Result<&Member, Failure> {
     if args.cluster.is_empty() || args.members.is_empty() {
-        return Err(Failure::Usage(
+        return Err(Failure::usage(
             "a node of a new cluster needs --cluster, --id and all members with --member; a node that joins a \
-             running cluster needs --join"
-                .to_owned(),
+             running cluster needs --join",
         ));
     }
     for (index, member) in args.members.iter().enumerate() {

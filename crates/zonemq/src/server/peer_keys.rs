@@ -46,12 +46,11 @@ pub(crate) fn for_links(
     }
     if !peers_at(args, me).ip().is_loopback() {
         if keys.is_empty() && !store_folder(&args.data).exists() {
-            return Err(Failure::Usage(
+            return Err(Failure::usage(
                 "nodes on different machines need a cluster key: create one with `zonemq cluster-key > \
                  cluster.key`, copy the file to all nodes, and start each with --cluster-key cluster.key. If \
                  only trusted machines can reach this network, or the nodes of an older cluster have no key \
-                 yet, use --cluster-key none"
-                    .to_owned(),
+                 yet, use --cluster-key none",
             ));
         }
         warn!(
@@ -66,10 +65,9 @@ pub(crate) fn for_links(
 pub(crate) fn of_cluster(keys: &[LinkKey], auth: Option<Auth>) -> Result<Vec<ClusterKey>, Failure> {
     let keys: Vec<ClusterKey> = cluster_keys(keys).cloned().collect();
     if keys.is_empty() && auth == Some(Auth::On) {
-        return Err(Failure::Usage(
+        return Err(Failure::usage(
             "--auth on needs a cluster key, from which the root access key is derived: create one with `zonemq \
-             cluster-key > cluster.key`, and start each node with --cluster-key cluster.key"
-                .to_owned(),
+             cluster-key > cluster.key`, and start each node with --cluster-key cluster.key",
         ));
     }
     Ok(keys)

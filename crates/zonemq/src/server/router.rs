@@ -73,8 +73,8 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     let key = args.cluster_key.as_deref().map(key_file::read_first);
     let key = key.transpose()?.flatten();
     if args.tls.is_some() && key.is_none() {
-        return Err(Failure::Usage(
-            "--tls auto needs the cluster key, which protects the certificate on its way: add --cluster-key".to_owned(),
+        return Err(Failure::usage(
+            "--tls auto needs the cluster key, which protects the certificate on its way: add --cluster-key",
         ));
     }
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
@@ -88,7 +88,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
         traffic: None,
     };
     let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
-    let router = router.map_err(|error| Failure::Usage(error.to_string()))?;
+    let router = router.map_err(Failure::usage)?;
     info!(address = %router.address(), "started");
     let reason = tokio::select! {
         () = stop.received() => "signal",

@@ -24,8 +24,8 @@ pub(crate) fn confirm() -> Result<bool, Failure> {
         print_line!("{}", answer.trim());
     }
     if read == 0 {
-        return Err(Failure::Usage(
-            "there was no answer, so nothing was changed: add --yes".to_owned(),
+        return Err(Failure::usage(
+            "there was no answer, so nothing was changed: add --yes",
         ));
     }
     Ok(matches!(

@@ -6,7 +6,7 @@ use zonemq_admin::responses::{SpreadQueues, Status};
 use zonemq_node::Spreading;
 
 use super::{ClusterStatus, best_node};
-use crate::client::view::View;
+use crate::client::view::{View, ViewedNode};
 
 /// Twice the usual number of voters.
 const LARGE_NODES: usize = 6;
@@ -58,15 +58,9 @@ impl ClusterStatus {
         let Some(spread) = self.spread.as_mut().filter(|it| it.queues > 0) else {
             return;
         };
-        let asked = async {
-            let node = best_node(view).await.ok()?;
-            let overview = view
-                .get_text(node, "/admin/overview?queues=none")
-                .await
-                .ok()?;
-            serde_json::from_str::<Status>(&overview).ok()?.spread
-        };
-        if let Some(named) = asked.await {
+        if let Ok(node) = best_node(view).await
+            && let Some(named) = status_with_names(view, node).await.and_then(|it| it.spread)
+        {
             *spread = named;
         }
     }
@@ -85,10 +79,7 @@ impl ClusterStatus {
         let mut asked = JoinSet::new();
         for node in responding {
             let (view, node) = (view.clone(), node.clone());
-            asked.spawn(async move {
-                let overview = view.get_text(&node, "/admin/overview?queues=none").await;
-                serde_json::from_str::<Status>(&overview.ok()?).ok()
-            });
+            asked.spawn(async move { status_with_names(&view, &node).await });
         }
         let statuses: Option<Vec<Status>> = asked.join_all().await.into_iter().collect();
         let Some(named) = statuses.map(|all| diagnose(&all)) else {
@@ -103,6 +94,12 @@ impl ClusterStatus {
         }
         found.pending_changes = named.pending_changes;
     }
+}
+
+/// Unlike `/admin/status`, an overview has the names of queues.
+async fn status_with_names(view: &View, node: &ViewedNode) -> Option<Status> {
+    let overview = view.get_text(node, "/admin/overview?queues=none").await;
+    serde_json::from_str(&overview.ok()?).ok()
 }
 
 fn listed(spread: &SpreadQueues) -> String {

@@ -121,6 +121,6 @@ async fn messages_left(test_cluster: &TestCluster) -> Result<Vec<QueueCount>, Fa
     let view = View::local(&test_cluster.folder, &test_cluster.cluster)?;
     // Queues with messages come first.
     let page = view.get_text(best_node(&view).await?, "/admin/queues?limit=500");
-    let page: Page = serde_json::from_str(&page.await?).map_err(anyhow::Error::from)?;
+    let page: Page = serde_json::from_str(&page.await?)?;
     Ok(page.queues)
 }

@@ -49,8 +49,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), Failure> {
         report_file::write(file, &plot::svg(&results))?;
     }
     if args.json {
-        let text = serde_json::to_string_pretty(&results).map_err(anyhow::Error::from)?;
-        print_line!("{text}");
+        print_line!("{}", serde_json::to_string_pretty(&results)?);
     } else {
         output::text(&table::render(&results));
     }

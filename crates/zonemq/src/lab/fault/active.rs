@@ -47,9 +47,10 @@ pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failur
     let mut faults: Vec<Line> = injected.chain(stopped).collect();
     faults.sort_by_key(|line| line.number);
     if json {
-        let text =
-            serde_json::to_string_pretty(&FaultsOutput { faults }).map_err(anyhow::Error::from)?;
-        print_line!("{text}");
+        print_line!(
+            "{}",
+            serde_json::to_string_pretty(&FaultsOutput { faults })?
+        );
     } else if faults.is_empty() {
         print_line!("No fault is active.");
     } else {

@@ -128,8 +128,7 @@ pub(super) async fn heal(flags: &ChangeFlags) -> Result<(), Failure> {
     let began = Instant::now();
     let healed = heal_cluster(&target).await?;
     if flags.json {
-        let text = serde_json::to_string_pretty(&healed).map_err(anyhow::Error::from)?;
-        print_line!("{text}");
+        print_line!("{}", serde_json::to_string_pretty(&healed)?);
     } else {
         print_line!(
             "Healed within {:.2} s: all {} nodes respond and are up to date; n{} leads in term {}.",

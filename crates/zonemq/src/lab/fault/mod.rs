@@ -223,8 +223,7 @@ async fn change(
         observation,
     };
     if flags.json {
-        let text = serde_json::to_string_pretty(&output).map_err(anyhow::Error::from)?;
-        print_line!("{text}");
+        print_line!("{}", serde_json::to_string_pretty(&output)?);
     } else {
         print_done(&output, flags);
     }

@@ -80,9 +80,8 @@ impl TargetCluster {
     pub(super) fn processes(&self) -> Result<&Processes, Failure> {
         match self {
             Self::Local(processes) => Ok(processes),
-            Self::Remote(_) => Err(Failure::Usage(
-                "processes cannot be stopped or started with --endpoint: do this on the machine of the node"
-                    .to_owned(),
+            Self::Remote(_) => Err(Failure::usage(
+                "processes cannot be stopped or started with --endpoint: do this on the machine of the node",
             )),
         }
     }
@@ -103,11 +102,8 @@ impl TargetCluster {
     pub(super) async fn group_of(&self, queue: &str) -> Result<u32, Failure> {
         let view = self.view()?;
         let node = best_node(&view).await?;
-        let text = view
-            .get_text(node, &format!("/admin/queues/{queue}"))
-            .await?;
-        let queue: Queue = serde_json::from_str(&text).map_err(anyhow::Error::from)?;
-        Ok(queue.group)
+        let path = format!("/admin/queues/{queue}");
+        Ok(serde_json::from_str::<Queue>(&view.get_text(node, &path).await?)?.group)
     }
 
     /// While this value exists, no other command on this machine injects or undoes faults in this cluster.
@@ -218,7 +214,7 @@ impl TargetCluster {
     /// Sends a fault to nodes in parallel. Returns those that did not respond. If one rejects the fault, it is undone
     /// everywhere.
     pub(super) async fn inject(&self, fault: &Fault, ids: &[u64]) -> Result<Vec<u64>, Failure> {
-        let json = serde_json::to_string(fault).map_err(anyhow::Error::from)?;
+        let json = serde_json::to_string(fault)?;
         let done = self.on_each_node(ids, Method::POST, FAULTS, &json).await?;
         if let Some((id, sentence)) = done.iter().find_map(|(id, done)| match done {
             Err(NotApplied::Refused(sentence)) => Some((*id, sentence.clone())),

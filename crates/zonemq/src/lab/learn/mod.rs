@@ -51,8 +51,8 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
         }
         [name] => name,
         _ => {
-            return Err(Failure::Usage(
-                "name one lesson, or write several to a file with --lecture".to_owned(),
+            return Err(Failure::usage(
+                "name one lesson, or write several to a file with --lecture",
             ));
         }
     };
@@ -70,8 +70,8 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
     } else if io::stdin().is_terminal() {
         Mode::Learner(typed_lines())
     } else {
-        return Err(Failure::Usage(
-            "a lesson needs a terminal: use --demo to run it without one".to_owned(),
+        return Err(Failure::usage(
+            "a lesson needs a terminal: use --demo to run it without one",
         ));
     };
     let mut stop = StopSignal::catch().context("cannot handle signals")?;

@@ -71,18 +71,16 @@ impl LessonRunner {
         }
         let status = self.status().await?;
         if !status.queue_groups.is_empty() {
-            return Err(Failure::Usage(
-                "lessons show one Raft group, and this cluster has queue groups: start another one with --data"
-                    .to_owned(),
+            return Err(Failure::usage(
+                "lessons show one Raft group, and this cluster has queue groups: start another one with --data",
             ));
         }
         if status.nodes.iter().any(|node| node.role.is_none())
             || !fault::active(&self.data).await?.is_empty()
         {
-            return Err(Failure::Usage(
+            return Err(Failure::usage(
                 "a lesson needs a cluster without faults, in which all nodes run: `zonemq status` and `zonemq \
-                 fault status` show its state, `zonemq up` starts it, and `zonemq fault heal` repairs it"
-                    .to_owned(),
+                 fault status` show its state, `zonemq up` starts it, and `zonemq fault heal` repairs it",
             ));
         }
         let voters = status.nodes.iter().filter(|node| node.votes()).count();

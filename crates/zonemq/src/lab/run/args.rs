@@ -72,8 +72,8 @@ impl PlantArgs {
     /// Fails if there is a bug, and the engine cannot inject it.
     pub(crate) fn check(&self, engine: Engine) -> Result<(), Failure> {
         if self.plant.is_some() && engine == Engine::Real {
-            return Err(Failure::Usage(
-                "the real server contains no bugs to inject: add --engine sim".to_owned(),
+            return Err(Failure::usage(
+                "the real server contains no bugs to inject: add --engine sim",
             ));
         }
         Ok(())

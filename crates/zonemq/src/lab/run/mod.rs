@@ -25,7 +25,7 @@ use anyhow::{Context, anyhow};
 use tokio::time::timeout;
 use zonemq_history::judge;
 use zonemq_report::{Timeline, Verdict, Violation};
-use zonemq_scenario::{BUNDLED, Scenario, ScenarioError};
+use zonemq_scenario::{BUNDLED, Scenario};
 use zonemq_workload::{NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Stopwatch, verdict};
 use zonemq_world::{Random, World, real::RealWorld};
 
@@ -36,26 +36,19 @@ use self::observer::Observer;
 use self::report::FinishedRun;
 pub(crate) use self::supported::check_possible;
 use self::test_cluster::TestCluster;
-pub(crate) use super::simulator::NO_VERDICT;
+
 use crate::failure::Failure;
 use crate::files::{report_file, text_file};
 use crate::lab::fault;
-use crate::terminal::output::{print_error, print_line};
+use crate::terminal::output::print_line;
 use crate::terminal::paragraph::labelled;
 use crate::terminal::stop_signal::StopSignal;
 
 /// Runs the scenario. The exit code is 0 if all guarantees were kept.
-pub(crate) async fn run(args: RunArgs) -> ExitCode {
+pub(crate) async fn run(args: &RunArgs) -> Result<ExitCode, Failure> {
     if args.scenario.is_none() {
-        return list();
+        return Ok(list());
     }
-    run_and_print(&args).await.unwrap_or_else(|failure| {
-        print_error!("{failure}");
-        NO_VERDICT.into()
-    })
-}
-
-async fn run_and_print(args: &RunArgs) -> Result<ExitCode, Failure> {
     if args.print {
         let (text, _) = load(args.name())?;
         print_line!("{}", text.trim_end());
@@ -94,10 +87,9 @@ fn interrupted() -> Failure {
 
 /// Reads a scenario by its name or from a file, and returns it with its text.
 pub(crate) fn load(name: &str) -> Result<(String, Scenario), Failure> {
-    let usage = |error: ScenarioError| Failure::Usage(error.to_string());
-    let text =
-        zonemq_scenario::source(name, |file| text_file::read(Path::new(file))).map_err(usage)?;
-    let scenario = zonemq_scenario::parse(name, &text).map_err(usage)?;
+    let text = zonemq_scenario::source(name, |file| text_file::read(Path::new(file)))
+        .map_err(Failure::usage)?;
+    let scenario = zonemq_scenario::parse(name, &text).map_err(Failure::usage)?;
     Ok((text, scenario))
 }
 

@@ -21,12 +21,11 @@ pub(crate) fn check_possible(scenario: &Scenario, engine: Engine) -> Result<(), 
 /// Fails if the run takes no time, or a fault begins after its end.
 pub(super) fn check_times(scenario: &Scenario) -> Result<(), Failure> {
     if scenario.run.seconds.is_zero() {
-        return Err(Failure::Usage(
-            "a run of 0 seconds has nothing to judge: use a longer run".to_owned(),
+        return Err(Failure::usage(
+            "a run of 0 seconds has nothing to judge: use a longer run",
         ));
     }
-    let in_time = scenario.check_times();
-    in_time.map_err(|late| Failure::Usage(late.to_string()))
+    scenario.check_times().map_err(Failure::usage)
 }
 
 /// Fails if the scenario needs the simulator.
@@ -42,8 +41,8 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
         )));
     }
     if scenario.workload.drawn {
-        return Err(Failure::Usage(
-            "only the simulator draws applications: use --engine sim".to_owned(),
+        return Err(Failure::usage(
+            "only the simulator draws applications: use --engine sim",
         ));
     }
     let tables = [
@@ -76,8 +75,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
 
 /// Fails if a fault has no target in this cluster.
 pub(super) fn check_targets(scenario: &Scenario, places: &ClusterNames) -> Result<(), Failure> {
-    let met = scenario.check_targets(places);
-    met.map_err(|nobody| Failure::Usage(nobody.to_string()))
+    scenario.check_targets(places).map_err(Failure::usage)
 }
 
 #[cfg(test)]

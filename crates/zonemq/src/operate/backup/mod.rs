@@ -100,8 +100,8 @@ pub(crate) async fn webhooks(args: WebhooksArgs) -> Result<(), Failure> {
         }
         StatusCode::FORBIDDEN => return Err(forbidden(&response.message())),
         StatusCode::NOT_FOUND => {
-            return Err(Failure::Usage(
-                "the node runs an earlier release, which pauses no webhooks".to_owned(),
+            return Err(Failure::usage(
+                "the node runs an earlier release, which pauses no webhooks",
             ));
         }
         status => {

@@ -138,10 +138,9 @@ impl GrantArgs {
                     "Resource": resources(service, account, named),
                 }));
             } else if !actions.is_empty() || !named.is_empty() {
-                return Err(Failure::Usage(
+                return Err(Failure::usage(
                     "the operations in --may do not fit the other options: send, receive and purge apply to \
-                     queues (--queue), publish and subscribe to topics (--topic)"
-                        .to_owned(),
+                     queues (--queue), publish and subscribe to topics (--topic)",
                 ));
             }
         }

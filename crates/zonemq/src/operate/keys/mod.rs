@@ -9,7 +9,7 @@ use zonemq_keys::{AccessKey, Passes, Sealer, Secret, TokenPurpose};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
-use crate::client::operator_request::ask_at;
+use crate::client::operator_request::{ask_at, parsed};
 use crate::failure::Failure;
 use crate::http::{now, url};
 use crate::local::cluster::DataFolder;
@@ -172,12 +172,9 @@ async fn add(args: &CreateArgs, key: &AccessKey) -> Result<(), Failure> {
 }
 
 async fn list(operator: &ClusterArgs, json: bool) -> Result<(), Failure> {
-    let answer = ask(operator, None).await?;
-    let keys: Vec<KeyInfo> =
-        serde_json::from_str(&answer).context("a node sent an unexpected response")?;
+    let keys: Vec<KeyInfo> = parsed(&ask(operator, None).await?)?;
     if json {
-        let text = serde_json::to_string_pretty(&keys).map_err(anyhow::Error::from)?;
-        print_line!("{text}");
+        print_line!("{}", serde_json::to_string_pretty(&keys)?);
         return Ok(());
     }
     let mut table = table::with_header(["access key", "user", "account", "status", "may"]);

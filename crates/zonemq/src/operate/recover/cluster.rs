@@ -60,7 +60,7 @@ pub(super) async fn recover(
         return outcome(&plan.diagnosis, view);
     }
     if !approve(&plan, is_confirmed)? {
-        return Err(Failure::Usage("nothing was changed".to_owned()));
+        return Err(Failure::usage("nothing was changed"));
     }
     let (diagnosis, removed) = coordinator.execute(request, &plan, is_confirmed).await?;
     if let Some(folder) = operator.local_folder()? {
@@ -102,8 +102,8 @@ impl Coordinator<'_> {
         match response.status {
             StatusCode::CONFLICT => Err(Failure::Usage(response.message())),
             StatusCode::FORBIDDEN => Err(forbidden(&response.message())),
-            StatusCode::NOT_FOUND => Err(Failure::Usage(
-                "the node runs an earlier release: name the node whose data to keep, as in `zonemq recover n1`".to_owned(),
+            StatusCode::NOT_FOUND => Err(Failure::usage(
+                "the node runs an earlier release: name the node whose data to keep, as in `zonemq recover n1`",
             )),
             _ => {
                 let mut plan: RecoveryPlan = response.json()?;
@@ -164,9 +164,7 @@ impl Coordinator<'_> {
             if !plan.sources().is_subset(&shown) || !plan.removed.is_subset(&removed) {
                 print_line!("The plan has changed.");
                 if !approve(&plan, is_confirmed).unwrap_or(false) {
-                    return Err(Failure::Usage(
-                        "the changed plan was not accepted".to_owned(),
-                    ));
+                    return Err(Failure::usage("the changed plan was not accepted"));
                 }
                 shown.extend(plan.sources());
                 removed.extend(&plan.removed);

@@ -103,9 +103,8 @@ pub(super) async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Fail
         print_line!("No node has lost data, so nothing was changed.");
         return Ok(());
     }
-    Err(Failure::Usage(
-        "no running node could be recovered: first start the nodes that have lost their data"
-            .to_owned(),
+    Err(Failure::usage(
+        "no running node could be recovered: first start the nodes that have lost their data",
     ))
 }
 

@@ -105,8 +105,8 @@ impl Runner {
         let running = async {
             let folder = DataFolder::at(own.data())?;
             if !cluster.allows_chaos() {
-                return Err(Failure::Usage(
-                    "chaos does not work while clients must sign: unset ZONEMQ_AUTH".to_owned(),
+                return Err(Failure::usage(
+                    "chaos does not work while clients must sign: unset ZONEMQ_AUTH",
                 ));
             }
             if let Some(behaviour) = behaviour {
@@ -149,7 +149,7 @@ impl Runner {
         unattended: Option<Unattended>,
     ) -> Result<Option<u8>, Failure> {
         let Some((program, arguments)) = self.command.split_first() else {
-            return Err(Failure::Usage("name a command after --".to_owned()));
+            return Err(Failure::usage("name a command after --"));
         };
         let mut command = Command::new(program);
         command.args(arguments);
