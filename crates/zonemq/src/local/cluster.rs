@@ -7,9 +7,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use zonemq_node::Member;
-use zonemq_signature::UnixSeconds;
 use zonemq_workload::Credentials;
-use zonemq_world::{Clock, Random, World, real::RealWorld};
+use zonemq_world::{Random, World, real::RealWorld};
 
 pub(crate) use self::folder::DataFolder;
 use crate::failure::Failure;
@@ -266,7 +265,7 @@ impl Cluster {
             Some(Auth::On) => Ok(Some(Credentials {
                 key: key_file::read_file(&folder.key_file())?.root_key(),
                 region: self.service.region.clone(),
-                now: || UnixSeconds(RealWorld::new().clock().now_millis() / 1_000),
+                now: crate::http::now,
             })),
         }
     }

@@ -18,7 +18,7 @@ use zonemq_world::real::RealWorld;
 
 use crate::files::durable_file;
 use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode};
-use crate::options::{Switch, Tls};
+use crate::options::{Switch, Tls, word};
 
 /// A node that takes longer to hand over leadership and sync its log is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -69,7 +69,7 @@ pub(crate) fn start(
         .arg(&home)
         .args(["--account", &cluster.service.account])
         .args(["--region", &cluster.service.region])
-        .args(["--aws-cooldowns", cooldowns.as_str()])
+        .args(["--aws-cooldowns", &word(&cooldowns)])
         // All nodes run the same release.
         .args(["--raise-rules", "now"])
         .args([
@@ -84,7 +84,7 @@ pub(crate) fn start(
         command.args(["--spread-queues", spreading.as_str()]);
     }
     if let Some(auth) = cluster.service.auth {
-        command.args(["--auth", auth.as_str()]);
+        command.args(["--auth", &word(&auth)]);
     }
     if let Some(Tls::Auto) = cluster.service.tls {
         command.args(["--tls", "auto"]);

@@ -30,19 +30,6 @@ pub(crate) struct Processes {
     pub(crate) cluster: Cluster,
 }
 
-/// Starts nodes of a running cluster, and waits until they respond.
-pub(crate) async fn start_nodes(
-    folder: &DataFolder,
-    cluster: &Cluster,
-    nodes: &[LocalNode],
-) -> Result<(), Failure> {
-    let processes = Processes {
-        folder: folder.clone(),
-        cluster: cluster.clone(),
-    };
-    processes.start(nodes, &[]).await
-}
-
 impl Processes {
     pub(crate) fn nodes(&self, ids: &[u64]) -> Vec<LocalNode> {
         let nodes = self.cluster.nodes.iter();
@@ -121,7 +108,8 @@ impl Processes {
         }
     }
 
-    async fn start(&self, nodes: &[LocalNode], faults: &[Fault]) -> Result<(), Failure> {
+    /// Starts these nodes with these faults, and waits until they respond.
+    pub(crate) async fn start(&self, nodes: &[LocalNode], faults: &[Fault]) -> Result<(), Failure> {
         let lifetime = Lifetime::in_running(&self.folder)?;
         let mut started = Vec::new();
         for node in nodes {

@@ -20,7 +20,7 @@ use crate::client::view::View;
 use crate::failure::Failure;
 use crate::local::cluster::{DataFolder, LocalNode, free_port};
 use crate::local::launch;
-use crate::local::processes::start_nodes;
+use crate::local::processes::Processes;
 use crate::local::stopped_nodes::no_longer_stopped;
 use crate::options::{ClusterArgs, DataArgs, node_name, zone};
 use crate::terminal::output::print_line;
@@ -292,7 +292,8 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
     };
     cluster.nodes.push(node.clone());
     folder.save(&cluster)?;
-    start_nodes(&folder, &cluster, std::slice::from_ref(&node)).await?;
+    let processes = Processes { folder, cluster };
+    processes.start(std::slice::from_ref(&node), &[]).await?;
     Ok(node)
 }
 

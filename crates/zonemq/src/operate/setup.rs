@@ -62,23 +62,12 @@ impl SetupPlan {
     ) {
         let Some(file) = &self.file else { return };
         let [region, account] = file.region_and_account();
+        let names = [
+            ("region", &mut service.region, given.region, region),
+            ("account", &mut service.account, given.account, account),
+        ];
         let stored = stored.map_or([None; 2], |names| names.map(Some));
-        for (option, chosen, is_given, in_file, stored) in [
-            (
-                "region",
-                &mut service.region,
-                given.region,
-                region,
-                stored[0],
-            ),
-            (
-                "account",
-                &mut service.account,
-                given.account,
-                account,
-                stored[1],
-            ),
-        ] {
+        for ((option, chosen, is_given, in_file), stored) in names.into_iter().zip(stored) {
             let Some(in_file) = in_file.filter(|_| !is_given) else {
                 continue;
             };

@@ -135,16 +135,6 @@ pub(crate) enum Auth {
     On,
 }
 
-impl Auth {
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Auth::Off => "off",
-            Auth::Advise => "advise",
-            Auth::On => "on",
-        }
-    }
-}
-
 /// The source of TLS certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -160,15 +150,6 @@ pub(crate) enum Switch {
     On,
     #[value(aliases = NO)]
     Off,
-}
-
-impl Switch {
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Switch::On => "on",
-            Switch::Off => "off",
-        }
-    }
 }
 
 /// A duration such as `10s`, `500ms` or `12h`.
@@ -220,6 +201,12 @@ impl TryFrom<String> for DurationArg {
     fn try_from(text: String) -> Result<Self, String> {
         text.parse()
     }
+}
+
+/// A value as it is written on the command line.
+pub(crate) fn word(value: &impl ValueEnum) -> String {
+    let value = value.to_possible_value().expect("no value is skipped");
+    value.get_name().to_owned()
 }
 
 pub(crate) fn queue_groups() -> RangedI64ValueParser<u32> {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use zonemq_node::{Authorities, InvalidSubnet, Subnet};
 
+use super::word;
 use crate::failure::Failure;
 use crate::files::text_file;
 use crate::options::Switch;
@@ -60,7 +61,7 @@ impl TopicArgs {
     /// Passes these options to a node.
     pub(crate) fn pass_on(&self, command: &mut Command) {
         if let Some(switch) = self.sns_signatures {
-            command.args(["--sns-signatures", switch.as_str()]);
+            command.args(["--sns-signatures", &word(&switch)]);
         }
         if let Some(host) = &self.sns_certificate_host {
             command.args(["--sns-certificate-host", host]);

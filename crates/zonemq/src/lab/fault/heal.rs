@@ -223,15 +223,14 @@ async fn wait_until_recovered(target: &TargetCluster) -> Result<(u64, u64), Fail
 /// The leader and its term, once all nodes follow it and have applied all committed entries, and all queue groups are
 /// up to date as well.
 fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
-    let id = status.leader()?;
-    let leader = status.nodes.iter().find(|node| node.id == id)?;
+    let leader = status.leading()?;
     let all_follow = status
         .nodes
         .iter()
         .all(|node| node.term == leader.term && node.applied_index >= leader.committed_index);
     let mut groups = status.queue_groups.iter();
     let are_current = groups.all(|group| group.leader.is_some() && group.behind.is_empty());
-    (all_follow && are_current).then_some((id, leader.term?))
+    (all_follow && are_current).then_some((leader.id, leader.term?))
 }
 
 #[cfg(test)]

@@ -59,11 +59,8 @@ impl FromStr for Sides {
             if text == "rest" {
                 return Ok(Side::Rest);
             }
-            let mut members = Vec::new();
-            for name in text.split(',') {
-                members.push(member(name)?);
-            }
-            Ok(Side::Of(Target::List(members)))
+            let members: Result<_, _> = text.split(',').map(member).collect();
+            Ok(Side::Of(Target::List(members?)))
         };
         let sides: Result<Vec<Side>, String> = text.split('|').map(side).collect();
         sides.map(Sides)

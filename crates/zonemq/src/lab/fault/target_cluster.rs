@@ -174,10 +174,10 @@ impl TargetCluster {
             },
             votes: node.votes(),
         });
-        let led = status.nodes.iter().find(|node| Some(node.id) == leader);
+
         Ok(ClusterState {
             group: 0,
-            term: led.and_then(|node| node.term),
+            term: status.leading().and_then(|node| node.term),
             topology: ClusterView {
                 nodes: nodes.collect(),
                 leader,

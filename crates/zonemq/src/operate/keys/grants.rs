@@ -116,21 +116,12 @@ impl GrantArgs {
         let queues = means(&self.queues, &self.topics);
         let topics = means(&self.topics, &self.queues);
         let statements = [
-            (
-                queues,
-                "sqs",
-                &self.queues,
-                self.actions(&QUEUE_GRANTS, queues),
-            ),
-            (
-                topics,
-                "sns",
-                &self.topics,
-                self.actions(&TOPIC_GRANTS, topics),
-            ),
+            (queues, "sqs", &self.queues, &QUEUE_GRANTS[..]),
+            (topics, "sns", &self.topics, &TOPIC_GRANTS[..]),
         ];
         let mut policy = Vec::new();
-        for (is_meant, service, named, actions) in statements {
+        for (is_meant, service, named, grants) in statements {
+            let actions = self.actions(grants, is_meant);
             if is_meant && !actions.is_empty() {
                 policy.push(json!({
                     "Effect": "Allow",

@@ -46,22 +46,15 @@ pub(crate) async fn run(args: TopArgs) -> Result<(), Failure> {
 }
 
 async fn once(view: &View) -> Result<(), Failure> {
-    let mut events = Events::of_any(view).await?;
     let none = || {
         anyhow::anyhow!(
             "no node of the cluster responds: `zonemq status` shows which nodes are \
                                    running"
         )
     };
-    let cluster = match &mut events {
-        Some(events) => events.next().await,
-        None => None,
-    };
-    let cluster = cluster.ok_or_else(none)?;
-    let queues = match &events {
-        Some(events) => queues_at(view, &events.node).await?,
-        None => QueuePage::default(),
-    };
+    let mut events = Events::of_any(view).await?.ok_or_else(none)?;
+    let cluster = events.next().await.ok_or_else(none)?;
+    let queues = queues_at(view, &events.node).await?;
     let drawn = drawing::drawn(&cluster, &queues);
     output::styled_text(&drawn);
     Ok(())
