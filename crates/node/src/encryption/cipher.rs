@@ -206,18 +206,15 @@ impl Cipher {
 #[cfg(test)]
 mod tests {
     use zonemq_keys::Secret;
-    use zonemq_queue::message::MessageAttributes;
+    use zonemq_queue::testing;
     use zonemq_world::real::OsRandom;
 
     use super::*;
 
     fn content(body: &'static str, deduplication_id: Option<&str>) -> Content {
         Content {
-            body: Bytes::from_static(body.as_bytes()),
-            attributes: MessageAttributes::new(),
-            trace_header: None,
-            sender_id: "000000000000".to_owned(),
             deduplication_id: deduplication_id.map(str::to_owned),
+            ..testing::content(body)
         }
     }
 

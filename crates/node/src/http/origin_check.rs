@@ -201,11 +201,7 @@ mod tests {
         let headers = headers
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap()));
-        let mut map = HeaderMap::new();
-        for (name, value) in headers {
-            map.append(name, value);
-        }
-        origin_check.check(&Uri::from_static("/"), &map)
+        origin_check.check(&Uri::from_static("/"), &headers.collect())
     }
 
     #[test]

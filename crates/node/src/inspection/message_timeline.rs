@@ -119,6 +119,7 @@ mod tests {
 
     use zonemq_queue::command::Moved;
     use zonemq_queue::ids::MessageKey;
+    use zonemq_queue::testing::queue_key;
 
     use super::*;
 
@@ -126,11 +127,7 @@ mod tests {
     const KEY: MessageKey = MessageKey(1);
 
     fn queue(name: &str) -> Arc<QueueKey> {
-        Arc::new(QueueKey {
-            account: "000000000000".to_owned(),
-            region: "us-east-1".to_owned(),
-            name: name.to_owned(),
-        })
+        Arc::new(queue_key(name))
     }
 
     fn life(events: Vec<(u64, EventKind)>, now: u64) -> Vec<(u64, String)> {

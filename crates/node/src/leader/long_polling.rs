@@ -321,15 +321,9 @@ impl Drop for Waiter {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use zonemq_queue::testing::queue_key;
 
-    fn queue(name: &str) -> QueueKey {
-        QueueKey {
-            account: "000000000000".to_owned(),
-            region: "us-east-1".to_owned(),
-            name: name.to_owned(),
-        }
-    }
+    use super::*;
 
     fn is_woken(waiter: &mut Waiter) -> bool {
         waiter
@@ -341,10 +335,10 @@ mod tests {
     #[test]
     fn one_visible_message_wakes_the_oldest_long_poll() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"), None);
-        let mut second = waiters.join(&queue("a"), None);
-        let mut other = waiters.join(&queue("b"), None);
-        waiters.wake(&queue("a"), 1);
+        let mut first = waiters.join(&queue_key("a"), None);
+        let mut second = waiters.join(&queue_key("a"), None);
+        let mut other = waiters.join(&queue_key("b"), None);
+        waiters.wake(&queue_key("a"), 1);
         assert!(is_woken(&mut first));
         assert!(!is_woken(&mut second));
         assert!(!is_woken(&mut other));
@@ -353,9 +347,9 @@ mod tests {
     #[test]
     fn long_poll_canceled_after_its_wakeup_wakes_the_next_one() {
         let waiters = Waiters::default();
-        let first = waiters.join(&queue("a"), None);
-        let mut second = waiters.join(&queue("a"), None);
-        waiters.wake(&queue("a"), 1);
+        let first = waiters.join(&queue_key("a"), None);
+        let mut second = waiters.join(&queue_key("a"), None);
+        waiters.wake(&queue_key("a"), 1);
         drop(first);
         assert!(is_woken(&mut second));
     }
@@ -363,12 +357,12 @@ mod tests {
     #[tokio::test]
     async fn long_poll_that_is_woken_without_a_message_keeps_its_position() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"), None);
-        let mut second = waiters.join(&queue("a"), None);
-        waiters.wake(&queue("a"), 1);
+        let mut first = waiters.join(&queue_key("a"), None);
+        let mut second = waiters.join(&queue_key("a"), None);
+        waiters.wake(&queue_key("a"), 1);
         first.woken().await;
         first.rejoin();
-        waiters.wake(&queue("a"), 1);
+        waiters.wake(&queue_key("a"), 1);
         assert!(is_woken(&mut first));
         assert!(!is_woken(&mut second));
     }
@@ -376,11 +370,13 @@ mod tests {
     #[test]
     fn long_polls_keep_their_order_when_others_are_canceled() {
         let waiters = Waiters::default();
-        let mut list: Vec<Waiter> = (0..5).map(|_| waiters.join(&queue("a"), None)).collect();
+        let mut list: Vec<Waiter> = (0..5)
+            .map(|_| waiters.join(&queue_key("a"), None))
+            .collect();
         drop(list.remove(4));
         drop(list.remove(2));
         drop(list.remove(0));
-        waiters.wake(&queue("a"), 1);
+        waiters.wake(&queue_key("a"), 1);
         assert!(is_woken(&mut list[0]));
         assert!(!is_woken(&mut list[1]));
     }
@@ -388,7 +384,7 @@ mod tests {
     #[test]
     fn empty_long_poll_wait_list_is_removed() {
         let waiters = Waiters::default();
-        let first = waiters.join(&queue("a"), None);
+        let first = waiters.join(&queue_key("a"), None);
         assert_eq!(waiters.count(), 1);
         drop(first);
         assert_eq!(waiters.count(), 0);
@@ -398,9 +394,9 @@ mod tests {
     #[test]
     fn timer_wakes_one_long_poll_when_it_is_due() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"), None);
-        let mut second = waiters.join(&queue("a"), None);
-        waiters.wake_at(Millis(10), &queue("a"));
+        let mut first = waiters.join(&queue_key("a"), None);
+        let mut second = waiters.join(&queue_key("a"), None);
+        waiters.wake_at(Millis(10), &queue_key("a"));
         waiters.locked().fire_alarms(Millis(9));
         assert!(!is_woken(&mut first));
         waiters.locked().fire_alarms(Millis(10));
@@ -411,11 +407,11 @@ mod tests {
     #[test]
     fn deleting_the_queue_or_advancing_the_clock_wakes_all_long_polls() {
         let waiters = Waiters::default();
-        let mut first = waiters.join(&queue("a"), None);
-        let mut second = waiters.join(&queue("b"), None);
-        waiters
-            .locked()
-            .take_event(Event::QueueDeleted { queue: queue("a") });
+        let mut first = waiters.join(&queue_key("a"), None);
+        let mut second = waiters.join(&queue_key("b"), None);
+        waiters.locked().take_event(Event::QueueDeleted {
+            queue: queue_key("a"),
+        });
         assert!(is_woken(&mut first));
         assert!(!is_woken(&mut second));
         waiters.locked().take_event(Event::ClockAdvanced);

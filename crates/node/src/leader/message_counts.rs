@@ -313,20 +313,13 @@ fn happened(outcome: &Outcome, handles: &Handles) -> Vec<EventKind> {
 mod tests {
     use zonemq_queue::command::CommandError;
     use zonemq_queue::ids::{MessageId, SubscriptionId, TopicKey};
+    use zonemq_queue::testing::queue_key;
 
     use super::*;
 
-    fn queue(name: &str) -> QueueKey {
-        QueueKey {
-            account: "000000000000".to_owned(),
-            region: "us-east-1".to_owned(),
-            name: name.to_owned(),
-        }
-    }
-
     fn deletes(name: &str) -> Command {
         Command::DeleteMessages {
-            queue: queue(name),
+            queue: queue_key(name),
             handles: Vec::new(),
         }
     }
@@ -355,9 +348,11 @@ mod tests {
         count(&message_counters, "a", &some);
         count(&message_counters, "a", &Err(CommandError::StorageFull));
         count(&message_counters, "b", &Ok(Outcome::Received(Vec::new())));
-        assert_eq!(message_counters.counts(&queue("a")), deleted(4));
-        assert_eq!(message_counters.counts(&queue("b")), Counts::default());
-        let look = Command::GetQueueUrl { queue: queue("a") };
+        assert_eq!(message_counters.counts(&queue_key("a")), deleted(4));
+        assert_eq!(message_counters.counts(&queue_key("b")), Counts::default());
+        let look = Command::GetQueueUrl {
+            queue: queue_key("a"),
+        };
         assert!(
             message_counters.request(&look, |_| None).is_none(),
             "nothing moves"
@@ -379,10 +374,13 @@ mod tests {
             queue: Arc::new(queue.clone()),
             message: MessageId(1),
         };
-        let events = [&queue("a"), &outbox, &queue("b"), &queue("a")].map(published);
+        let events = [&queue_key("a"), &outbox, &queue_key("b"), &queue_key("a")].map(published);
         message_counters.count_applied(&events, Millis(1));
         let sent = |queue: &QueueKey| message_counters.counts(queue).sent;
-        assert_eq!([&queue("a"), &queue("b"), &outbox].map(sent), [2, 1, 0]);
+        assert_eq!(
+            [&queue_key("a"), &queue_key("b"), &outbox].map(sent),
+            [2, 1, 0]
+        );
     }
 
     #[test]
@@ -394,12 +392,15 @@ mod tests {
         }
         count(&message_counters, "late", &one);
         count(&message_counters, "q0", &one);
-        assert_eq!(message_counters.counts(&queue("late")), Counts::default());
-        assert_eq!(message_counters.counts(&queue("q0")), deleted(2));
-        message_counters.retain_queues(&[queue("q0"), queue("late")]);
+        assert_eq!(
+            message_counters.counts(&queue_key("late")),
+            Counts::default()
+        );
+        assert_eq!(message_counters.counts(&queue_key("q0")), deleted(2));
+        message_counters.retain_queues(&[queue_key("q0"), queue_key("late")]);
         count(&message_counters, "late", &one);
-        assert_eq!(message_counters.counts(&queue("late")), deleted(1));
-        assert_eq!(message_counters.counts(&queue("q0")), deleted(2));
-        assert_eq!(message_counters.counts(&queue("q1")), Counts::default());
+        assert_eq!(message_counters.counts(&queue_key("late")), deleted(1));
+        assert_eq!(message_counters.counts(&queue_key("q0")), deleted(2));
+        assert_eq!(message_counters.counts(&queue_key("q1")), Counts::default());
     }
 }

@@ -143,17 +143,15 @@ impl Buffer {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_queue::testing::queue_key;
+
     use super::*;
 
     const ID: MessageId = MessageId(7);
     const KEY: MessageKey = MessageKey(3);
 
     fn queue(name: &str) -> Arc<QueueKey> {
-        Arc::new(QueueKey {
-            account: "000000000000".to_owned(),
-            region: "us-east-1".to_owned(),
-            name: name.to_owned(),
-        })
+        Arc::new(queue_key(name))
     }
 
     fn received(message: MessageId, key: MessageKey) -> EventKind {

@@ -291,20 +291,13 @@ impl Curves {
 
 #[cfg(test)]
 mod tests {
+    use zonemq_queue::testing::queue_key;
 
     use super::*;
 
-    fn key(name: &str) -> QueueKey {
-        QueueKey {
-            account: "000000000000".to_owned(),
-            region: "us-east-1".to_owned(),
-            name: name.to_owned(),
-        }
-    }
-
     fn reading(name: &str, visible: u64, sent: u64) -> QueueReading {
         QueueReading {
-            key: key(name),
+            key: queue_key(name),
             holds: QueueStatistics {
                 visible,
                 ..QueueStatistics::default()
@@ -345,15 +338,15 @@ mod tests {
             interval_millis: 2 * step_millis(),
             intervals: 3,
         };
-        let curves = history.curves(&key("a"), window);
+        let curves = history.curves(&queue_key("a"), window);
         assert_eq!(curves.visible, [Some(2), Some(1), None]);
         assert_eq!(curves.sent, [2, 10, 0]);
         assert_eq!(
-            history.curves(&key("b"), window).visible,
+            history.curves(&queue_key("b"), window).visible,
             [Some(5), Some(5), None]
         );
         assert_eq!(history.points, 3, "idle queues take no memory");
-        assert!((history.rates(&key("a")).sent - 1.0).abs() < 1e-9);
+        assert!((history.rates(&queue_key("a")).sent - 1.0).abs() < 1e-9);
     }
 
     #[test]
@@ -368,7 +361,10 @@ mod tests {
             interval_millis: step_millis(),
             intervals: 3,
         };
-        assert_eq!(history.curves(&key("old"), window).visible, [Some(7); 3]);
+        assert_eq!(
+            history.curves(&queue_key("old"), window).visible,
+            [Some(7); 3]
+        );
     }
 
     #[test]
@@ -382,7 +378,7 @@ mod tests {
             interval_millis: step_millis(),
             intervals: 3,
         };
-        let curves = history.curves(&key("a"), window);
+        let curves = history.curves(&queue_key("a"), window);
         assert_eq!(curves.visible, [Some(0), Some(0), Some(1)]);
         assert_eq!(curves.sent, [0, 0, 1]);
     }

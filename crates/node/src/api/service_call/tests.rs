@@ -4,9 +4,9 @@ use serde_json::Value;
 use zonemq_keys::{AccessKey, Secret};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
-use zonemq_queue::command::{Batch, Request as Asked};
-use zonemq_queue::ids::{RequestId, SessionId};
+use zonemq_queue::command::Batch;
 use zonemq_queue::state::State;
+use zonemq_queue::testing;
 use zonemq_queue::time::Millis;
 use zonemq_signature::{Signature, UnixSeconds};
 
@@ -284,19 +284,10 @@ fn state() -> State {
 
 fn apply(state: &mut State, command: Command) -> Reply {
     // A new id each time: a repeated one would get the first reply.
-    let id = RequestId {
-        session: SessionId(state.hash()),
-        sequence: 1,
-    };
     let batch = Batch {
         stamp: Millis(1),
         nonce: 1,
-        requests: vec![Asked {
-            id,
-            finished_below: 0,
-            requester: None,
-            command,
-        }],
+        requests: vec![testing::request(state.hash(), 1, 0, command)],
     };
     let reply = state.apply(&batch, &[]).replies.remove(0);
     reply.map(|outcome| outcome.with_contents(Vec::new()))

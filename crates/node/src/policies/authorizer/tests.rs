@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Cooldown, Request as Asked};
-use zonemq_queue::ids::{MoveTaskId, RequestId, SessionId};
+use zonemq_queue::command::{Batch, Cooldown};
+use zonemq_queue::ids::MoveTaskId;
+use zonemq_queue::queues::attributes::{AttributeChanges, Change};
+use zonemq_queue::testing::{self, create_queue_with};
 use zonemq_queue::topics::command::TopicCommand;
 
 use super::*;
@@ -25,6 +27,21 @@ fn queue() -> QueueKey {
     }
 }
 
+fn topic() -> TopicKey {
+    TopicKey {
+        account: OWNER.to_owned(),
+        region: "eu-west-1".to_owned(),
+        name: "events".to_owned(),
+    }
+}
+
+fn send() -> Command {
+    Command::SendMessages {
+        queue: queue(),
+        messages: Vec::new(),
+    }
+}
+
 /// A queue with this policy, and a user whose access key has all permissions.
 fn state(policy: Option<&str>) -> State {
     state_with(policy, None)
@@ -37,15 +54,11 @@ fn state_with(policy: Option<&str>, own: Option<&str>) -> State {
 
 /// The same, with policies that were set under other rules.
 fn state_by(rules: RulesVersion, policy: Option<&str>, own: Option<&str>) -> State {
-    let mut attributes = zonemq_queue::queues::attributes::AttributeChanges::default();
-    attributes.policy =
-        policy.map(|policy| zonemq_queue::queues::attributes::Change::Set(policy.to_owned()));
-    let create = Command::CreateQueue {
-        queue: queue(),
-        attributes: Box::new(attributes),
-        tags: BTreeMap::new(),
-        cooldown: Cooldown::Off,
+    let attributes = AttributeChanges {
+        policy: policy.map(|policy| Change::Set(policy.to_owned())),
+        ..AttributeChanges::default()
     };
+    let create = create_queue_with(queue(), attributes);
     let (id, user, account) = ("key".to_owned(), "somebody".to_owned(), OWNER.to_owned());
     let key = match own {
         None => AccessKeyCommand::Create {
@@ -73,13 +86,10 @@ fn state_by(rules: RulesVersion, policy: Option<&str>, own: Option<&str>) -> Sta
 
 fn apply(state: &mut State, commands: impl IntoIterator<Item = Command>) {
     // A new id each time: a repeated one would get the first reply.
-    let session = SessionId(state.hash());
-    let requests = (1..).zip(commands).map(|(sequence, command)| Asked {
-        id: RequestId { session, sequence },
-        finished_below: 0,
-        requester: None,
-        command,
-    });
+    let session = state.hash();
+    let requests = (1..)
+        .zip(commands)
+        .map(|(sequence, command)| testing::request(session, sequence, 0, command));
     let batch = Batch {
         stamp: Millis(1),
         nonce: 1,
@@ -106,17 +116,8 @@ fn user() -> VerifiedIdentity {
 fn shared() -> Vec<Command> {
     let queue = queue();
     vec![
-        Command::SendMessages {
-            queue: queue.clone(),
-            messages: Vec::new(),
-        },
-        Command::ReceiveMessages {
-            queue: queue.clone(),
-            max_messages: 1,
-            visibility_timeout: None,
-            wait_time: None,
-            attempt_id: None,
-        },
+        send(),
+        testing::receive(queue.clone(), 1),
         Command::DeleteMessages {
             queue: queue.clone(),
             handles: Vec::new(),
@@ -368,12 +369,9 @@ fn within_an_account_either_policy_is_sufficient_and_across_accounts_both_are_ne
         let of_queue = of_queue.map(|who| format!(r#"{{"Statement": {{{who}, "Action": "*"}}}}"#));
         let own = own.map(|own| format!(r#"{{"Statement": {own}}}"#));
         let state = state_with(of_queue.as_deref(), own.as_deref());
-        let send = Command::SendMessages {
-            queue: queue(),
-            messages: Vec::new(),
-        };
+
         for (account, wanted) in [(OWNER, in_account), ("222222222222", in_other)] {
-            let checked = authorizer.check(&state, &by(account, user()), &send, Millis(1));
+            let checked = authorizer.check(&state, &by(account, user()), &send(), Millis(1));
             let what = format!("{of_queue:?} {own:?} {account}: {checked:?}");
             match checked {
                 Ok(()) => assert_eq!(wanted, allowed, "{what}"),
@@ -431,8 +429,7 @@ fn subscribing_a_queue_requires_permission_for_the_caller_or_the_topic() {
     let authorizer = Authorizer::default();
     let topic = |account: &str| TopicKey {
         account: account.to_owned(),
-        region: "eu-west-1".to_owned(),
-        name: "events".to_owned(),
+        ..topic()
     };
     let of_console = r#"{"Statement": {"Effect": "Allow", "Principal": {"Service": "sns.amazonaws.com"},
         "Action": "sqs:SendMessage", "Resource": "arn:aws:sqs:eu-west-1:111111111111:orders",

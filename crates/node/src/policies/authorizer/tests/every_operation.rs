@@ -110,19 +110,14 @@ fn of_topics(operation: Operation, id: SubscriptionId) -> String {
 }
 
 fn subscribe(state: &mut State, endpoint: Endpoint) -> SubscriptionId {
-    let topic = TopicKey {
-        account: OWNER.to_owned(),
-        region: "eu-west-1".to_owned(),
-        name: "events".to_owned(),
-    };
     let create = TopicCommand::Create {
-        topic: topic.clone(),
+        topic: topic(),
         attributes: BTreeMap::new(),
         tags: BTreeMap::new(),
     };
     let wanted = endpoint.clone();
     let subscribe = TopicCommand::SubscribeWith {
-        topic,
+        topic: topic(),
         subscriber: Box::new(NewSubscriber {
             endpoint,
             wanted: SubscriptionOptions::default(),

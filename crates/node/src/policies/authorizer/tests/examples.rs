@@ -32,14 +32,6 @@ struct Sent {
     is_allowed: bool,
 }
 
-fn topic() -> TopicKey {
-    TopicKey {
-        account: OWNER.to_owned(),
-        region: "eu-west-1".to_owned(),
-        name: "events".to_owned(),
-    }
-}
-
 fn allows(command: Command) -> Sent {
     Sent {
         // A caller whose own account allows everything, unless the policy is about the caller.
@@ -103,21 +95,8 @@ impl Sent {
     }
 }
 
-fn send() -> Command {
-    Command::SendMessages {
-        queue: queue(),
-        messages: Vec::new(),
-    }
-}
-
 fn receive() -> Command {
-    Command::ReceiveMessages {
-        queue: queue(),
-        max_messages: 1,
-        visibility_timeout: None,
-        wait_time: None,
-        attempt_id: None,
-    }
+    testing::receive(queue(), 1)
 }
 
 fn delete_queue() -> Command {

@@ -1,7 +1,5 @@
 //! Policies of queues outside of the partition `aws`, before and after an upgrade.
 
-use zonemq_queue::queues::attributes::{AttributeChanges, Change};
-
 use super::*;
 
 #[test]
@@ -27,12 +25,7 @@ fn stored_policy_keeps_its_old_arn_partition_matching_until_it_is_set_again() {
                 .is_ok()
         };
         let mut state = state_by(RulesVersion(9), None, None);
-        let create = Command::CreateQueue {
-            queue: queue.clone(),
-            attributes: changes.clone(),
-            tags: BTreeMap::new(),
-            cooldown: Cooldown::Off,
-        };
+        let create = create_queue_with(queue.clone(), (*changes).clone());
         for command in [
             create,
             Command::RaiseRules {
