@@ -1,4 +1,29 @@
-//! Conversion of counts for Prometheus.
+//! Creates metrics, and converts their values.
+
+use prometheus_client::registry::{Metric, Registry, Unit};
+
+/// A new metric in this registry.
+pub(super) fn metric<M: Metric + Clone + Default>(
+    registry: &mut Registry,
+    name: &str,
+    help: &str,
+) -> M {
+    let metric = M::default();
+    registry.register(name, help, metric.clone());
+    metric
+}
+
+/// The same with a unit, which is added to its name.
+pub(super) fn metric_in<M: Metric + Clone + Default>(
+    unit: Unit,
+    registry: &mut Registry,
+    name: &str,
+    help: &str,
+) -> M {
+    let metric = M::default();
+    registry.register_with_unit(name, help, unit, metric.clone());
+    metric
+}
 
 // Indexes and counts stay far below 2^63.
 pub(super) fn gauge_value(value: u64) -> i64 {

@@ -8,7 +8,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 use zonemq_world::Usage;
 
-use super::gauge::gauge_value;
+use super::gauge::{gauge_value, metric, metric_in};
 
 #[derive(Debug)]
 pub(super) struct ProcessMetrics {
@@ -24,40 +24,26 @@ impl ProcessMetrics {
         started: Duration,
         most_open_files: usize,
     ) -> ProcessMetrics {
-        let metrics = ProcessMetrics {
-            cpu: Counter::default(),
-            resident_memory: Gauge::default(),
-            open_files: Gauge::default(),
-        };
-        registry.register_with_unit(
-            "process_cpu",
-            "CPU time of all threads",
-            Unit::Seconds,
-            metrics.cpu.clone(),
+        let help = "CPU time of all threads";
+        let cpu = metric_in(Unit::Seconds, registry, "process_cpu", help);
+        let help = "Resident memory of the process";
+        let resident_memory = metric_in(Unit::Bytes, registry, "process_resident_memory", help);
+        let help = "Open file descriptors, including connections";
+        let open_files = metric(registry, "process_open_fds", help);
+        let limit: Gauge = metric(
+            registry,
+            "process_max_fds",
+            "Limit of open file descriptors",
         );
-        registry.register_with_unit(
-            "process_resident_memory",
-            "Resident memory of the process",
-            Unit::Bytes,
-            metrics.resident_memory.clone(),
-        );
-        registry.register(
-            "process_open_fds",
-            "Open file descriptors, including connections",
-            metrics.open_files.clone(),
-        );
-        let limit: Gauge = Gauge::default();
         limit.set(gauge_value(most_open_files as u64));
-        registry.register("process_max_fds", "Limit of open file descriptors", limit);
-        let start: Gauge = Gauge::default();
+        let help = "Start time of the node since the Unix epoch";
+        let start: Gauge = metric_in(Unit::Seconds, registry, "process_start_time", help);
         start.set(gauge_value(started.as_secs()));
-        registry.register_with_unit(
-            "process_start_time",
-            "Start time of the node since the Unix epoch",
-            Unit::Seconds,
-            start,
-        );
-        metrics
+        ProcessMetrics {
+            cpu,
+            resident_memory,
+            open_files,
+        }
     }
 
     pub(super) fn read(&self, usage: &Usage) {

@@ -21,7 +21,7 @@ use zonemq_raft::{Group, Role};
 use zonemq_wal::Stats;
 use zonemq_world::Usage;
 
-use super::gauge::gauge_value;
+use super::gauge::{gauge_value, metric, metric_in};
 use super::named_queues::NamedQueues;
 use super::process::ProcessMetrics;
 use super::queues::QueueMetrics;
@@ -93,39 +93,6 @@ fn request_buckets() -> Histogram {
     Histogram::new(exponential_buckets(0.000_25, 2.0, 18))
 }
 
-fn group_gauge(registry: &mut Registry, name: &str, help: &str) -> Family<GroupLabels, Gauge> {
-    let family = Family::default();
-    registry.register(name, help, Family::clone(&family));
-    family
-}
-
-fn dropped_counter(registry: &mut Registry) -> Counter {
-    let counter = Counter::default();
-    let help = "Messages that another group has refused, and that no other queue has taken";
-    registry.register("channel_dropped_messages", help, counter.clone());
-    counter
-}
-
-fn state_gauge(registry: &mut Registry) -> Family<StateLabels, Gauge> {
-    let family = Family::default();
-    let help = "1 for the state of each group of the cluster, as `zonemq status` shows it";
-    registry.register("group_state", help, Family::clone(&family));
-    family
-}
-
-fn byte_gauge(registry: &mut Registry, name: &str, help: &str) -> Gauge {
-    let gauge: Gauge = Gauge::default();
-    registry.register_with_unit(name, help, Unit::Bytes, gauge.clone());
-    gauge
-}
-
-fn clock_gauge(registry: &mut Registry) -> Gauge<f64, AtomicU64> {
-    let gauge: Gauge<f64, AtomicU64> = Gauge::default();
-    let help = "How far this machine's clock is ahead of the time that the nodes agree on";
-    registry.register_with_unit("clock_offset", help, Unit::Seconds, gauge.clone());
-    gauge
-}
-
 impl Metrics {
     /// `started` is the time since the Unix epoch.
     #[expect(clippy::too_many_lines, reason = "a flat list of the metrics")]
@@ -142,88 +109,95 @@ impl Metrics {
         if let Some(shown) = shown {
             registry.register_collector(Box::new(CertificateCollector(shown.clone())));
         }
-        let requests = Family::<RequestLabels, Counter>::default();
-        registry.register(
-            "requests",
-            "SQS and SNS requests, by operation and outcome (OK, or the error code)",
-            requests.clone(),
-        );
+        let help = "SQS and SNS requests, by operation and outcome (OK, or the error code)";
+        let requests = metric(registry, "requests", help);
         let seconds = RequestHistogram::new_with_constructor(request_buckets);
         registry.register(
             "request_seconds",
             "Time from a complete request to its response, including the wait of long polls",
             seconds.clone(),
         );
-        let waiting_receivers = Gauge::default();
-        registry.register(
-            "waiting_receivers",
-            "Waiting long polls on this node",
-            waiting_receivers.clone(),
-        );
-        let disk_free = "Free space on the disk of the data folder";
-        let disk_free = byte_gauge(registry, "disk_free", disk_free);
-        let disk_reserve = "Reserved disk space: with less free space, sends are rejected";
-        let disk_reserve = byte_gauge(registry, "disk_reserve", disk_reserve);
-        let active_faults = Gauge::default();
-        registry.register(
-            "active_faults",
-            "Active injected faults",
-            active_faults.clone(),
-        );
         Metrics {
+            waiting_receivers: metric(
+                registry,
+                "waiting_receivers",
+                "Waiting long polls on this node",
+            ),
+            disk_free: metric_in(
+                Unit::Bytes,
+                registry,
+                "disk_free",
+                "Free space on the disk of the data folder",
+            ),
+            disk_reserve: metric_in(
+                Unit::Bytes,
+                registry,
+                "disk_reserve",
+                "Reserved disk space: with less free space, sends are rejected",
+            ),
+            active_faults: metric(registry, "active_faults", "Active injected faults"),
             queues: QueueMetrics::new(registry),
-            clock_offset: clock_gauge(registry),
-            group_state: state_gauge(registry),
-            channel_messages: group_gauge(
+            clock_offset: metric_in(
+                Unit::Seconds,
+                registry,
+                "clock_offset",
+                "How far this machine's clock is ahead of the time that the nodes agree on",
+            ),
+            group_state: metric(
+                registry,
+                "group_state",
+                "1 for the state of each group of the cluster, as `zonemq status` shows it",
+            ),
+            channel_messages: metric(
                 registry,
                 "channel_messages",
                 "Messages that wait for another group",
             ),
-            channel_dropped: dropped_counter(registry),
-            channel_age: group_gauge(
+            channel_dropped: metric(
+                registry,
+                "channel_dropped_messages",
+                "Messages that another group has refused, and that no other queue has taken",
+            ),
+            channel_age: metric(
                 registry,
                 "channel_oldest_message_seconds",
                 "Age of the oldest of them",
             ),
-            is_leader: group_gauge(registry, "raft_is_leader", "1 if this node leads"),
-            term: group_gauge(registry, "raft_term", "Raft's term"),
-            hears_majority: group_gauge(
+            is_leader: metric(registry, "raft_is_leader", "1 if this node leads"),
+            term: metric(registry, "raft_term", "Raft's term"),
+            hears_majority: metric(
                 registry,
                 "raft_hears_majority",
                 "1 if this node leads with a majority, or has contact with its leader",
             ),
-            silent_members: group_gauge(
+            silent_members: metric(
                 registry,
                 "raft_silent_members",
                 "Nodes that do not respond to this leader; 0 on followers",
             ),
-            last_log_index: group_gauge(
-                registry,
-                "raft_last_log_index",
-                "The last entry in the log",
-            ),
-            committed_index: group_gauge(
+            last_log_index: metric(registry, "raft_last_log_index", "The last entry in the log"),
+            committed_index: metric(
                 registry,
                 "raft_committed_index",
                 "The last entry known to be committed",
             ),
-            applied_index: group_gauge(registry, "raft_applied_index", "The last entry applied"),
-            scrub_passes: group_gauge(
+            applied_index: metric(registry, "raft_applied_index", "The last entry applied"),
+            scrub_passes: metric(
                 registry,
                 "scrub_passes",
                 "Completed scrubs of all stored data since the start",
             ),
-            scrub_damaged: group_gauge(
+            scrub_damaged: metric(
                 registry,
                 "scrub_damaged",
                 "Damaged message bodies, log entries and snapshots found since the start",
             ),
-            remembered_replies: group_gauge(
+            remembered_replies: metric(
                 registry,
                 "remembered_replies",
                 "Replies kept for requests that may be retried",
             ),
-            snapshot_index: group_gauge(
+            snapshot_index: metric(
                 registry,
                 "raft_snapshot_index",
                 "The last entry in the snapshot",
@@ -231,10 +205,6 @@ impl Metrics {
             registry: all,
             requests,
             seconds,
-            waiting_receivers,
-            disk_free,
-            disk_reserve,
-            active_faults,
             process,
             scrapes: ScrapeLimiter::default(),
         }
