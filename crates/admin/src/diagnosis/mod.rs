@@ -21,4 +21,4 @@ pub use description::{Description, capitalized};
 pub use group::{GroupDiagnosis, GroupState, group_name};
 pub use next_step::NextStep;
 pub use recovery_plan::{Continued, RecoveryPlan, RecoveryRefused, RecoveryRequest, plan_recovery};
-pub use spread_queues::{UnavailablePartitions, partitions_unavailable};
+pub use spread_queues::{UnavailablePartitions, first_names, partitions_unavailable};

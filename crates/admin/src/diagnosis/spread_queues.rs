@@ -34,7 +34,7 @@ pub fn partitions_unavailable(unavailable: usize, all: usize) -> String {
 }
 
 /// The known names among `all` queues, or else their number.
-pub(super) fn first_names(names: &[String], all: u64) -> String {
+pub fn first_names(names: &[String], all: u64) -> String {
     match all.saturating_sub(names.len() as u64) {
         0 => names.join(", "),
         _ if names.is_empty() => all.to_string(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::body::{Body, to_bytes};
 use axum::extract::{ConnectInfo, MatchedPath, State};
-use axum::http::{Request, StatusCode};
+use axum::http::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -13,6 +13,7 @@ use bytes::Bytes;
 use super::context::AccessContext;
 use super::local_request::{check_direct, check_local};
 use crate::config::ClockCommand;
+use crate::http::refusal::Refusal;
 use crate::sns_signatures::key::PATH_PREFIX;
 
 /// Far more than any of these paths needs.
@@ -145,7 +146,7 @@ pub(crate) async fn check(
     };
     match checked {
         Ok(request) => next.run(request).await,
-        Err(why) => (StatusCode::FORBIDDEN, format!("{why}\n")).into_response(),
+        Err(why) => Refusal::forbidden(why).into_response(),
     }
 }
 

@@ -4,7 +4,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use axum::extract::{ConnectInfo, RawQuery, State};
-use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -15,6 +14,7 @@ use super::named_queues::NamedQueues;
 use super::registry::Metrics;
 use super::scrapes::ScrapeError;
 use crate::config::NodeConfig;
+use crate::http::refusal::Refusal;
 use crate::routing::groups::Groups;
 use crate::status::context::StatusContext;
 use crate::status::survey;
@@ -57,12 +57,12 @@ pub(crate) async fn metrics(
 ) -> Response {
     let config = &node.config;
     if let Err(error) = check_caller(&config.metrics_from, &config.admin_from, caller.ip()) {
-        return (StatusCode::FORBIDDEN, format!("{error}\n")).into_response();
+        return Refusal::forbidden(error).into_response();
     }
     let named = match NamedQueues::in_query(query.as_deref().unwrap_or_default()) {
         Ok(_) if config.metrics_all_queues => NamedQueues::all(),
         Ok(named) => named,
-        Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+        Err(error) => return Refusal::bad_request(error).into_response(),
     };
     let content_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     match text(node, named).await {

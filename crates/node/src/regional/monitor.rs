@@ -15,7 +15,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_world::{Address, AnyNetwork, Network};
+use zonemq_world::{Address, AnyNetwork};
 
 use super::caller::Caller;
 use super::probe::{CERTIFICATE_PATH, REPORT_PATH, SealedCertificate};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::header::EXPECT;
-use axum::http::{Request, Response, StatusCode, Version};
+use axum::http::{Request, Response, Version};
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_sqs::{Denial, transport};
-use zonemq_world::{Address, AnyWorld, Listener, Network, World};
+use zonemq_world::{Address, AnyWorld, Listener, World};
 
 use super::caller::Caller;
 use super::monitor::{Choice, Monitor, fetch_certificate};
@@ -34,6 +34,7 @@ use crate::file_descriptors::FileDescriptors;
 use crate::http::client::Connection;
 use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::{LocalhostListener, listen};
+use crate::http::refusal::Refusal;
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
 use crate::http::tls_acceptor::TlsDetector;
@@ -173,9 +174,7 @@ impl Forwarder {
         let needed = if is_own { Reach::Node } else { Reach::Majority };
         let response = match self.forward(caller, &request, needed).await {
             Ok(response) => response,
-            Err(why) if is_own => {
-                return (StatusCode::SERVICE_UNAVAILABLE, why + "\n").into_response();
-            }
+            Err(why) if is_own => return Refusal::unavailable(why).into_response(),
             Err(why) => {
                 let denial = Denial::Undecided;
                 let failure = Failure::denied(&request, Denied { denial, why });

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::client::WantsClientCert;
-use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
@@ -13,6 +12,7 @@ use tokio_rustls::TlsConnector;
 use zonemq_world::{AnyClock, AnyWorld, Clock, World};
 
 use crate::tls::authorities::Authorities;
+use crate::tls::certificate::cryptography;
 
 /// Creates TLS connections. The machine's certificate authorities are read on first use.
 #[derive(Default)]
@@ -43,20 +43,12 @@ fn trusted(world: &AnyWorld, more: Authorities) -> RootCertStore {
     store
 }
 
-#[expect(
-    deprecated,
-    reason = "the library that knows post-quantum keys takes longer to build than all of zonemq"
-)]
-fn cryptography() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
-}
-
 fn builder(
     world: &AnyWorld,
     trusted: RootCertStore,
 ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, rustls::Error> {
     let time = Arc::new(TimeOf(world.clock().clone()));
-    let builder = ClientConfig::builder_with_details(cryptography(), time);
+    let builder = ClientConfig::builder_with_details(cryptography().into(), time);
     let builder = builder.with_safe_default_protocol_versions()?;
     Ok(builder.with_root_certificates(trusted))
 }
@@ -89,7 +81,7 @@ mod tests {
 
     fn acceptor(certified: &CertifiedKey<KeyPair>) -> TlsAcceptor {
         let key = PrivatePkcs8KeyDer::from(certified.signing_key.serialize_der());
-        let config = ServerConfig::builder_with_provider(cryptography())
+        let config = ServerConfig::builder_with_provider(cryptography().into())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()

@@ -1,8 +1,8 @@
 //! What `status` says about spread queues, and about nodes that add no capacity.
 
 use tokio::task::JoinSet;
-use zonemq_admin::diagnosis::diagnose;
-use zonemq_admin::responses::{SpreadQueues, Status};
+use zonemq_admin::diagnosis::{diagnose, first_names};
+use zonemq_admin::responses::Status;
 use zonemq_node::Spreading;
 
 use super::{ClusterStatus, best_node};
@@ -44,7 +44,7 @@ impl ClusterStatus {
         let queues = (spread.queues > 0).then(|| {
             format!(
                 "Spread queues, with a partition in each queue group: {}.",
-                listed(spread)
+                first_names(&spread.queue_names, spread.queues as u64)
             )
         });
         queues
@@ -100,13 +100,4 @@ impl ClusterStatus {
 async fn status_with_names(view: &View, node: &ViewedNode) -> Option<Status> {
     let overview = view.get_text(node, "/admin/overview?queues=none").await;
     serde_json::from_str(&overview.ok()?).ok()
-}
-
-fn listed(spread: &SpreadQueues) -> String {
-    let names = spread.queue_names.join(", ");
-    match spread.queues.saturating_sub(spread.queue_names.len()) {
-        0 => names,
-        all if names.is_empty() => all.to_string(),
-        more => format!("{names} and {more} more"),
-    }
 }
