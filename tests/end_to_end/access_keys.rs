@@ -6,12 +6,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use aws_sdk_sqs::error::ProvideErrorMetadata;
 use aws_sdk_sqs::primitives::{DateTime, DateTimeFormat};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use zonemq_tests::benchmark;
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, words};
 use zonemq_tests::client::{connect_as, create_queue};
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::raw_http::Api;
 use zonemq_tests::web;
 
 /// Runs `zonemq keys`, and returns the access key and the secret that it prints.
@@ -86,7 +85,7 @@ async fn console_login_link_authenticates_only_same_origin_requests() {
     let cookie = entered.headers()["set-cookie"].to_str().expect("text");
     let (cookie, _) = cookie.split_once(';').expect("it has an end");
 
-    let node = cluster.status().nodes[0].api;
+    let node = cluster.api(1);
     let asks = async |cookie: &str, page: &str| {
         let asked = browser
             .post(format!("http://{node}/"))
@@ -141,15 +140,8 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
     for api in &nodes {
         assert_eq!(send(*api).await, None, "the leader decides");
     }
-    let explain = [
-        "policy",
-        "explain",
-        "orders",
-        "SendMessage",
-        "--account",
-        "222222222222",
-    ];
-    let reported = cluster.stdout(&[&explain[..], &["--user", "shop"]].concat());
+    let explain = "policy explain orders SendMessage --account 222222222222 --user shop";
+    let reported = cluster.stdout(&words(explain));
     assert_eq!(reported, "allowed: the statement \"shop\" allows it\n");
 
     let shop = connect_as(nodes[1], &id, &secret);
@@ -184,7 +176,7 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
 #[tokio::test]
 async fn scoped_access_key_is_limited_to_its_actions_and_queues() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
-    let api = cluster.status().nodes[0].api;
+    let api = cluster.api(1);
     let (id, secret) = printed(cluster, &["root"]);
     let owner = connect_as(api, &id, &secret);
     let orders = create_queue(&owner, "orders-eu").await;
@@ -234,7 +226,7 @@ async fn scoped_access_key_is_limited_to_its_actions_and_queues() {
 #[tokio::test]
 async fn imported_access_key_is_accepted_and_cannot_replace_the_root_key() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
-    let api = cluster.status().nodes[0].api;
+    let api = cluster.api(1);
     let key = ("AKIDEXAMPLE".to_owned(), "a/secret+of=his".to_owned());
     assert_eq!(
         refusal(api, &key).await.as_deref(),
@@ -265,8 +257,7 @@ async fn imported_access_key_is_accepted_and_cannot_replace_the_root_key() {
 #[tokio::test]
 async fn invalid_key_is_rejected_before_the_body_is_read() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
-    let api = cluster.status().nodes[0].api;
-    let mut stranger = TcpStream::connect(api).await.expect("a node listens");
+    let api = cluster.api(1);
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).expect("later");
     let now = DateTime::from_secs(since_1970.as_secs().try_into().expect("a time"));
     let now = now
@@ -280,16 +271,7 @@ async fn invalid_key_is_rejected_before_the_body_is_read() {
          authorization: AWS4-HMAC-SHA256 Credential=nobody/{day}/us-east-1/sqs/aws4_request, SignedHeaders=host, \
          Signature=00\r\n\r\n"
     );
-    stranger
-        .write_all(head.as_bytes())
-        .await
-        .expect("it listens");
-    let mut answer = Vec::new();
-    stranger
-        .read_to_end(&mut answer)
-        .await
-        .expect("an answer, and the end");
-    let answer = String::from_utf8_lossy(&answer);
+    let answer = Api::at(api).exchange(head.as_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 403"), "{answer}");
     assert!(answer.contains("UnrecognizedClientException"), "{answer}");
 }
@@ -297,7 +279,7 @@ async fn invalid_key_is_rejected_before_the_body_is_read() {
 #[tokio::test]
 async fn auth_advise_mode_serves_invalid_signatures_and_logs_them() {
     let cluster = TestCluster::start_with(&["--auth", "advise", "--zones", "a"]);
-    let api = cluster.status().nodes[0].api;
+    let api = cluster.api(1);
     let (id, secret) = printed(&cluster, &["root"]);
     let run = || {
         let log = cluster.node_folder(1).join("node.log");

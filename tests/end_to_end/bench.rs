@@ -6,7 +6,7 @@ use std::process::{Output, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, words};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::Queue;
 
@@ -22,9 +22,12 @@ fn number(value: &Value) -> f64 {
         .unwrap_or_else(|| panic!("{value} is no number"))
 }
 
-fn keys(value: &Value) -> Vec<&str> {
+/// The names in a JSON object, in alphabetical order.
+pub(crate) fn keys(value: &Value) -> Vec<&str> {
     let object = value.as_object().expect("an object");
-    object.keys().map(String::as_str).collect()
+    let mut keys: Vec<&str> = object.keys().map(String::as_str).collect();
+    keys.sort_unstable();
+    keys
 }
 
 async fn queues_left(cluster: &TestCluster) -> usize {
@@ -59,19 +62,8 @@ fn rate_limits_the_sends_and_reports_the_time_to_the_receiver(cluster: &TestClus
 async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestCluster) {
     let plot = cluster.data().join("plot.svg");
     let plot_argument = plot.display().to_string();
-    let output = cluster.zonemq(&[
-        "bench",
-        "mixed",
-        "--clients",
-        "8",
-        "--queues",
-        "2",
-        "--duration",
-        "1s",
-        "--json",
-        "--plot",
-        &plot_argument,
-    ]);
+    let bench = words("bench mixed --clients 8 --queues 2 --duration 1s --json");
+    let output = cluster.zonemq(&[&bench[..], &["--plot", &plot_argument]].concat());
     let results = results(&output);
     let documented = [
         "batch",
@@ -100,9 +92,7 @@ async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestClu
         "timeline",
         "workload",
     ];
-    let mut actual = keys(&results);
-    actual.sort_unstable();
-    assert_eq!(actual, documented);
+    assert_eq!(keys(&results), documented);
     assert_eq!(results["workload"], "mixed");
     assert_eq!(results["ended"], "time");
     assert_eq!(results["errors"], serde_json::json!({}));
@@ -135,26 +125,9 @@ async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestClu
 
 async fn receive_workload_drains_a_prefilled_queue(cluster: &TestCluster) {
     let endpoint = format!("http://{}", cluster.api(2));
-    let output = binary::run(&[
-        "bench",
-        "receive",
-        "--endpoint",
-        &endpoint,
-        "--clients",
-        "4",
-        "--batch",
-        "10",
-        "--fill",
-        "203",
-        "--duration",
-        "60s",
-        "--fifo",
-        "--groups",
-        "5",
-        "--body",
-        "100",
-        "--json",
-    ]);
+    let load = "--clients 4 --batch 10 --fill 203 --duration 60s --fifo --groups 5 --body 100";
+    let bench = format!("bench receive --endpoint {endpoint} {load} --json");
+    let output = binary::run(&words(&bench));
     let results = results(&output);
     assert_eq!(results["ended"], "drained");
     assert_eq!(results["messages"], 203);
@@ -179,16 +152,9 @@ async fn publish_workload_measures_a_topic_with_subscribed_queues(cluster: &Test
 
 async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
     let bench = binary::command()
-        .args([
-            "bench",
-            "wait",
-            "--clients",
-            "3",
-            "--duration",
-            "300s",
-            "--json",
-        ])
-        .arg("--data")
+        .args(words(
+            "bench wait --clients 3 --duration 300s --json --data",
+        ))
         .arg(cluster.data())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -203,12 +169,11 @@ async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
         }
         tokio::task::yield_now().await;
     };
-    let sent = cluster.client(1).send_message().queue_url(&url);
-    sent.message_body("wakes one").send().await.expect("sent");
     let queue = Queue {
         client: cluster.client(1),
         url,
     };
+    queue.send("wakes one").await;
     while queue.counts().await.in_flight != 1 {
         tokio::task::yield_now().await;
     }

@@ -13,8 +13,10 @@ use zonemq_faults::chaos::Behaviour;
 use zonemq_history::event::EventKind;
 use zonemq_history::{Invariant, Verdict, judge};
 use zonemq_scenario::{Load, Workload};
+use zonemq_tests::binary::{errors, words};
 use zonemq_tests::cluster::TestCluster;
-use zonemq_tests::queue::Queue;
+use zonemq_tests::queue::{Queue, bodies};
+use zonemq_tests::raw_http::Api;
 use zonemq_tests::{binary, client, web};
 use zonemq_workload::{ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded, Stopwatch};
 use zonemq_world::World;
@@ -29,18 +31,9 @@ struct Server {
 
 impl Server {
     fn start(options: &[&str]) -> Server {
-        let mut command = binary::command();
-        command
-            .args([
-                "test",
-                "--local",
-                "--port",
-                "0",
-                "--json",
-                "--stop-with-input",
-            ])
-            .args(options);
-        let mut process = command
+        let mut process = binary::command()
+            .args(words("test --local --port 0 --json --stop-with-input"))
+            .args(options)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -66,10 +59,7 @@ impl Server {
     /// Runs `zonemq fault`, and returns whether it succeeded, and its errors.
     fn fault(&self, words: &[&str]) -> (bool, String) {
         let output = binary::run(&[&["fault"], words, &["--data", &self.data]].concat());
-        (
-            output.status.success(),
-            String::from_utf8_lossy(&output.stderr).into_owned(),
-        )
+        (output.status.success(), errors(&output))
     }
 
     async fn acted(&self, behaviour: Behaviour) -> u64 {
@@ -184,10 +174,8 @@ async fn only_short_polls_of_standard_queues_are_falsely_empty_and_no_message_is
     let server = Server::start(&["--chaos=empty-poll"]);
     let client = client::connect(server.api);
     let waits = [(QueueAttributeName::ReceiveMessageWaitTimeSeconds, "1")];
-    let (short, long) = (
-        Queue::create(&client, "short", &[]).await,
-        Queue::create(&client, "long", &waits).await,
-    );
+    let short = Queue::create(&client, "short", &[]).await;
+    let long = Queue::create(&client, "long", &waits).await;
     let fifo = Queue::create_fifo(&client, "orders.fifo", &[]).await;
     for body in ["a", "b", "c"] {
         short.send(body).await;
@@ -282,24 +270,15 @@ async fn failed_entry_of_a_publish_reaches_no_queue_and_its_repetition_keeps_the
             .await
             .contains("<Successful></Successful>")
     );
-    let received = queue.receive().await;
-    assert_eq!(
-        received
-            .iter()
-            .filter_map(|message| message.body())
-            .collect::<Vec<_>>(),
-        ["a", "b"]
-    );
+    assert_eq!(bodies(&queue.receive().await), ["a", "b"]);
 }
 
 #[tokio::test]
 async fn fault_is_for_one_queue_survives_a_restart_and_the_handle_of_a_copy_outlasts_it() {
     let server = Server::start(&[]);
     let client = client::connect_with_retries(server.api);
-    let (orders, other) = (
-        Queue::create(&client, "orders", &[]).await,
-        Queue::create(&client, "other", &[]).await,
-    );
+    let orders = Queue::create(&client, "orders", &[]).await;
+    let other = Queue::create(&client, "other", &[]).await;
     assert!(server.fault(&["chaos", "duplicate", "orders"]).0);
     let (is_on, why) = server.fault(&["chaos", "reorder"]);
     assert!(!is_on && why.contains("duplicate is on already"), "{why}");
@@ -310,12 +289,7 @@ async fn fault_is_for_one_queue_survives_a_restart_and_the_handle_of_a_copy_outl
     assert_eq!((received.len(), other.receive().await.len()), (2, 1));
     assert!(server.fault(&["heal"]).0);
     orders.delete(&received[1]).await;
-    assert_eq!(
-        orders
-            .attribute(QueueAttributeName::ApproximateNumberOfMessagesNotVisible)
-            .await,
-        "0"
-    );
+    assert_eq!(orders.counts().await.in_flight, 0);
 }
 
 #[tokio::test]
@@ -323,21 +297,9 @@ async fn cluster_that_keeps_its_data_or_requires_signatures_rejects_chaos() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let fault =
         json!({ "words": "chaos", "effects": [{ "on": "chaos", "behaviour": "redelivery" }] });
-    let post = web::client().post(format!("http://{}/admin/faults", cluster.api(1)));
-    let response = post
-        .header("content-type", "application/json")
-        .body(fault.to_string())
-        .send()
-        .await
-        .unwrap();
-    assert_eq!(response.status(), 403);
-    assert!(
-        response
-            .text()
-            .await
-            .unwrap()
-            .contains("use `zonemq with` or `zonemq test`")
-    );
+    let (status, why) = Api::of(&cluster, 1).post("/admin/faults", &fault).await;
+    assert_eq!(status, 403);
+    assert!(why.contains("use `zonemq with` or `zonemq test`"), "{why}");
     let (is_on, why) = Server::start(&["--auth", "on"]).fault(&["chaos", "redelivery"]);
     assert!(!is_on && why.contains("without --auth on"), "{why}");
 }

@@ -7,14 +7,15 @@ use std::process::{Output, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, assert_usage_error, errors, words};
 use zonemq_tests::cluster::{Status, TestCluster};
 
+use super::bench::keys;
+
 fn assert_refused(output: &Output, part_of_the_sentence: &str) {
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert_usage_error(output, part_of_the_sentence);
+    let printed = errors(output);
     assert_eq!(printed.trim().lines().count(), 1, "one sentence: {printed}");
-    assert!(printed.contains(part_of_the_sentence), "{printed}");
 }
 
 #[test]
@@ -77,17 +78,8 @@ fn node_with_remote_peers_requires_a_valid_cluster_key() {
     let data = home.path().join("n1").display().to_string();
     let key = home.path().join("cluster.key").display().to_string();
     let members = "1=a@10.0.0.1:1/10.0.0.1:2,2=b@10.0.0.2:1/10.0.0.2:2,3=c@10.0.0.3:1/10.0.0.3:2";
-    let node = [
-        "node",
-        "--cluster",
-        "new",
-        "--id",
-        "1",
-        "--data",
-        &data,
-        "--member",
-        members,
-    ];
+    let node = format!("node --cluster new --id 1 --member {members}");
+    let node = [&words(&node)[..], &["--data", &data]].concat();
     assert_refused(&binary::run(&node), "zonemq cluster-key");
     let with_key = [&node[..], &["--cluster-key", &key]].concat();
     assert_refused(&binary::run(&with_key), "cluster.key cannot be used");
@@ -152,18 +144,7 @@ fn up_rejects_a_running_cluster_and_changed_zones(cluster: &mut TestCluster) {
 
 async fn status_json_has_the_documented_fields(cluster: &TestCluster) {
     cluster.leader().await;
-    let output = cluster.zonemq(&["status", "--json"]);
-    let status: Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    let keys = |value: &Value| {
-        let mut keys: Vec<String> = value
-            .as_object()
-            .expect("an object")
-            .keys()
-            .cloned()
-            .collect();
-        keys.sort();
-        keys
-    };
+    let status = cluster.json(&["status"]);
     assert_eq!(
         keys(&status),
         ["cluster", "diagnosis", "nodes", "queue_groups"]
@@ -316,8 +297,7 @@ async fn commands_finish_quietly_when_stdout_is_closed(cluster: &TestCluster) {
         let printed = String::from_utf8_lossy(&ended.stderr);
         assert_eq!((ended.status.code(), &*printed), (Some(0), ""), "{line}");
     }
-    let broken = cluster.zonemq(&["fault", "status"]);
-    let broken = String::from_utf8_lossy(&broken.stdout);
+    let broken = cluster.stdout(&["fault", "status"]);
     assert!(broken.contains("slow n1-n2"), "it was done: {broken}");
     cluster.fault_json("heal");
     // A usage error keeps its exit code, even if standard error is closed too.

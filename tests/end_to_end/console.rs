@@ -9,6 +9,8 @@ use zonemq_tests::benchmark;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::console_events::ClusterViews;
+use zonemq_tests::raw_http::Api;
+use zonemq_tests::wait::until;
 use zonemq_tests::web;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -19,9 +21,12 @@ fn url(cluster: &TestCluster, id: u64, path: &str) -> String {
     format!("http://{}{path}", cluster.api(id))
 }
 
+fn nodes(view: &Value) -> &[Value] {
+    view["nodes"].as_array().expect("a list")
+}
+
 fn all_seen(view: &Value) -> bool {
-    let nodes = view["nodes"].as_array().expect("a list");
-    nodes.len() == 3 && nodes.iter().all(|node| node["seen"].is_object())
+    nodes(view).len() == 3 && nodes(view).iter().all(|node| node["seen"].is_object())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,27 +91,25 @@ async fn peeking_does_not_receive_messages_or_write_to_the_raft_log() {
 #[tokio::test(flavor = "multi_thread")]
 async fn message_trace_shows_the_same_log_position_on_every_node() {
     let cluster = &TestCluster::start();
-    let client = cluster.client(2);
-    let queue = create_queue(&client, "traced").await;
-    let sent = client.send_message().queue_url(&queue).message_body("one");
-    let sent = sent.send().await.expect("sent");
+    let queue = cluster.create_queue(2, "traced").await;
+    let sent = queue.send("one").await;
     let id = sent.message_id().expect("an id");
     let path = format!("/console/messages/{id}");
     let places = |traces: &Value| {
-        let nodes = traces["nodes"].as_array().expect("a list").clone();
         let place = |node: &Value| {
             let message = &node["trace"]["message"];
             (message["log_index"].clone(), message["log_offset"].clone())
         };
-        nodes.iter().map(place).collect::<Vec<_>>()
+        nodes(traces).iter().map(place).collect::<Vec<_>>()
     };
     let deadline = Instant::now() + TIMEOUT;
     let traces = loop {
         let traces = cluster.get_json(1, &path).await;
         // A follower that was not needed for the majority applies and syncs the entry later.
         let is_durable = |node: &Value| node["trace"]["entry"]["durable"] == true;
-        let mut nodes = traces["nodes"].as_array().expect("a list").iter();
-        if nodes.all(is_durable) && places(&traces).iter().all(|(index, _)| index.is_u64()) {
+        if nodes(&traces).iter().all(is_durable)
+            && places(&traces).iter().all(|(index, _)| index.is_u64())
+        {
             break traces;
         }
         assert!(Instant::now() < deadline, "{traces:#}");
@@ -125,11 +128,7 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
         "no colours where there is no terminal"
     );
 
-    let received = client.receive_message().queue_url(&queue).send().await;
-    let received = received.expect("received");
-    let handle = received.messages()[0].receipt_handle().expect("a handle");
-    let delete = client.delete_message().queue_url(&queue);
-    delete.receipt_handle(handle).send().await.expect("deleted");
+    queue.delete(&queue.receive_one().await).await;
     let leader = cluster.leader().await;
     let trace = cluster
         .get_json(leader, &format!("/admin/messages/{id}"))
@@ -146,21 +145,18 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_shows_each_sent_message() {
     let cluster = &TestCluster::start();
-    let client = cluster.client(1);
-    let queue = create_queue(&client, "pushed").await;
+    let queue = cluster.create_queue(1, "pushed").await;
     let mut views = ClusterViews::of(cluster, 3).await;
     views.until("all nodes are seen", all_seen).await;
     let visible = |view: &Value| {
-        let nodes = view["nodes"].as_array().expect("a list");
-        let counts = nodes
+        let counts = nodes(view)
             .iter()
             .map(|node| &node["seen"]["queues"][0]["visible"]);
         counts.filter_map(Value::as_u64).max()
     };
     let mut took = Vec::new();
     for count in 1..=20_u64 {
-        let send = client.send_message().queue_url(&queue).message_body("one");
-        send.send().await.expect("sent");
+        queue.send("one").await;
         let sent_at = Instant::now();
         let is_shown = |view: &Value| visible(view) == Some(count);
         views.until("the message is shown", is_shown).await;
@@ -174,26 +170,19 @@ async fn console_shows_each_sent_message() {
 #[tokio::test(flavor = "multi_thread")]
 async fn expired_visibility_timeout_shows_in_the_counts_of_an_idle_queue() {
     let cluster = &TestCluster::start();
-    let client = cluster.client(1);
-    let queue = create_queue(&client, "given-up").await;
-    let send = client.send_message().queue_url(&queue).message_body("one");
-    send.send().await.expect("it is sent");
-    let receive = client.receive_message().queue_url(&queue);
-    let received = receive.send().await.expect("an answer");
-    let handle = received.messages()[0].receipt_handle().expect("a handle");
+    let queue = cluster.create_queue(1, "given-up").await;
+    queue.send("one").await;
+    let received = queue.receive_one().await;
     // Only the leader reports the queues.
     let are = |view: &Value, expected: (u64, u64)| {
-        let nodes = view["nodes"].as_array().expect("a list");
-        let queues = nodes.iter().map(|node| &node["seen"]["queues"][0]);
+        let queues = nodes(view).iter().map(|node| &node["seen"]["queues"][0]);
         let mut actual = queues.filter(|queue| !queue.is_null()).peekable();
         actual.peek().is_some()
             && actual.all(|it| it["visible"] == expected.0 && it["in_flight"] == expected.1)
     };
     let mut views = ClusterViews::of(cluster, 2).await;
     views.until("in flight", |now| are(now, (0, 1))).await;
-    let shorten = client.change_message_visibility().queue_url(&queue);
-    let shorten = shorten.receipt_handle(handle).visibility_timeout(2);
-    shorten.send().await.expect("it is in flight");
+    queue.change_visibility(&received, 2).await;
     let changed_at = Instant::now();
     views.until("visible", |now| are(now, (1, 0))).await;
     benchmark::at_most(
@@ -220,20 +209,15 @@ async fn open_consoles_are_limited_and_closing_one_frees_a_slot() {
         views.next().await;
         watching.push(views);
     }
-    let one_more = web::get(url(cluster, 2, "/console/events")).await;
-    let one_more = one_more.expect("an answer");
-    assert_eq!(one_more.status(), 503);
-    let sentence = one_more.text().await.expect("a sentence");
+    let (status, sentence) = cluster.get(2, "/console/events").await;
+    assert_eq!(status, 503);
     assert!(sentence.contains("16 open consoles"), "{sentence}");
     watching.pop();
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
+    let has_room = async || {
         let again = web::get(url(cluster, 2, "/console/events")).await;
-        if again.expect("an answer").status() == 200 {
-            break;
-        }
-        assert!(Instant::now() < deadline, "there is room again");
-    }
+        again.expect("an answer").status() == 200
+    };
+    until("there is room again", has_room).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -248,35 +232,26 @@ async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() 
         { "on": "link", "from": 1, "to": 3, "rule": held },
         { "on": "link", "from": 3, "to": 1, "rule": held },
     ] });
-    let http = web::client();
-    let faults = url(cluster, 1, "/console/faults");
-    let set = http
-        .post(&faults)
-        .json(&cut)
-        .send()
-        .await
-        .expect("an answer");
-    let set: Value = set.json().await.expect("JSON");
+    let api = Api::of(cluster, 1);
+    let (_, set) = api.post("/console/faults", &cut).await;
+    let set: Value = serde_json::from_str(&set).expect("JSON");
     assert_eq!(set["number"], 1, "{set:#}");
     let done = |answer: &Value| {
-        let nodes = answer["nodes"].as_array().expect("a list").clone();
-        nodes.len() == 3 && nodes.iter().all(|node| node["done"] == true)
+        nodes(answer).len() == 3 && nodes(answer).iter().all(|node| node["done"] == true)
     };
     assert!(done(&set), "{set:#}");
     let shows_fault = |view: &Value| {
-        let nodes = view["nodes"].as_array().expect("a list");
         let has = |node: &Value| node["seen"]["faults"][0]["words"] == "isolate n1";
-        nodes.iter().all(has)
+        nodes(view).iter().all(has)
     };
     // The isolated node still shows all nodes.
     views.until("the cut is seen", shows_fault).await;
-    let undone = http.delete(format!("{faults}/1")).send().await;
-    let undone: Value = undone.expect("an answer").json().await.expect("JSON");
+    let (_, undone) = api.page(Method::DELETE, "/console/faults/1").await;
+    let undone: Value = serde_json::from_str(&undone).expect("JSON");
     assert!(done(&undone), "{undone:#}");
     let is_healed = |view: &Value| {
-        let nodes = view["nodes"].as_array().expect("a list");
         let calm = |node: &Value| node["seen"]["faults"] == json!([]);
-        nodes.iter().all(calm)
+        nodes(view).iter().all(calm)
     };
     views.until("nothing is broken", is_healed).await;
 }
@@ -284,19 +259,14 @@ async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() 
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_counts_sends_receives_and_deletes_from_all_nodes() {
     let cluster = &TestCluster::start();
-    let queue = create_queue(&cluster.client(1), "counted").await;
+    let queue = cluster.create_queue(1, "counted").await;
     for id in 1..=3 {
-        let client = cluster.client(id);
-        let send = client.send_message().queue_url(&queue).message_body("one");
-        send.send().await.expect("sent");
+        queue.through(&cluster.client(id)).send("one").await;
     }
-    let client = cluster.client(2);
-    let received = client.receive_message().queue_url(&queue);
-    let received = received.max_number_of_messages(2).send().await;
+    let queue = queue.through(&cluster.client(2));
+    let received = queue.receiver().max_number_of_messages(2).send().await;
     let received = received.expect("received");
-    let handle = received.messages()[0].receipt_handle().expect("a handle");
-    let delete = client.delete_message().queue_url(&queue);
-    delete.receipt_handle(handle).send().await.expect("deleted");
+    queue.delete(&received.messages()[0]).await;
     let leader = cluster.leader().await;
     let overview = cluster.get_json(leader, "/admin/overview").await;
     let actual = &overview["queues"][0];
@@ -309,13 +279,10 @@ async fn leader_counts_sends_receives_and_deletes_from_all_nodes() {
 async fn console_forwards_only_valid_sqs_calls_to_the_chosen_node() {
     let cluster = &TestCluster::start();
     cluster.leader().await;
-    let http = web::client();
+    let api = Api::of(cluster, 1);
     let call = async |id: u64, operation: &str, input: &Value| {
-        let path = format!("/console/nodes/{id}");
         let request = json!({ "operation": operation, "input": input });
-        let asked = http.post(url(cluster, 1, &path)).json(&request);
-        let answer = asked.send().await.expect("an answer");
-        (answer.status().as_u16(), answer.text().await.expect("text"))
+        api.post(&format!("/console/nodes/{id}"), &request).await
     };
     let queue = json!({ "QueueName": "orders" });
     for id in 1..=3 {
@@ -413,8 +380,7 @@ async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
         );
     }
     for path in ["/console/faults", "/console/faults/1", "/console/nodes/1"] {
-        let got = http.get(url(cluster, 1, path)).send().await;
-        assert_eq!(got.expect("an answer").status(), 405, "{path}");
+        assert_eq!(cluster.get(1, path).await.0, 405, "{path}");
     }
     let page = web::get(url(cluster, 1, "/console"))
         .await
@@ -434,21 +400,15 @@ async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn peek_top_and_status_commands_show_messages_and_nodes() {
     let cluster = &TestCluster::start();
-    let client = cluster.client(1);
-    let queue = create_queue(&client, "shown").await;
-    let send = client.send_message().queue_url(&queue);
-    send.message_body("one\nand two")
-        .send()
-        .await
-        .expect("sent");
+    let queue = cluster.create_queue(1, "shown").await;
+    queue.send("one\nand two").await;
     let queues = cluster.stdout(&["peek"]);
     assert!(queues.contains("shown"), "{queues}");
-    let queues: Value = serde_json::from_str(&cluster.stdout(&["peek", "--json"])).expect("JSON");
+    let queues = cluster.json(&["peek"]);
     assert_eq!(queues["queues"][0]["visible"], 1);
     let peeked = cluster.stdout(&["peek", "shown"]);
     assert!(peeked.contains("one⏎and two"), "{peeked}");
-    let peeked: Value =
-        serde_json::from_str(&cluster.stdout(&["peek", "shown", "--json"])).expect("JSON");
+    let peeked = cluster.json(&["peek", "shown"]);
     assert_eq!(peeked["messages"][0]["body"], "one\nand two");
     let top = cluster.stdout(&["top"]);
     for part in ["n1", "n2", "n3", "leader", "follower", "shown"] {

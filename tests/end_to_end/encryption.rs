@@ -42,8 +42,7 @@ async fn bodies_are_not_stored_in_plaintext_and_survive_a_restart(cluster: &Test
     }
     let topics = Api::at(cluster.api(1));
     let topic = topics.create_topic("t", &[]).await;
-    let raw = [("RawMessageDelivery", "true")];
-    topics.subscribe(&topic, &queue.arn().await, &raw).await;
+    topics.subscribe_raw(&topic, &queue.arn().await).await;
     topics.publish(&topic, "marked-of-a-topic").await;
 
     let actual = queue.attribute(QueueAttributeName::SqsManagedSseEnabled);
@@ -82,12 +81,9 @@ async fn content_based_deduplication_id_does_not_depend_on_encryption(cluster: &
     let original = sent("x", None).await;
     assert_eq!(sent("x", None).await, original);
     assert_eq!(sent("y", Some(SHA256_OF_X)).await, original);
-    let in_clear = queue
-        .client
-        .set_queue_attributes()
-        .queue_url(&queue.url)
-        .attributes(QueueAttributeName::SqsManagedSseEnabled, "false");
-    in_clear.send().await.expect("set");
+    queue
+        .set_attribute(QueueAttributeName::SqsManagedSseEnabled, "false")
+        .await;
     assert_eq!(sent("x", None).await, original);
 
     let received = queue.receive_one().await;

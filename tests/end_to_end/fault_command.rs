@@ -1,12 +1,12 @@
 //! The predictions, remote use and errors of `zonemq fault`.
 
-use std::time::{Duration, Instant};
-
+use reqwest::Method;
 use serde_json::Value;
-use zonemq_tests::binary;
-use zonemq_tests::fault_cluster::{FaultCluster, LONG_TIMEOUT};
+use zonemq_tests::binary::{self, assert_usage_error};
+use zonemq_tests::fault_cluster::FaultCluster;
+use zonemq_tests::raw_http::Api;
 use zonemq_tests::single_node::SingleNode;
-use zonemq_tests::web;
+use zonemq_tests::wait::until;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn faults_are_predicted_and_injected_through_any_node() {
@@ -32,15 +32,9 @@ fn dry_run_and_invalid_faults_inject_nothing(test: &FaultCluster) {
         ("pause n1 --for 25h", "faults last at most 24h"),
         ("undo 99", "no fault 99 is active"),
     ] {
-        let output = test.cluster.try_fault(words);
-        let why = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{words}: {why}");
-        assert!(why.contains(sentence), "{words}: {why}");
+        assert_usage_error(&test.cluster.try_fault(words), sentence);
     }
-    assert_eq!(
-        test.cluster.fault_json("status")["faults"],
-        Value::Array(vec![])
-    );
+    test.assert_no_faults();
 }
 
 fn faults_are_injected_and_healed_through_an_endpoint(test: &FaultCluster) {
@@ -60,33 +54,27 @@ fn faults_are_injected_and_healed_through_an_endpoint(test: &FaultCluster) {
     let refused = fault("kill n1");
     assert_eq!(refused.status.code(), Some(2), "{refused:?}");
     output_of("heal");
-    assert_eq!(
-        test.cluster.fault_json("status")["faults"],
-        Value::Array(vec![])
-    );
+    test.assert_no_faults();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fault_injection_is_forbidden_unless_enabled_at_startup() {
     let node = SingleNode::start(&[], &[]);
-    let api = node.api;
-    let url = format!("http://{api}/admin/faults");
-    let until = Instant::now() + LONG_TIMEOUT;
-    let answer = loop {
-        match web::get(&url).await {
-            Ok(answer) => break answer,
-            Err(error) => assert!(Instant::now() < until, "{error}"),
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
+    let api = Api::at(node.api);
+    let answers = async || {
+        api.request(Method::GET, "/admin/faults")
+            .send()
+            .await
+            .is_ok()
     };
-    let (status, printed) = (answer.status(), answer.text().await.expect("a sentence"));
-    // The console cannot forward calls through this node either.
+    until("the node answers", answers).await;
     let call = serde_json::json!({ "operation": "ListQueues", "input": {} });
-    let through = web::client().post(format!("http://{api}/console/nodes/1"));
-    let through = through.json(&call).send().await.expect("an answer");
-    let (refused, why) = (through.status(), through.text().await.expect("a sentence"));
-    for (status, printed) in [(status, printed), (refused, why)] {
-        assert_eq!(status.as_u16(), 403, "{printed}");
+    for (status, printed) in [
+        api.page(Method::GET, "/admin/faults").await,
+        // The console cannot forward calls through this node either.
+        api.post("/console/nodes/1", &call).await,
+    ] {
+        assert_eq!(status, 403, "{printed}");
         assert!(printed.contains("--enable-faults"), "{printed}");
     }
 }

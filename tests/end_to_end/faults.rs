@@ -4,28 +4,23 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use zonemq_tests::benchmark;
-use zonemq_tests::cluster::Status;
-use zonemq_tests::fault_cluster::{
-    FaultCluster, LONG_TIMEOUT, SHORT_TIMEOUT, assert_expected, assert_unavailable,
-};
+use zonemq_tests::fault_cluster::{FaultCluster, LONG_TIMEOUT, SHORT_TIMEOUT, assert_unavailable};
 use zonemq_tests::web;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn isolation_shorter_than_the_election_timeout_keeps_the_leader() {
     let test = &FaultCluster::new().await;
-    let fault = test.cluster.fault_json("isolate leader --for 20ms");
+    let fault = test.inject("isolate leader --for 20ms");
     let observation = &fault["observation"];
     assert_eq!(observation["before"], observation["after"], "{fault}");
     assert_eq!(observation["ended_early"], true, "{fault}");
-    assert_expected(&fault);
     test.wait_until_recovered().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_majority_side_of_a_partition_elects_a_leader() {
     let test = &FaultCluster::new().await;
-    let fault = test.cluster.fault_json("partition leader rest");
-    assert_expected(&fault);
+    let fault = test.inject("partition leader rest");
     assert_eq!(fault["prediction"]["leadership"]["outlook"], "changes");
     assert!(fault["observation"]["leaderless_millis"].as_u64() > Some(100));
     assert_unavailable(&test.send(test.leader, SHORT_TIMEOUT).await);
@@ -38,8 +33,7 @@ async fn only_the_majority_side_of_a_partition_elects_a_leader() {
     test.wait_until_recovered().await;
 
     // With each node isolated, there is no leader, and no send is acknowledged.
-    let fault = test.cluster.fault_json("partition a b c");
-    assert_expected(&fault);
+    let fault = test.inject("partition a b c");
     assert_eq!(fault["prediction"]["leadership"]["outlook"], "nobody");
     let sent = tokio::join!(
         test.send(1, SHORT_TIMEOUT),
@@ -58,11 +52,8 @@ async fn isolated_zone_is_unavailable_until_the_fault_expires() {
     let test = &FaultCluster::new().await;
     let away = test.followers[0];
     let zone = ["a", "b", "c"][usize::try_from(away).expect("small") - 1];
-    let fault = test
-        .cluster
-        .fault_json(&format!("isolate zone:{zone} --for 4s"));
+    let fault = test.inject(&format!("isolate zone:{zone} --for 4s"));
     let began = Instant::now();
-    assert_expected(&fault);
     assert_eq!(fault["prediction"]["connected"], 2);
     test.assert_not_replicated_to(away).await;
     assert_unavailable(&test.send(away, SHORT_TIMEOUT).await);
@@ -72,8 +63,7 @@ async fn isolated_zone_is_unavailable_until_the_fault_expires() {
     // The command has exited, so the nodes themselves must end the fault.
     test.wait_until_recovered().await;
     assert!(began.elapsed() > Duration::from_secs(2));
-    let active = test.cluster.fault_json("status");
-    assert_eq!(active["faults"], Value::Array(vec![]));
+    test.assert_no_faults();
     test.wait_until_recovered().await;
 }
 
@@ -81,10 +71,7 @@ async fn isolated_zone_is_unavailable_until_the_fault_expires() {
 async fn one_way_cut_from_the_leader_affects_only_that_follower() {
     let test = &FaultCluster::new().await;
     let [away, other] = test.followers;
-    let fault = test
-        .cluster
-        .fault_json(&format!("cut n{}->n{away}", test.leader));
-    assert_expected(&fault);
+    let fault = test.inject(&format!("cut n{}->n{away}", test.leader));
     assert_eq!(fault["prediction"]["leadership"]["outlook"], "stays");
     test.assert_not_replicated_to(away).await;
     test.send(other, SHORT_TIMEOUT).await.expect("acknowledged");
@@ -95,8 +82,7 @@ async fn one_way_cut_from_the_leader_affects_only_that_follower() {
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_that_can_send_but_not_receive_is_replaced() {
     let test = &FaultCluster::new().await;
-    let fault = test.cluster.fault_json("cut all->leader");
-    assert_expected(&fault);
+    let fault = test.inject("cut all->leader");
     let gap = fault["observation"]["leaderless_millis"].as_u64();
     assert!(
         gap > Some(1000),
@@ -113,16 +99,14 @@ async fn half_open_and_refused_connections_disconnect_a_follower() {
     let [away, other] = test.followers;
     for word in ["half-open", "refuse", "cut"] {
         let words = format!("{word} n{away}-n{}", test.leader);
-        let fault = test.cluster.fault_json(&words);
-        assert_expected(&fault);
+        let fault = test.inject(&words);
         test.assert_not_replicated_to(away).await;
         assert_unavailable(&test.send(away, SHORT_TIMEOUT).await);
         test.send(other, SHORT_TIMEOUT).await.expect("acknowledged");
         test.undo(&fault);
         test.wait_until_recovered().await;
     }
-    let fault = test.cluster.fault_json("half-open leader");
-    assert_expected(&fault);
+    let fault = test.inject("half-open leader");
     assert_ne!(fault["observation"]["after"]["leader"], test.leader);
     test.undo(&fault);
     test.wait_until_recovered().await;
@@ -133,8 +117,7 @@ async fn link_latency_adds_one_round_trip_to_each_send() {
     let test = &FaultCluster::new().await;
     let usual = test.sends(test.leader, 10).await;
     // Beyond 25 ms the leader loses its lease, and takes no writes.
-    let fault = test.cluster.fault_json("slow leader --latency 22ms");
-    assert_expected(&fault);
+    let fault = test.inject("slow leader --latency 22ms");
     let slow = test.sends(test.leader, 10).await;
     println!("usual {usual:?}, with 22 ms there and back {slow:?}");
     assert!(slow[0] >= Duration::from_millis(44), "{slow:?}");
@@ -146,8 +129,7 @@ async fn link_latency_adds_one_round_trip_to_each_send() {
         "slow n{}-n{} --latency 200ms",
         test.leader, test.followers[0]
     );
-    let fault = test.cluster.fault_json(&one);
-    assert_expected(&fault);
+    test.inject(&one);
     test.wait_until_faster_than(Duration::from_millis(200))
         .await;
     test.cluster.fault_json("heal");
@@ -158,8 +140,7 @@ async fn link_latency_adds_one_round_trip_to_each_send() {
 async fn jitter_and_packet_loss_delay_some_sends() {
     let test = &FaultCluster::new().await;
     let usual = test.sends(test.leader, 20).await;
-    let fault = test.cluster.fault_json("slow leader --jitter 24ms");
-    assert_expected(&fault);
+    let fault = test.inject("slow leader --jitter 24ms");
     let jittery = test.sends(test.leader, 20).await;
     let least = Duration::from_millis(8);
     assert!(jittery[10] > least, "{jittery:?}");
@@ -170,8 +151,7 @@ async fn jitter_and_packet_loss_delay_some_sends() {
     );
     test.undo(&fault);
 
-    let fault = test.cluster.fault_json("slow all --loss 30%");
-    assert_expected(&fault);
+    let fault = test.inject("slow all --loss 30%");
     let lossy = test.sends(test.followers[0], 20).await;
     println!("with loss {lossy:?}");
     // The first retransmission of TCP.
@@ -183,10 +163,7 @@ async fn jitter_and_packet_loss_delay_some_sends() {
 #[tokio::test(flavor = "multi_thread")]
 async fn bandwidth_limit_delays_large_messages() {
     let test = &FaultCluster::new().await;
-    let fault = test
-        .cluster
-        .fault_json("slow leader --bytes-per-second 100000");
-    assert_expected(&fault);
+    let fault = test.inject("slow leader --bytes-per-second 100000");
     let client = test.client(test.leader, LONG_TIMEOUT);
     let began = Instant::now();
     let request = client.send_message().queue_url(&test.url);
@@ -203,10 +180,10 @@ async fn bandwidth_limit_delays_large_messages() {
 async fn slow_disks_delay_sends_only_if_a_majority_is_slow() {
     let test = &FaultCluster::new().await;
     let one = format!("slow-disk n{} --fsync 400ms", test.followers[0]);
-    assert_expected(&test.cluster.fault_json(&one));
+    test.inject(&one);
     test.wait_until_faster_than(Duration::from_millis(400))
         .await;
-    assert_expected(&test.cluster.fault_json("slow-disk all --fsync 400ms"));
+    test.inject("slow-disk all --fsync 400ms");
     let slow = test.sends(test.leader, 3).await;
     assert!(slow[0] >= Duration::from_millis(400), "{slow:?}");
     test.cluster.fault_json("heal");
@@ -219,7 +196,7 @@ async fn slow_disks_delay_sends_only_if_a_majority_is_slow() {
 async fn leader_stays_healthy_while_all_disks_are_slow() {
     let test = &FaultCluster::new().await;
     let health = format!("http://{}/health", test.cluster.api(test.leader));
-    assert_expected(&test.cluster.fault_json("slow-disk all --fsync 3s"));
+    test.inject("slow-disk all --fsync 3s");
     let watch = async {
         loop {
             let answer = web::get(&health).await.expect("an answer");
@@ -239,8 +216,7 @@ async fn leader_stays_healthy_while_all_disks_are_slow() {
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_with_a_full_disk_transfers_leadership() {
     let test = &FaultCluster::new().await;
-    let fault = test.cluster.fault_json("full-disk leader");
-    assert_expected(&fault);
+    let fault = test.inject("full-disk leader");
     assert_eq!(fault["prediction"]["leadership"]["outlook"], "changes");
     assert_ne!(test.cluster.leader().await, test.leader);
     for id in 1..=3 {
@@ -257,10 +233,7 @@ async fn full_disks_on_a_majority_reject_sends_but_allow_receives_and_deletes() 
         .await
         .expect("acknowledged");
     let [one, other] = test.followers;
-    let fault = test
-        .cluster
-        .fault_json(&format!("full-disk n{one},n{other}"));
-    assert_expected(&fault);
+    let fault = test.inject(&format!("full-disk n{one},n{other}"));
     let until = Instant::now() + LONG_TIMEOUT;
     let why = loop {
         match test.send(one, SHORT_TIMEOUT).await {
@@ -279,8 +252,7 @@ async fn full_disks_on_a_majority_reject_sends_but_allow_receives_and_deletes() 
     deleted.expect("a delete succeeds");
     let (health, says) = test.cluster.get(test.leader, "/health").await;
     assert!(health == 200 && says.contains(&named), "{says}");
-    let shown = test.cluster.zonemq(&["status"]);
-    let shown = String::from_utf8_lossy(&shown.stdout).into_owned();
+    let shown = test.cluster.stdout(&["status"]);
     assert!(
         shown.contains(&format!("The disk of n{one} is full")),
         "{shown}"
@@ -294,15 +266,13 @@ async fn full_disks_on_a_majority_reject_sends_but_allow_receives_and_deletes() 
 async fn node_cut_off_from_its_clients_keeps_replicating() {
     let test = &FaultCluster::new().await;
     let away = test.followers[0];
-    let fault = test.cluster.fault_json(&format!("clients-only n{away}"));
-    assert_expected(&fault);
+    let fault = test.inject(&format!("clients-only n{away}"));
     let held = test.send(away, Duration::from_secs(1)).await;
     assert!(held.is_err_and(|why| why.contains("timeout")));
     test.send(test.leader, SHORT_TIMEOUT)
         .await
         .expect("acknowledged");
-    let wait = test.cluster.wait_until("it follows", Status::all_caught_up);
-    wait.await;
+    test.cluster.caught_up().await;
     // A waiting request continues when the fault is removed.
     let held_for = Duration::from_millis(500);
     let (sent, ()) = tokio::join!(test.send(away, LONG_TIMEOUT), async {
@@ -316,8 +286,7 @@ async fn node_cut_off_from_its_clients_keeps_replicating() {
 #[tokio::test(flavor = "multi_thread")]
 async fn send_takes_effect_although_its_response_is_lost() {
     let test = &FaultCluster::new().await;
-    let fault = test.cluster.fault_json("lose-responses leader");
-    assert_expected(&fault);
+    let fault = test.inject("lose-responses leader");
     let lost = test.send(test.leader, Duration::from_secs(1)).await;
     assert!(lost.is_err_and(|why| why.contains("timeout")));
     let client = test.client(test.followers[0], SHORT_TIMEOUT);
@@ -331,8 +300,7 @@ async fn send_takes_effect_although_its_response_is_lost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn paused_and_killed_nodes_return_when_the_fault_expires() {
     let test = &FaultCluster::new().await;
-    let fault = test.cluster.fault_json("pause leader --for 3s");
-    assert_expected(&fault);
+    let fault = test.inject("pause leader --for 3s");
     assert_ne!(fault["observation"]["after"]["leader"], test.leader);
     let active = test.cluster.fault_json("status");
     assert_eq!(active["faults"][0]["number"], fault["number"], "{active}");
@@ -341,10 +309,7 @@ async fn paused_and_killed_nodes_return_when_the_fault_expires() {
     test.wait_until_no_faults().await;
 
     let before = test.cluster.status();
-    let fault = test
-        .cluster
-        .fault_json(&format!("kill n{} --for 2s", test.leader));
-    assert_expected(&fault);
+    test.inject(&format!("kill n{} --for 2s", test.leader));
     let wait = test.cluster.wait_until("another process", |status| {
         let nodes = status.nodes.iter().zip(&before.nodes);
         let mut only_it = nodes.map(|(now, then)| (now.id == test.leader) == (now.pid != then.pid));
@@ -354,9 +319,8 @@ async fn paused_and_killed_nodes_return_when_the_fault_expires() {
 
     // The same faults can be removed by their numbers.
     let killed = test.cluster.fault_json("kill follower");
-    let paused = test.cluster.fault_json("pause follower");
+    let paused = test.inject("pause follower");
     assert_eq!(paused["prediction"]["leadership"]["outlook"], "nobody");
-    assert_expected(&paused);
     test.undo(&paused);
     test.undo(&killed);
     test.wait_until_recovered().await;
@@ -365,8 +329,7 @@ async fn paused_and_killed_nodes_return_when_the_fault_expires() {
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_transfers_leadership_and_keeps_active_faults() {
     let test = &FaultCluster::new().await;
-    let injected = test.cluster.fault_json("restart leader");
-    assert_expected(&injected);
+    let injected = test.inject("restart leader");
     let gap = injected["observation"]["leaderless_millis"].as_u64();
     assert!(gap < Some(300), "{injected:#}");
     let leader = test.cluster.leader().await;

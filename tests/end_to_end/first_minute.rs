@@ -5,7 +5,6 @@ use zonemq_tests::binary;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::drain::assert_empty;
-use zonemq_tests::queue::Queue;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn message_is_sent_received_and_deleted_through_different_nodes() {
@@ -96,7 +95,7 @@ async fn commands_of_the_readme_cause_a_failover_and_the_first_message_survives_
     assert_eq!(failovers, 1, "{printed}");
     assert!(printed.contains("my first message"), "{printed}");
     cluster.caught_up().await;
-    let hello = Queue::create(&cluster.client(2), "hello", &[]).await;
+    let hello = cluster.create_queue(2, "hello").await;
     assert_eq!(hello.receive_one().await.body(), Some("my first message"));
     cluster.down();
 }

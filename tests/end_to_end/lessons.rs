@@ -1,8 +1,6 @@
 //! The tutorial lessons of `zonemq learn` run unattended on a real cluster, and show the expected results.
 
-use std::process::Output;
-
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, assert_usage_error};
 use zonemq_tests::cluster::TestCluster;
 
 /// Runs a lesson, and returns its output.
@@ -14,12 +12,6 @@ fn played(cluster: &TestCluster, lesson: &str) -> String {
     assert!(output.status.success(), "{lesson}: {errors}\n{printed}");
     assert!(printed.contains("The end of the lesson."), "{printed}");
     printed
-}
-
-fn assert_refused(output: &Output, part: &str) {
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{printed}");
-    assert!(printed.contains(part), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -58,23 +50,23 @@ async fn lesson_requires_a_terminal_or_demo_mode_and_a_healthy_cluster() {
     let cluster = TestCluster::start();
     cluster.leader().await;
     let waits = cluster.zonemq(&["learn", "quorum"]);
-    assert_refused(&waits, "use --demo to run it without one");
+    assert_usage_error(&waits, "use --demo to run it without one");
     let unknown = cluster.zonemq(&["learn", "juggling", "--demo"]);
-    assert_refused(
+    assert_usage_error(
         &unknown,
         "invalid value 'juggling' for '[LESSON]...' [possible values: quorum, leader-loss,",
     );
     let simulated = cluster.zonemq(&["learn", "power", "--demo"]);
-    assert_refused(
+    assert_usage_error(
         &simulated,
         "run `zonemq learn power --lecture lecture.html`",
     );
     cluster.fault_json("slow n1-n2 --latency 1ms --no-watch");
     let broken = cluster.zonemq(&["learn", "quorum", "--demo"]);
-    assert_refused(&broken, "`zonemq fault heal` repairs it");
+    assert_usage_error(&broken, "`zonemq fault heal` repairs it");
     cluster.fault_json("heal");
     let nowhere = tempfile::tempdir().expect("a folder");
     let data = nowhere.path().join("data").display().to_string();
     let none = binary::run(&["learn", "quorum", "--demo", "--data", &data]);
-    assert_refused(&none, "there is no cluster");
+    assert_usage_error(&none, "there is no cluster");
 }

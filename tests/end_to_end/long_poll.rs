@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use aws_sdk_sqs::Client;
 use aws_sdk_sqs::error::ProvideErrorMetadata;
 use aws_sdk_sqs::operation::receive_message::ReceiveMessageOutput;
 use aws_sdk_sqs::types::QueueAttributeName::RedrivePolicy;
@@ -25,13 +24,9 @@ async fn until_one_waits(cluster: &TestCluster) {
 /// Starts the only long poll of the cluster, and returns once it is waiting.
 async fn waiting_receiver(
     cluster: &TestCluster,
-    client: &Client,
-    queue_url: &str,
+    queue: &Queue,
 ) -> JoinHandle<(ReceiveMessageOutput, Instant)> {
-    let receive = client
-        .receive_message()
-        .queue_url(queue_url)
-        .wait_time_seconds(20);
+    let receive = queue.receiver().wait_time_seconds(20);
     let receiver = tokio::spawn(async move {
         let received = receive.send().await.expect("a long poll never fails");
         (received, Instant::now())
@@ -44,17 +39,13 @@ async fn waiting_receiver(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_long_poll_is_woken_by_a_send_on_another_node() {
     let cluster = TestCluster::start();
-    let url = create_queue(&cluster.client(1), "orders").await;
+    let queue = cluster.create_queue(1, "orders").await;
     let mut delays = Vec::new();
     for (receiving, sending) in [(1, 2), (2, 3), (3, 1)].repeat(3) {
-        let waiting = waiting_receiver(&cluster, &cluster.client(receiving), &url).await;
-        let sender = cluster.client(sending);
+        let waiting = waiting_receiver(&cluster, &queue.through(&cluster.client(receiving))).await;
+        let sender = queue.through(&cluster.client(sending));
         let sent_at = Instant::now();
-        let send = sender
-            .send_message()
-            .queue_url(&url)
-            .message_body("wake up");
-        send.send().await.expect("sent");
+        sender.send("wake up").await;
         let (received, at) = waiting.await.expect("no panic");
         assert_eq!(received.messages().len(), 1);
         delays.push(at - sent_at);
@@ -84,8 +75,8 @@ async fn message_for_a_waiting_receiver_costs_one_entry_and_its_deletion_another
             .expect("a leader")
     };
     for node in 1..=3 {
-        let queue = Queue::create(&cluster.client(node), "orders", &[]).await;
-        let waiting = waiting_receiver(&cluster, &queue.client, &queue.url).await;
+        let queue = cluster.create_queue(node, "orders").await;
+        let waiting = waiting_receiver(&cluster, &queue).await;
         // The receiver finds nothing in this entry, and waits on.
         queue
             .message("delayed")
@@ -117,7 +108,7 @@ async fn long_poll_that_moves_a_dead_letter_to_another_group_gets_the_next_messa
     assert_ne!(group_of("orders").await, group_of("failed").await);
     queue.send("poison").await;
     let poison = queue.receive_one().await;
-    let waiting = waiting_receiver(&cluster, &client, &queue.url).await;
+    let waiting = waiting_receiver(&cluster, &queue).await;
     queue.change_visibility(&poison, 0).await;
     let moved = dead.receiver().wait_time_seconds(20).send().await;
     assert_eq!(bodies(moved.expect("received").messages()), ["poison"]);
@@ -158,36 +149,27 @@ async fn receiver_whose_key_is_deleted_while_it_waits_gets_no_message() {
 async fn long_poll_does_not_keep_other_responses_in_memory(cluster: &TestCluster) {
     const SENDS: usize = 100;
     for node in 1..=3 {
-        let client = cluster.client(node);
-        let quiet = create_queue(&client, "quiet").await;
-        let busy = create_queue(&client, "busy").await;
-        let waiting = waiting_receiver(cluster, &client, &quiet).await;
+        let quiet = cluster.create_queue(node, "quiet").await;
+        let busy = Queue::create(&quiet.client, "busy", &[]).await;
+        let waiting = waiting_receiver(cluster, &quiet).await;
         for _ in 0..SENDS {
-            let send = client.send_message().queue_url(&busy).message_body("done");
-            send.send().await.expect("sent");
+            busy.send("done").await;
         }
         cluster.caught_up().await;
         let kept = cluster.metric("zonemq_remembered_replies").await;
         // The last few of each node, on each of the three.
         assert!(kept < 30.0, "{kept} replies");
         assert!(kept > 0.0, "none is kept: a retry would count twice");
-        client
-            .send_message()
-            .queue_url(&quiet)
-            .message_body("that is all")
-            .send()
-            .await
-            .expect("sent");
+        quiet.send("that is all").await;
         waiting.await.expect("no panic");
     }
 }
 
 async fn advancing_the_clock_past_a_delay_wakes_a_long_poll(cluster: &TestCluster) {
-    let client = cluster.client(2);
-    let url = create_queue(&client, "late").await;
-    let send = client.send_message().queue_url(&url).message_body("late");
+    let queue = cluster.create_queue(2, "late").await;
+    let send = queue.message("late");
     send.delay_seconds(900).send().await.expect("sent");
-    let waiting = waiting_receiver(cluster, &client, &url).await;
+    let waiting = waiting_receiver(cluster, &queue).await;
     cluster.advance_clock(3, Duration::from_mins(15)).await;
     let woken = tokio::time::timeout(Duration::from_secs(10), waiting).await;
     let (received, _) = woken.expect("woken").expect("no panic");
@@ -195,20 +177,14 @@ async fn advancing_the_clock_past_a_delay_wakes_a_long_poll(cluster: &TestCluste
 }
 
 async fn a_long_poll_survives_the_death_of_the_leader(cluster: &TestCluster) {
-    let url = create_queue(&cluster.client(1), "orders").await;
+    let queue = cluster.create_queue(1, "orders").await;
     let old = cluster.leader().await;
     let survivors = cluster.clients_except(old);
-    let waiting = waiting_receiver(cluster, &survivors[0], &url).await;
+    let waiting = waiting_receiver(cluster, &queue.through(&survivors[0])).await;
 
     cluster.fault("kill", &format!("n{old}"));
-    cluster
-        .wait_until("another node leads", |status| status.leader().is_some())
-        .await;
-    let send = survivors[1].send_message().queue_url(&url);
-    send.message_body("after the fall")
-        .send()
-        .await
-        .expect("sent");
+    cluster.leader().await;
+    queue.through(&survivors[1]).send("after the fall").await;
 
     let (received, _) = waiting.await.expect("no panic");
     assert_eq!(received.messages()[0].body(), Some("after the fall"));
@@ -219,7 +195,7 @@ async fn a_long_poll_survives_the_death_of_the_leader(cluster: &TestCluster) {
 async fn abandoned_long_polls_do_not_block_new_ones(cluster: &TestCluster) {
     const BURST_SIZE: usize = 1000;
     let quiet = create_queue(&cluster.client(1), "crowded").await;
-    let url = create_queue(&cluster.client(1), "stayers").await;
+    let stayers = cluster.create_queue(1, "stayers").await;
     let body = format!(r#"{{"QueueUrl": "{quiet}", "WaitTimeSeconds": 20}}"#);
     let request = format!(
         "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: {JSON}\r\n\
@@ -231,10 +207,9 @@ async fn abandoned_long_polls_do_not_block_new_ones(cluster: &TestCluster) {
         for _ in 0..BURST_SIZE {
             api.send_and_disconnect(request.as_bytes()).await;
         }
-        let client = cluster.client(node);
-        let waiting = waiting_receiver(cluster, &client, &url).await;
-        let send = client.send_message().queue_url(&url).message_body("stayed");
-        send.send().await.expect("sent");
+        let queue = stayers.through(&cluster.client(node));
+        let waiting = waiting_receiver(cluster, &queue).await;
+        queue.send("stayed").await;
         let (received, _) = waiting.await.expect("no panic");
         assert_eq!(received.messages()[0].body(), Some("stayed"));
     }

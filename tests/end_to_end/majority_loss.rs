@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use aws_sdk_sqs::error::ProvideErrorMetadata;
@@ -12,23 +11,21 @@ use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_tests::drain::{assert_empty, assert_exactly_as_sent, drain};
 use zonemq_tests::senders::Senders;
 
+use super::outages::copy_folder;
+
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_majority_a_send_waits_and_then_fails_with_the_reason() {
     let cluster = TestCluster::start_with(&["--request-timeout", "2s"]);
     let url = create_queue(&cluster.client(1), "orders").await;
-    let mut senders = Senders::start(&cluster.clients_except(0), &url, 4);
-    senders.acknowledge(40).await;
-    let before = senders.finish().await;
+    let before = Senders::run(&cluster.clients_except(0), &url, 4, 40).await;
     assert_eq!(before.errors, Vec::<String>::new());
 
     let leader = cluster.leader().await;
     let other = 1 + leader % 3;
     let left = 6 - leader - other;
-    for dead in [leader, other] {
-        cluster.fault("kill", &format!("n{dead}"));
-    }
+    cluster.fault_nodes("kill", &[leader, other]);
     let client = cluster.client(left);
     let asked = Instant::now();
     let refused = client
@@ -49,12 +46,8 @@ async fn without_a_majority_a_send_waits_and_then_fails_with_the_reason() {
     );
 
     cluster.fault("restart", &format!("n{other}"));
-    cluster
-        .wait_until("two nodes agree again", |status| status.leader().is_some())
-        .await;
-    let mut senders = Senders::start(std::slice::from_ref(&client), &url, 4);
-    senders.acknowledge(40).await;
-    let after = senders.finish().await;
+    cluster.leader().await;
+    let after = Senders::run(std::slice::from_ref(&client), &url, 4, 40).await;
     assert_eq!(after.errors, Vec::<String>::new());
 
     // The refused send was never acknowledged: it may have happened, at most once.
@@ -79,9 +72,7 @@ async fn messages_survive_a_full_restart(cluster: &mut TestCluster) {
     let url = create_queue(&cluster.client(1), "orders").await;
     let mut acknowledged = Vec::new();
     for _ in 0..2 {
-        let mut senders = Senders::start(&cluster.clients_except(0), &url, 8);
-        senders.acknowledge(100).await;
-        let sent = senders.finish().await;
+        let sent = Senders::run(&cluster.clients_except(0), &url, 8, 100).await;
         assert_eq!(sent.errors, Vec::<String>::new());
         acknowledged.extend(sent.acknowledged);
         cluster.down();
@@ -93,27 +84,19 @@ async fn messages_survive_a_full_restart(cluster: &mut TestCluster) {
     assert_empty(&all[0], &url).await;
 }
 
-fn copied(from: &Path, to: &Path) {
-    let mut copy = Command::new("cp");
-    let status = copy.arg("-a").args([from, to]).status();
-    assert!(status.expect("cp is there").success());
-}
-
 async fn backup_of_one_node_restores_a_cluster_that_lost_all_disks(cluster: &mut TestCluster) {
     let url = create_queue(&cluster.client(1), "orders").await;
-    let mut senders = Senders::start(&cluster.clients_except(0), &url, 8);
-    senders.acknowledge(100).await;
-    let sent = senders.finish().await;
+    let sent = Senders::run(&cluster.clients_except(0), &url, 8, 100).await;
     cluster.caught_up().await;
     cluster.terminate(2).await;
     let backup = tempfile::tempdir().expect("a folder");
-    copied(&cluster.node_folder(2), &backup.path().join("n2"));
+    copy_folder(&cluster.node_folder(2), &backup.path().join("n2"));
     cluster.down();
 
     for node in 1..=3 {
         fs::remove_dir_all(cluster.node_folder(node)).expect("it goes");
     }
-    copied(&backup.path().join("n2"), &cluster.node_folder(2));
+    copy_folder(&backup.path().join("n2"), &cluster.node_folder(2));
     cluster.up_and_recover(&["n2"]);
     let all = cluster.clients_except(0);
     assert_exactly_as_sent(&sent.acknowledged, &drain(&all, &url).await);
@@ -124,14 +107,12 @@ async fn lost_single_voter_is_restored_from_a_learner() {
     let mut cluster = TestCluster::start_with(&["--zones", "a"]);
     let url = create_queue(&cluster.client(1), "orders").await;
     cluster.stdout(&["member", "add", "--zone", "b"]);
-    let mut senders = Senders::start(&[cluster.client(1)], &url, 8);
-    senders.acknowledge(100).await;
-    let sent = senders.finish().await;
+    let sent = Senders::run(&[cluster.client(1)], &url, 8, 100).await;
     cluster.caught_up().await;
     cluster.down();
 
     fs::remove_dir_all(cluster.node_folder(1)).expect("it goes");
-    copied(&cluster.node_folder(2), &cluster.node_folder(1));
+    copy_folder(&cluster.node_folder(2), &cluster.node_folder(1));
     let copy = cluster.node_folder(1).display().to_string();
     let recovered = binary::run(&["recover", "n1", "--copy", &copy]);
     assert!(recovered.status.success(), "{recovered:?}");
@@ -169,21 +150,15 @@ async fn node_with_a_rolled_back_disk_forms_no_quorum_with_a_stale_node() {
     cluster.caught_up().await;
     cluster.terminate(2).await;
     let backup = tempfile::tempdir().expect("a folder");
-    copied(&cluster.node_folder(2), &backup.path().join("n2"));
+    copy_folder(&cluster.node_folder(2), &backup.path().join("n2"));
     restart_and_wait_for_peers(&cluster, 2).await;
     cluster.terminate(1).await;
-    let mut senders = Senders::start(&[cluster.client(3)], &url, 1);
-    senders.acknowledge(10).await;
-    let sent = senders.finish().await;
-    for node in ["n2", "n3"] {
-        cluster.fault("kill", node);
-    }
+    let sent = Senders::run(&[cluster.client(3)], &url, 1, 10).await;
+    cluster.fault_nodes("kill", &[2, 3]);
 
     fs::remove_dir_all(cluster.node_folder(2)).expect("it goes");
-    copied(&backup.path().join("n2"), &cluster.node_folder(2));
-    for node in ["n1", "n2"] {
-        cluster.fault("restart", node);
-    }
+    copy_folder(&backup.path().join("n2"), &cluster.node_folder(2));
+    cluster.fault_nodes("restart", &[1, 2]);
     let log = cluster.node_folder(2).join("node.log");
     let is_noticed = |status: &Status| {
         assert!(

@@ -177,13 +177,7 @@ async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_that_queue(
     let (sqs, topics) = (client("x", "sqs"), client("x", "sns"));
     let topic = topics.create_topic("events", &[]).await;
     let guessed = |name| format!("arn:aws:sqs:us-east-1:000000000000:{name}");
-    topics
-        .subscribe(
-            &topic,
-            &guessed("orders"),
-            &[("RawMessageDelivery", "true")],
-        )
-        .await;
+    topics.subscribe_raw(&topic, &guessed("orders")).await;
     topics.publish(&topic, "published").await;
     assert_eq!(receive(&sqs, "orders").await, "published");
 

@@ -57,44 +57,25 @@ impl Queues {
         let started = start.send().await.expect("started");
         started.task_handle.expect("a handle")
     }
+}
 
-    /// The latest tasks, as many as this.
-    async fn tasks(&self, most: i32) -> Vec<Task> {
-        tasks(
-            &self.dead_letters.client,
-            &self.dead_letters.arn().await,
-            most,
-        )
-        .await
-    }
-
-    /// Waits until the latest task is like this, and returns it.
-    async fn wait_until(
-        &self,
-        what: &str,
-        within: Duration,
-        condition: impl Fn(&Task) -> bool,
-    ) -> Task {
-        let deadline = Instant::now() + within;
-        loop {
-            let task = self.tasks(1).await.remove(0);
-            if condition(&task) {
-                return task;
-            }
-            assert!(Instant::now() < deadline, "not in time: {what}: {task:?}");
-            tokio::time::sleep(POLL_INTERVAL).await;
+/// Waits until the latest task of this queue meets the condition, and returns it.
+async fn until_task(
+    client: &Client,
+    source: &str,
+    deadline: Instant,
+    condition: impl Fn(&Task) -> bool,
+) -> Task {
+    loop {
+        let list = client.list_message_move_tasks().source_arn(source);
+        let listed = list.max_results(1).send().await.expect("listed");
+        let task = listed.results.unwrap_or_default().remove(0);
+        if condition(&task) {
+            return task;
         }
+        assert!(Instant::now() < deadline, "not in time: {task:?}");
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-}
-
-async fn tasks(client: &Client, source: &str, most: i32) -> Vec<Task> {
-    let list = client.list_message_move_tasks().source_arn(source);
-    let listed = list.max_results(most).send().await.expect("listed");
-    listed.results.unwrap_or_default()
-}
-
-fn has_status(status: &str) -> impl Fn(&Task) -> bool {
-    move |task| task.status() == Some(status)
 }
 
 /// Sends so many messages, in batches through all clients at once, and returns their bodies.
@@ -151,26 +132,17 @@ async fn move_task_moves_each_message_exactly_once_despite_leader_kills() {
         let goal = i64::try_from(count * kill / (4 * LEADER_KILLS)).expect("small");
         let killed = cluster.leader().await;
         let survivor = &cluster.clients_except(killed)[0];
-        let task = loop {
-            let task = tasks(survivor, &source, 1).await.remove(0);
-            if task.approximate_number_of_messages_moved() >= goal {
-                break task;
-            }
-            assert!(began.elapsed() < within, "{task:?}");
-            tokio::time::sleep(POLL_INTERVAL).await;
-        };
+        let has_reached = |task: &Task| task.approximate_number_of_messages_moved() >= goal;
+        let task = until_task(survivor, &source, began + within, has_reached).await;
         assert_eq!(task.status(), Some("RUNNING"), "kill {kill} comes too late");
         assert_eq!(task.task_handle(), Some(handle.as_str()));
         cluster.fault("kill", &format!("n{killed}"));
         // The survivors elect another leader, which goes on; only then the dead one returns.
-        cluster
-            .wait_until("another node leads", |status| status.leader().is_some())
-            .await;
+        cluster.leader().await;
         cluster.fault("restart", &format!("n{killed}"));
     }
-    let completed = queues
-        .wait_until("all are moved", within, has_status("COMPLETED"))
-        .await;
+    let is_completed = |task: &Task| task.status() == Some("COMPLETED");
+    let completed = until_task(&clients[0], &source, Instant::now() + within, is_completed).await;
     println!(
         "{count} messages moved through {LEADER_KILLS} leader kills in {:.0?}",
         began.elapsed()

@@ -4,14 +4,14 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use reqwest::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderValue, ORIGIN};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, words};
 use zonemq_tests::cluster::TestCluster;
+use zonemq_tests::wait::until;
 use zonemq_tests::web;
 
 const PAGES: &str = concat!(
@@ -156,43 +156,21 @@ async fn commands_use_the_given_endpoint_and_sign_with_the_cluster_key() {
     let key = home.path().join("cluster.key");
     fs::write(&key, binary::run(&["cluster-key"]).stdout).expect("written");
     // Its advertised address is unreachable, as that of a remote machine may be.
+    let member = format!("--member 1=a@127.0.0.1:1/{peer} --listen {api}");
     let node = binary::command()
-        .args([
-            "node",
-            "--cluster",
-            "alone",
-            "--id",
-            "1",
-            "--bootstrap",
-            "--enable-faults",
-        ])
-        .args([
-            "--member",
-            &format!("1=a@127.0.0.1:1/{peer}"),
-            "--listen",
-            &api.to_string(),
-        ])
-        .args([
-            "--auth",
-            "on",
-            "--cluster-key",
-            "cluster.key",
-            "--data",
-            "n1",
-        ])
+        .args(words(
+            "node --cluster alone --id 1 --bootstrap --enable-faults",
+        ))
+        .args(words(&member))
+        .args(words("--auth on --cluster-key cluster.key --data n1"))
         .current_dir(&home)
         .stderr(Stdio::null())
         .spawn();
     let _node = Node(node.expect("zonemq can be started"));
     let endpoint = format!("http://{api}");
-    let until = Instant::now() + Duration::from_secs(30);
-    while !binary::run(&["health", "--endpoint", &endpoint])
-        .status
-        .success()
-    {
-        assert!(Instant::now() < until, "the node is well in time");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let health = ["health", "--endpoint", &endpoint];
+    let is_healthy = async || binary::run(&health).status.success();
+    until("the node is healthy", is_healthy).await;
     let id = "123e4567-e89b-42d3-a456-426614174000";
     for words in [
         &["peek"][..],

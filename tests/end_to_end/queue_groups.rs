@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::time::Instant;
 
-use aws_sdk_sqs::types::QueueAttributeName;
+use aws_sdk_sqs::types::QueueAttributeName::{RedrivePolicy, VisibilityTimeout};
 use serde_json::{Value, json};
 use zonemq_tests::binary;
 use zonemq_tests::cluster::{Status, TestCluster};
@@ -52,9 +52,7 @@ async fn raft_groups_are_rebalanced_under_load_when_a_node_joins_and_leaves() {
     cluster.fault("restart", "n1");
 
     cluster.stdout(&["member", "remove", "n4"]);
-    let status = cluster
-        .wait_until("n1 has all groups", Status::are_groups_placed)
-        .await;
+    let status = cluster.groups_placed().await;
     assert_eq!(groups_on(&status, 1), 4);
     cluster.down();
     // Only the replicas that have returned to n1 are left.
@@ -107,10 +105,8 @@ async fn a_dead_letter_queue_shows_its_sources_on_other_nodes(
     let client = cluster.client(2);
     let arn = Queue::create(&client, target, &[]).await.arn().await;
     let policy = json!({"deadLetterTargetArn": arn, "maxReceiveCount": 100}).to_string();
-    let url = Queue::create(&client, source, &[]).await.url;
-    let redrive = client.set_queue_attributes().queue_url(url);
-    let redrive = redrive.attributes(QueueAttributeName::RedrivePolicy, policy);
-    redrive.send().await.expect("the other group has the queue");
+    let queue = Queue::create(&client, source, &[]).await;
+    queue.set_attribute(RedrivePolicy, &policy).await;
     // Nodes cache this list for a second.
     let until = Instant::now() + LONG_TIMEOUT;
     while admin(cluster, 2, "queues?show=dead-letters").await["queues"][0]["name"] != **target {
@@ -146,20 +142,13 @@ fn continue_from_the_first_node(cluster: &mut TestCluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn existing_queues_exchange_dead_letters_with_queues_in_new_raft_groups() {
     let cluster = TestCluster::start();
-    let old = Queue::create(
-        &cluster.client(1),
-        "old",
-        &[(QueueAttributeName::VisibilityTimeout, "0")],
-    )
-    .await;
+    let old = Queue::create(&cluster.client(1), "old", &[(VisibilityTimeout, "0")]).await;
     old.send("letter").await;
     cluster.enable_queue_groups(2).await;
 
-    let new = Queue::create(&cluster.client(2), "new", &[]).await;
+    let new = cluster.create_queue(2, "new").await;
     let policy = json!({"deadLetterTargetArn": new.arn().await, "maxReceiveCount": 1});
-    let redrive = old.client.set_queue_attributes().queue_url(&old.url);
-    let redrive = redrive.attributes(QueueAttributeName::RedrivePolicy, policy.to_string());
-    redrive.send().await.expect("the other group has the queue");
+    old.set_attribute(RedrivePolicy, &policy.to_string()).await;
     old.receive_one().await;
     assert!(old.receive().await.is_empty());
     let has_letter = |status: &Status| status.queue_groups.iter().any(|it| it.messages == 1);

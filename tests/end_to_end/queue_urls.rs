@@ -69,11 +69,7 @@ async fn missing_queue_error_names_the_region_that_has_such_a_queue() {
 #[tokio::test(flavor = "multi_thread")]
 async fn with_auth_on_public_queues_are_found_and_errors_reveal_no_regions() {
     let cluster = TestCluster::start_with(&["--zones", "a", "--auth", "on"]);
-    let root = String::from_utf8(cluster.zonemq(&["keys", "root"]).stdout).expect("text");
-    let values = root.split_whitespace().filter_map(|it| it.split_once('='));
-    let [(_, id), (_, secret)] = values.collect::<Vec<_>>()[..] else {
-        panic!("{root}");
-    };
+    let (id, secret) = &cluster.access_key(&["keys", "root"]);
     let client = zonemq_tests::client::connect_as(cluster.api(1), id, secret);
     let everybody = json!({"Statement": [{
         "Effect": "Allow", "Principal": "*", "Action": "sqs:SendMessage", "Resource": "*",

@@ -11,11 +11,7 @@ const BODY: &str = "a body that nobody may find in a recording";
 async fn raft_traffic_recording_shows_replication_but_no_message_bodies() {
     let cluster = TestCluster::start();
     cluster.leader().await;
-    let client = cluster.client(1);
-    let queue = client.create_queue().queue_name("recorded").send().await;
-    let queue = queue.expect("a queue").queue_url.expect("its address");
-    let sending = client.send_message().queue_url(&queue).message_body(BODY);
-    sending.send().await.expect("it is acknowledged");
+    cluster.create_queue(1, "recorded").await.send(BODY).await;
     cluster.caught_up().await;
 
     let (_, text) = cluster.get(1, "/console/recording").await;

@@ -8,19 +8,16 @@ use zonemq_tests::client::{connect, connect_with_retries, create_queue};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::console_events::ClusterViews;
 use zonemq_tests::queue::Queue;
-use zonemq_tests::raw_http::{Api, JSON};
+use zonemq_tests::raw_http::{Api, JSON, answer};
+use zonemq_tests::wait::until_seen;
 
 /// Waits until a field of the queue `orders` has this value.
 async fn until_orders_have(cluster: &TestCluster, field: &str, value: u64) {
-    let deadline = Instant::now() + Duration::from_mins(1);
-    loop {
-        let queue = cluster.get_json(cluster.leader().await, "/admin/queues/orders");
-        let queue = queue.await;
-        if queue[field] == value {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{field} is not {value}: {queue}");
-    }
+    let orders = async || {
+        let leader = cluster.leader().await;
+        cluster.get_json(leader, "/admin/queues/orders").await
+    };
+    until_seen(field, orders, |queue| queue[field] == value).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,11 +62,7 @@ async fn request_whose_response_is_lost_gets_503_and_is_not_repeated_by_the_rout
     let leader = cluster.leader().await;
     cluster.fault("lose-responses", &format!("n{leader}"));
     let other = &cluster.clients_except(leader)[0];
-    let send = other
-        .send_message()
-        .queue_url(&orders.url)
-        .message_body("one");
-    send.send().await.expect("acknowledged");
+    orders.through(other).send("one").await;
     // At another node, it would have got the message, which is visible again at once.
     let answer = receiver.await.expect("no panic");
     assert_eq!(answer.status, 503, "{answer:?}");
@@ -99,8 +92,7 @@ async fn router_follows_a_cluster_whose_only_node_is_replaced() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let client = connect_with_retries(cluster.regional());
     let orders = Queue::create(&client, "orders", &[]).await;
-    let send = client.send_message().queue_url(&orders.url);
-    send.message_body("one").send().await.expect("acknowledged");
+    orders.send("one").await;
     cluster.stdout(&["member", "add", "--zone", "a"]);
     cluster.stdout(&["member", "replace", "n1"]);
     let ids: Vec<u64> = cluster.status().nodes.iter().map(|node| node.id).collect();
@@ -117,13 +109,7 @@ async fn queue_url_has_the_port_of_the_router_even_if_the_client_names_no_port()
         .header("content-type", JSON))
     .header("x-amz-target", "AmazonSQS.CreateQueue")
     .body(r#"{"QueueName": "orders"}"#);
-    let created: Value = request
-        .send()
-        .await
-        .expect("an answer")
-        .json()
-        .await
-        .expect("JSON");
+    let created = answer(request).await.value();
     let port = cluster.regional().port();
     assert_eq!(
         created["QueueUrl"],

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use zonemq_tests::benchmark;
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, assert_usage_error};
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::drain::{assert_empty, assert_exactly_as_sent, drain};
@@ -57,35 +57,26 @@ fn new_node_cannot_use_the_address_of_a_running_node(cluster: &TestCluster) {
     let join = ["node", "--join", &asked, "--zone", "b", "--data", &folder];
     let place = ["--listen", &taken, "--cluster-key", &key];
     let refused = binary::run(&[&join[..], &place].concat());
-    let printed = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert_eq!(refused.status.code(), Some(2), "{printed}");
-    assert!(
-        printed.contains(&format!("n2 runs at {taken}")),
-        "{printed}"
-    );
+    assert_usage_error(&refused, &format!("n2 runs at {taken}"));
 }
 
 async fn unsafe_membership_change_is_rejected_with_advice(cluster: &TestCluster) {
     cluster.leader().await;
-    for (words, code, part) in [
-        (["replace", "n2"], 2, "zonemq member add --zone b"),
-        (["remove", "n3"], 2, "zonemq member add --zone c"),
-        (["drain", "n1"], 2, "zonemq member add --zone a"),
-        (["replace", "n9"], 2, "n9 is no node of this cluster"),
+    for (words, part) in [
+        (["replace", "n2"], "zonemq member add --zone b"),
+        (["remove", "n3"], "zonemq member add --zone c"),
+        (["drain", "n1"], "zonemq member add --zone a"),
+        (["replace", "n9"], "n9 is no node of this cluster"),
     ] {
         let refused = cluster.zonemq(&[&["member"], &words[..]].concat());
-        let printed = String::from_utf8_lossy(&refused.stderr).into_owned();
-        assert_eq!(refused.status.code(), Some(code), "{words:?}: {printed}");
-        assert!(printed.contains(part), "{words:?}: {printed}");
+        assert_usage_error(&refused, part);
     }
     cluster.fault("kill", "n2");
-    let printed = cluster.zonemq(&["status"]);
-    let printed = String::from_utf8_lossy(&printed.stdout).into_owned();
+    let printed = cluster.stdout(&["status"]);
     assert!(printed.contains("`zonemq member replace n2`"), "{printed}");
     for words in [["add", "--zone", "b"].as_slice(), &["replace", "n2"]] {
         cluster.stdout(&[&["member"], words].concat());
     }
-    let broken = cluster.zonemq(&["fault", "status"]);
-    let printed = String::from_utf8_lossy(&broken.stdout).into_owned();
+    let printed = cluster.stdout(&["fault", "status"]);
     assert_eq!(printed, "No fault is active.\n");
 }

@@ -63,7 +63,7 @@ async fn deduplication_receives_and_cooldowns_survive_failovers_and_restarts() {
 }
 
 async fn first_short_poll_after_a_failover_finds_acknowledged_messages(cluster: &TestCluster) {
-    let queue = Queue::create(&cluster.client(1), "polled", &[]).await;
+    let queue = cluster.create_queue(1, "polled").await;
     for round in 0..3 {
         let leader = cluster.leader().await;
         let status = cluster.status();
@@ -212,8 +212,8 @@ struct Cooldowns {
 
 impl Cooldowns {
     async fn begin(cluster: &TestCluster) -> Cooldowns {
-        let purged = Queue::create(&cluster.client(1), "purged", &[]).await;
-        let deleted = Queue::create(&cluster.client(1), "deleted", &[]).await;
+        let purged = cluster.create_queue(1, "purged").await;
+        let deleted = cluster.create_queue(1, "deleted").await;
         purge(cluster, &purged).await.expect("the first purge");
         let delete = cluster.client(3).delete_queue().queue_url(deleted.url);
         delete.send().await.expect("deleted");

@@ -5,8 +5,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 
 use serde_json::Value;
-use zonemq_tests::binary;
-use zonemq_tests::client::create_queue;
+use zonemq_tests::binary::{self, words};
 use zonemq_tests::cluster::TestCluster;
 
 use crate::surface::baseline;
@@ -115,14 +114,7 @@ const SLOW_DISKS: &str =
 #[test]
 fn parameter_sweep_measures_each_value_and_links_each_report() {
     let home = tempfile::tempdir().expect("a folder");
-    let arguments = [
-        "--set",
-        "fault.0.amount=1,100",
-        "--repeat",
-        "1",
-        "--seed",
-        "7",
-    ];
+    let arguments = words("--set fault.0.amount=1,100 --repeat 1 --seed 7");
     let output = zonemq("sweep", home.path(), SLOW_DISKS, &arguments);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     let read = |name: &str| fs::read_to_string(home.path().join(name)).expect(name);
@@ -162,10 +154,8 @@ fn parameter_sweep_validates_all_values_before_the_first_run() {
 async fn scenario_on_an_existing_cluster_deletes_only_its_own_queues() {
     let cluster = TestCluster::start();
     let leader = cluster.leader().await;
-    let client = cluster.client(leader);
-    let url = create_queue(&client, "work").await;
-    let send = client.send_message().queue_url(&url).message_body("mine");
-    send.send().await.expect("acknowledged");
+    let queue = cluster.create_queue(leader, "work").await;
+    queue.send("mine").await;
 
     let home = tempfile::tempdir().expect("a folder");
     let data = cluster.data().display().to_string();
@@ -179,11 +169,9 @@ async fn scenario_on_an_existing_cluster_deletes_only_its_own_queues() {
     assert_eq!(output.status.code(), Some(0), "{printed}");
     assert!(printed.contains("pass: "), "{printed}");
 
-    let queues = client.list_queues().send().await.expect("a list");
-    assert_eq!(queues.queue_urls(), std::slice::from_ref(&url));
-    let received = client.receive_message().queue_url(&url).send().await;
-    let received = received.expect("a receive");
-    assert_eq!(received.messages()[0].body(), Some("mine"));
+    let queues = queue.client.list_queues().send().await.expect("a list");
+    assert_eq!(queues.queue_urls(), std::slice::from_ref(&queue.url));
+    assert_eq!(queue.receive_one().await.body(), Some("mine"));
 }
 
 #[test]

@@ -4,16 +4,13 @@ use std::io::Write;
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, assert_usage_error};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::raw_http::Api;
-use zonemq_tests::web;
 
 fn peek(cluster: &TestCluster, queue: &str) -> Value {
-    let peeked: Value =
-        serde_json::from_str(&cluster.stdout(&["peek", queue, "--json"])).expect("JSON");
-    peeked["messages"].clone()
+    cluster.json(&["peek", queue])["messages"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,22 +35,10 @@ async fn send_signs_its_request_creates_a_queue_only_on_request_and_keeps_the_bo
             "NAME=VALUE",
         ),
     ] {
-        let output = cluster.zonemq(words);
-        assert_eq!(output.status.code(), Some(2), "{output:?}");
-        assert!(
-            String::from_utf8_lossy(&output.stderr).contains(says),
-            "{output:?}"
-        );
+        assert_usage_error(&cluster.zonemq(words), says);
     }
-    let id = cluster.stdout(&[
-        "send",
-        "orders",
-        body,
-        "--delay",
-        "60",
-        "--attribute",
-        "price:Number=12",
-    ]);
+    let options = ["--delay", "60", "--attribute", "price:Number=12"];
+    let id = cluster.stdout(&[&["send", "orders", body][..], &options].concat());
     let sent = &peek(&cluster, "orders")[0];
     assert_eq!(
         [&sent["id"], &sent["body"], &sent["state"]],
@@ -98,31 +83,15 @@ async fn published_copy_is_deleted_by_its_id_through_any_node_and_other_copies_s
     let mut queues = Vec::new();
     for name in ["audit", "billing"] {
         let queue = Queue::create(&client, name, &[]).await;
-        topics
-            .subscribe(
-                &topic,
-                &queue.arn().await,
-                &[("RawMessageDelivery", "true")],
-            )
-            .await;
+        topics.subscribe_raw(&topic, &queue.arn().await).await;
         queues.push(queue);
     }
     cluster.stdout(&["publish", "news", "one"]);
     let received = queues[0].receive().await;
     let chosen = json!({"messages": [received[0].message_id()]});
     for (node, queue, expected) in [(1, "billing", 0), (2, "audit", 1), (3, "audit", 0)] {
-        let url = format!("http://{}/admin/queues/{queue}/delete", cluster.api(node));
-        let request = web::client()
-            .post(url)
-            .header("content-type", "application/json")
-            .body(chosen.to_string());
-        let response = request
-            .send()
-            .await
-            .expect("a response")
-            .text()
-            .await
-            .expect("a body");
+        let path = format!("/admin/queues/{queue}/delete");
+        let (_, response) = Api::of(&cluster, node).post(&path, &chosen).await;
         assert_eq!(response, json!({"deleted": expected}).to_string());
     }
     assert_eq!(bodies(&queues[1].receive().await), ["one"]);

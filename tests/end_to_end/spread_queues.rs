@@ -1,17 +1,17 @@
 //! A spread queue has a partition in every queue group, but clients and operators still see one queue.
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use aws_sdk_sqs::types::{
     DeleteMessageBatchRequestEntry, QueueAttributeName as Name, SendMessageBatchRequestEntry,
 };
 use serde_json::{Value, json};
-use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::binary::assert_usage_error;
+use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::drain::{assert_exactly_as_sent, drain};
-use zonemq_tests::fault_cluster::LONG_TIMEOUT;
 use zonemq_tests::queue::{Counts, Queue, bodies};
 use zonemq_tests::senders::Senders;
+use zonemq_tests::wait::until_seen;
 
 const HIGH_THROUGHPUT: [(Name, &str); 2] = [
     (Name::DeduplicationScope, "messageGroup"),
@@ -20,20 +20,7 @@ const HIGH_THROUGHPUT: [(Name, &str); 2] = [
 
 /// The counts of other partitions are up to a second old.
 async fn until_shown(cluster: &TestCluster, path: &str, is_so: impl Fn(&Value) -> bool) -> Value {
-    let until = Instant::now() + LONG_TIMEOUT;
-    loop {
-        let shown = cluster.get_json(1, path).await;
-        if is_so(&shown) {
-            return shown;
-        }
-        assert!(Instant::now() < until, "{path}: {shown}");
-    }
-}
-
-fn refusal(cluster: &TestCluster, arguments: &[&str]) -> String {
-    let output = cluster.zonemq(arguments);
-    assert_eq!(output.status.code(), Some(2), "{output:?}");
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    until_seen(path, async || cluster.get_json(1, path).await, is_so).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -44,16 +31,17 @@ async fn a_queue_of_a_running_cluster_is_spread_under_load_and_shown_as_one() {
             .stdout(&["status"])
             .contains("more nodes add no capacity")
     );
-    let queue = Queue::create(&cluster.client(1), "orders", &[]).await;
+    let queue = cluster.create_queue(1, "orders").await;
     let mut senders = Senders::start(&cluster.clients_except(0), &queue.url, 6);
     senders.acknowledge(20).await;
-    assert!(refusal(&cluster, &["spread", "orders"]).contains("`zonemq scale`"));
-    assert!(refusal(&cluster, &["scale"]).contains("--yes"));
+    assert_usage_error(&cluster.zonemq(&["spread", "orders"]), "`zonemq scale`");
+    assert_usage_error(&cluster.zonemq(&["scale"]), "--yes");
     cluster.stdout(&["scale", "--queue-groups", "2", "--yes"]);
-    assert!(refusal(&cluster, &["scale", "--queue-groups", "3"]).contains("cannot change"));
-    cluster
-        .wait_until("the groups are placed", Status::are_groups_placed)
-        .await;
+    assert_usage_error(
+        &cluster.zonemq(&["scale", "--queue-groups", "3"]),
+        "cannot change",
+    );
+    cluster.groups_placed().await;
     cluster.stdout(&["spread", "orders"]);
     senders.acknowledge(200).await;
     let sent = senders.finish().await;
@@ -110,9 +98,7 @@ async fn a_queue_of_a_running_cluster_is_spread_under_load_and_shown_as_one() {
     );
 
     // The voters of the cluster's own group are those of the first queue group.
-    for node in ["n5", "n6"] {
-        cluster.fault("kill", node);
-    }
+    cluster.fault_nodes("kill", &[5, 6]);
     let is_told = |it: &Value| it["condition"] == "partitions_unavailable";
     let report = until_shown(&cluster, "/admin/queues/orders", is_told).await;
     assert_eq!(
@@ -148,7 +134,10 @@ async fn batches_attempts_and_move_tasks_span_the_partitions_of_a_queue() {
     let cluster = TestCluster::start_with(&["--queue-groups", "3", "--spread-queues", "all"]);
     let client = cluster.client(2);
     Queue::create_fifo(&client, "plain.fifo", &[]).await;
-    assert!(refusal(&cluster, &["spread", "plain.fifo"]).contains("perMessageGroupId"));
+    assert_usage_error(
+        &cluster.zonemq(&["spread", "plain.fifo"]),
+        "perMessageGroupId",
+    );
     let fifo = Queue::create_fifo(&client, "lines.fifo", &HIGH_THROUGHPUT).await;
     a_batch_is_accepted_whole_or_not_at_all(&fifo).await;
     let report = cluster.get_json(1, "/admin/queues/lines.fifo").await;
@@ -257,19 +246,11 @@ async fn a_move_task_has_a_part_in_each_partition(cluster: &TestCluster) {
         .expect("it is running")
         .approximate_number_of_messages_moved;
     task.send().await.expect("none is running");
-    let (list, until) = (
-        client
-            .list_message_move_tasks()
-            .source_arn(dead.arn().await),
-        Instant::now() + LONG_TIMEOUT,
-    );
-    let latest = loop {
-        let latest = list.clone().send().await.expect("a list").results()[0].clone();
-        if latest.status() != Some("RUNNING") {
-            break latest;
-        }
-        assert!(Instant::now() < until, "{latest:?}");
-    };
+    let list = client
+        .list_message_move_tasks()
+        .source_arn(dead.arn().await);
+    let latest = async || list.clone().send().await.expect("a list").results()[0].clone();
+    let latest = until_seen("the task ends", latest, |it| it.status() != Some("RUNNING")).await;
     assert_eq!(
         (latest.status(), latest.approximate_number_of_messages_moved),
         (Some("COMPLETED"), 60 - moved)

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
 use rustls::client::Resumption;
@@ -15,9 +14,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use zonemq_tests::single_node::SingleNode;
+use zonemq_tests::wait::until;
 use zonemq_tests::web;
 
-const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 /// Connections that stall in the handshake. The node closes them after ten seconds.
 const SILENT: usize = 100;
 const CALLERS: usize = 4;
@@ -78,14 +77,6 @@ async fn call(api: SocketAddr, tls: &TlsConnector) -> Result<CertificateDer<'sta
     }
     let shown = stream.get_ref().1.peer_certificates();
     Ok(shown.expect("a certificate")[0].clone())
-}
-
-async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let began = Instant::now();
-    while !condition().await {
-        assert!(began.elapsed() < LONG_TIMEOUT, "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

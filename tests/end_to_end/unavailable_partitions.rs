@@ -1,15 +1,15 @@
 //! What an operator sees of spread queues, and can do with them, while a queue group is down.
 
-use std::time::{Duration, Instant};
-
 use aws_sdk_sqs::types::QueueAttributeName;
 use serde_json::{Value, json};
-use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::Queue;
-use zonemq_tests::web;
+use zonemq_tests::raw_http::Api;
+use zonemq_tests::wait::until_seen;
 
 /// The home of the first is group 1, which survives. That of the second is group 2.
 const QUEUES: [&str; 2] = ["basket", "dead"];
+const SECOND_GROUP: [u64; 3] = [4, 5, 6];
 const MESSAGES: u64 = 20;
 const OUTAGE: &str = "1 of 2 partitions is unavailable";
 
@@ -17,13 +17,11 @@ const OUTAGE: &str = "1 of 2 partitions is unavailable";
 async fn cluster_with_spread_queues() -> (TestCluster, Vec<Queue>) {
     let options = "--queue-groups 2 --nodes-per-zone 2 --request-timeout 3s";
     let cluster = TestCluster::start_with(&options.split(' ').collect::<Vec<_>>());
-    let status = cluster
-        .wait_until("the groups are placed", Status::are_groups_placed)
-        .await;
+    let status = cluster.groups_placed().await;
     assert_eq!(status.queue_groups[1].voters, [4, 5, 6].into());
     let mut queues = Vec::new();
     for (home, name) in (1..).zip(QUEUES) {
-        let queue = Queue::create(&cluster.client(1), name, &[]).await;
+        let queue = cluster.create_queue(1, name).await;
         cluster.stdout(&["spread", name]);
         for _ in 0..MESSAGES {
             queue.send("work").await;
@@ -36,23 +34,6 @@ async fn cluster_with_spread_queues() -> (TestCluster, Vec<Queue>) {
         queues.push(queue);
     }
     (cluster, queues)
-}
-
-fn kill_second_group(cluster: &TestCluster) {
-    for node in ["n4", "n5", "n6"] {
-        cluster.fault("kill", node);
-    }
-}
-
-async fn until<T: std::fmt::Display>(look: impl AsyncFn() -> T, is_so: impl Fn(&T) -> bool) -> T {
-    let deadline = Instant::now() + Duration::from_mins(1);
-    loop {
-        let seen = look().await;
-        if is_so(&seen) {
-            return seen;
-        }
-        assert!(Instant::now() < deadline, "{seen}");
-    }
 }
 
 /// The entry of a queue in the console's list on this node, once it meets the condition.
@@ -70,7 +51,7 @@ async fn until_listed(
         assert_eq!(named.next(), None, "it is listed once");
         entry
     };
-    until(entry, is_so).await
+    until_seen(name, entry, is_so).await
 }
 
 fn has_reason(report: &Value, end: &str) -> bool {
@@ -94,10 +75,8 @@ async fn peek(cluster: &TestCluster, name: &str) -> (Vec<Value>, Value) {
 }
 
 async fn delete(cluster: &TestCluster, name: &str, ids: &[&Value]) -> (u16, String) {
-    let url = format!("http://{}/admin/queues/{name}/delete", cluster.api(1));
-    let request = web::client().post(url).json(&json!({"messages": ids}));
-    let answer = request.send().await.expect("the node answers");
-    (answer.status().as_u16(), answer.text().await.expect("text"))
+    let (api, path) = (Api::of(cluster, 1), format!("/admin/queues/{name}/delete"));
+    api.post(&path, &json!({"messages": ids})).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -105,15 +84,12 @@ async fn peek_and_delete_by_id_use_the_available_partitions_and_name_the_others(
     let (cluster, _) = cluster_with_spread_queues().await;
     let mut before = Vec::new();
     for name in QUEUES {
-        let all = until(
-            async || peek(&cluster, name).await.1,
-            |it| it["searched"] == MESSAGES,
-        )
-        .await;
+        let page = async || peek(&cluster, name).await.1;
+        let all = until_seen(name, page, |it| it["searched"] == MESSAGES).await;
         assert_eq!(all.get("incomplete"), None);
         before.push(peek(&cluster, name).await.0);
     }
-    kill_second_group(&cluster);
+    cluster.fault_nodes("kill", &SECOND_GROUP);
     for (name, all) in QUEUES.into_iter().zip(before) {
         let report = until_listed(&cluster, 1, name, |it| {
             has_reason(it, "counted as last seen")
@@ -142,18 +118,15 @@ async fn peek_and_delete_by_id_use_the_available_partitions_and_name_the_others(
             text.starts_with("messages deleted: 1. Not found: 1") && text.contains(OUTAGE),
             "{text}"
         );
-        until(
-            async || json!(peek(&cluster, name).await.0),
-            |left| *left == json!(ids[2..]),
-        )
-        .await;
+        let left = async || peek(&cluster, name).await.0;
+        until_seen(name, left, |left| *left == ids[2..]).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn spread_queue_stays_listed_without_its_home_and_partial_counts_are_marked() {
     let (cluster, _) = cluster_with_spread_queues().await;
-    kill_second_group(&cluster);
+    cluster.fault_nodes("kill", &SECOND_GROUP);
     for name in QUEUES {
         let listed = until_listed(&cluster, 1, name, |it| {
             has_reason(it, "counted as last seen")
@@ -167,9 +140,7 @@ async fn spread_queue_stays_listed_without_its_home_and_partial_counts_are_marke
         );
     }
     // Now no node has seen group 2, and n4 has a replica of it that cannot apply its log.
-    for node in ["n1", "n2", "n3", "n4"] {
-        cluster.fault("restart", node);
-    }
+    cluster.fault_nodes("restart", &[1, 2, 3, 4]);
     for (node, name) in [1, 4]
         .into_iter()
         .flat_map(|node| QUEUES.map(|name| (node, name)))
@@ -188,7 +159,7 @@ async fn spread_queue_stays_listed_without_its_home_and_partial_counts_are_marke
 #[tokio::test(flavor = "multi_thread")]
 async fn status_shows_unavailable_partitions_once_and_a_change_until_it_has_reached_them() {
     let (cluster, queues) = cluster_with_spread_queues().await;
-    kill_second_group(&cluster);
+    cluster.fault_nodes("kill", &SECOND_GROUP);
     let change = queues[0]
         .client
         .set_queue_attributes()
@@ -202,9 +173,12 @@ async fn status_shows_unavailable_partitions_once_and_a_change_until_it_has_reac
     };
     let pending = "settings or permissions of basket is stored in group 1, but has not reached queue group 2.";
     let outage = format!("Spread queues basket, dead: {OUTAGE}.");
-    let text = until(status, |it| it.contains(pending) && it.contains(&outage)).await;
+    let text = until_seen("status", status, |it| {
+        it.contains(pending) && it.contains(&outage)
+    })
+    .await;
     assert_eq!(text.matches(OUTAGE).count(), 1, "{text}");
-    let found: Value = serde_json::from_str(&cluster.stdout(&["status", "--json"])).expect("JSON");
+    let found = cluster.json(&["status"]);
     assert_eq!(
         found["diagnosis"]["pending_changes"],
         json!({"count": 1, "changes": [{"queue": "basket", "kind": "settings", "home": 1, "groups": [2]}]})
@@ -219,7 +193,7 @@ async fn status_shows_unavailable_partitions_once_and_a_change_until_it_has_reac
     }
 
     cluster.fault_json("heal");
-    until(status, |it| {
+    until_seen("status", status, |it| {
         !it.contains("has not reached") && !it.contains("unavailable")
     })
     .await;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
-use zonemq_tests::binary;
+use zonemq_tests::binary::{self, errors};
 
 /// `zonemq` with these words, in a folder that also takes its temporary files.
 fn zonemq(folder: &Path, words: &str) -> Command {
@@ -14,10 +14,6 @@ fn zonemq(folder: &Path, words: &str) -> Command {
     command.args(words.split(' ')).current_dir(folder);
     command.env("TMPDIR", folder).stdin(Stdio::null());
     command
-}
-
-fn errors(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 /// `zonemq with`, whose command lists the queues of this file.

@@ -67,3 +67,20 @@ pub fn run_of(program: &Path, arguments: &[&str]) -> Output {
         .output()
         .expect("zonemq can be started")
 }
+
+/// The arguments in a command line that needs no quotes.
+pub fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// What a program has printed to standard error.
+pub fn errors(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// Asserts that a command has ended with the exit code of a usage error, and that its message contains this text.
+#[track_caller]
+pub fn assert_usage_error(output: &Output, part: &str) {
+    assert_eq!(output.status.code(), Some(2), "{part}: {output:?}");
+    assert!(errors(output).contains(part), "{part}: {output:?}");
+}

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Output, Stdio};
 use std::sync::{Mutex, mpsc};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aws_sdk_sqs::Client;
 use nix::sys::signal::{Signal, kill};
@@ -15,13 +15,11 @@ use serde::Deserialize;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::web;
-use crate::{binary, client};
+use crate::queue::Queue;
+use crate::{binary, client, wait, web};
 
 /// Enough for a debug build on a small, busy machine.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
-/// Each poll starts a process.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// By default, three zones with one node each. Dropping it kills all processes and removes the folder.
 pub struct TestCluster {
@@ -213,6 +211,13 @@ impl TestCluster {
         self.stdout(&["fault", action, target, "--no-watch"]);
     }
 
+    /// The same for one node after the other.
+    pub fn fault_nodes(&self, action: &str, ids: &[u64]) {
+        for id in ids {
+            self.fault(action, &format!("n{id}"));
+        }
+    }
+
     /// Runs `zonemq fault WORDS --json`, which must succeed, and returns its JSON.
     pub fn fault_json(&self, words: &str) -> Value {
         let output = self.try_fault(words);
@@ -229,11 +234,8 @@ impl TestCluster {
     /// Kills all nodes at once, as a power cut does, and starts them again.
     pub async fn kill_and_restart_all(&self) {
         let ids: Vec<u64> = self.status().nodes.iter().map(|node| node.id).collect();
-        for action in ["kill", "restart"] {
-            for id in &ids {
-                self.fault(action, &format!("n{id}"));
-            }
-        }
+        self.fault_nodes("kill", &ids);
+        self.fault_nodes("restart", &ids);
         self.caught_up().await;
     }
 
@@ -314,6 +316,11 @@ impl TestCluster {
         String::from_utf8(output.stdout).expect("UTF-8")
     }
 
+    /// Runs a `zonemq` command with `--json`, which must succeed, and returns its JSON.
+    pub fn json(&self, arguments: &[&str]) -> Value {
+        serde_json::from_str(&self.stdout(&[arguments, &["--json"]].concat())).expect("JSON")
+    }
+
     /// Runs a command of this program on this cluster.
     pub fn run(&self, program: &Path, arguments: &[&str]) -> Output {
         let data = self.data().display().to_string();
@@ -346,20 +353,13 @@ impl TestCluster {
 
     /// Polls the status until the condition holds, and returns it.
     pub async fn wait_until(&self, what: &str, condition: impl Fn(&Status) -> bool) -> Status {
-        let deadline = Instant::now() + START_TIMEOUT;
-        loop {
+        let look = async || {
             let status = self.status();
             // `status` blocks the runtime. Yielding lets clients notice which connections have closed.
             tokio::task::yield_now().await;
-            if condition(&status) {
-                return status;
-            }
-            assert!(
-                Instant::now() < deadline,
-                "not within the time: {what}: {status:#?}"
-            );
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+            status
+        };
+        wait::until_seen(what, look, condition).await
     }
 
     /// Waits for a leader, and returns its id.
@@ -373,6 +373,11 @@ impl TestCluster {
     /// A client of this node, counted from 1.
     pub fn client(&self, id: u64) -> Client {
         client::connect(self.api(id))
+    }
+
+    /// Creates a standard queue, which is then reached through this node.
+    pub async fn create_queue(&self, id: u64, name: &str) -> Queue {
+        Queue::create(&self.client(id), name, &[]).await
     }
 
     /// Clients of all nodes but this one.

@@ -7,7 +7,7 @@ use aws_sdk_sqs::error::DisplayErrorContext;
 use serde_json::Value;
 
 use crate::client::{connect_with_timeout, create_queue};
-use crate::cluster::{Status, TestCluster};
+use crate::cluster::TestCluster;
 
 /// Longer than an undisturbed send, and than the server's request timeout.
 pub const SHORT_TIMEOUT: Duration = Duration::from_secs(4);
@@ -94,8 +94,7 @@ impl FaultCluster {
 
     /// Waits until all nodes have caught up and accept sends.
     pub async fn wait_until_recovered(&self) {
-        let wait = self.cluster.wait_until("whole", Status::all_caught_up);
-        wait.await;
+        self.cluster.caught_up().await;
         for id in 1..=3 {
             self.wait_until_serving(id).await;
         }
@@ -108,6 +107,20 @@ impl FaultCluster {
             assert!(Instant::now() < until, "something stays broken");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Injects a fault, asserts that its observed effect matches its prediction, and returns its JSON.
+    pub fn inject(&self, words: &str) -> Value {
+        let fault = self.cluster.fault_json(words);
+        assert_eq!(fault["observation"]["as_expected"], true, "{fault:#}");
+        println!("{}: {}", fault["fault"], fault["observation"]);
+        fault
+    }
+
+    /// Asserts that no fault is active.
+    pub fn assert_no_faults(&self) {
+        let active = self.cluster.fault_json("status");
+        assert_eq!(active["faults"], Value::Array(vec![]));
     }
 
     /// Removes a fault, given the JSON of its injection.
@@ -135,12 +148,6 @@ impl FaultCluster {
 fn all_but(leader: u64) -> [u64; 2] {
     let followers: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     followers.try_into().expect("three nodes")
-}
-
-/// Asserts that the observed effect of a fault matches its prediction.
-pub fn assert_expected(fault: &Value) {
-    assert_eq!(fault["observation"]["as_expected"], true, "{fault:#}");
-    println!("{}: {}", fault["fault"], fault["observation"]);
 }
 
 /// Asserts that a send failed with status 503.

@@ -20,4 +20,5 @@ pub mod queue_groups;
 pub mod raw_http;
 pub mod senders;
 pub mod single_node;
+pub mod wait;
 pub mod web;

@@ -143,6 +143,12 @@ impl Queue {
         value.unwrap_or_else(|| panic!("{name} is missing")).clone()
     }
 
+    /// Changes one attribute of the queue.
+    pub async fn set_attribute(&self, name: QueueAttributeName, value: &str) {
+        let set = self.client.set_queue_attributes().queue_url(&self.url);
+        set.attributes(name, value).send().await.expect("set");
+    }
+
     /// The queue's Amazon Resource Name.
     pub async fn arn(&self) -> String {
         self.attribute(QueueAttributeName::QueueArn).await

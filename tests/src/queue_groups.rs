@@ -25,6 +25,12 @@ impl Status {
 }
 
 impl TestCluster {
+    /// Waits until all queue groups are placed, and returns the status.
+    pub async fn groups_placed(&self) -> Status {
+        self.wait_until("groups are placed", Status::are_groups_placed)
+            .await
+    }
+
     /// Gives a running cluster queue groups, by a restart of its third node.
     pub async fn enable_queue_groups(&self, count: u32) {
         let path = self.data().join("cluster.json");
@@ -33,8 +39,7 @@ impl TestCluster {
         options["service"]["queue_groups"] = count.into();
         fs::write(path, options.to_string()).expect("the file can be written");
         self.fault("restart", "n3");
-        self.wait_until("groups are founded", Status::are_groups_placed)
-            .await;
+        self.groups_placed().await;
         // The directory follows a moment later.
         while self.get_json(self.leader().await, "/admin/status").await["bootstraps_queue_groups"]
             == true

@@ -62,6 +62,14 @@ impl Api {
         (status, response.text().await.expect("a body"))
     }
 
+    /// The same for a POST request with JSON.
+    pub async fn post(&self, path: &str, input: &Value) -> (u16, String) {
+        let request = self.request(Method::POST, path).json(input);
+        let response = request.send().await.expect("an answer");
+        let status = response.status().as_u16();
+        (status, response.text().await.expect("a body"))
+    }
+
     /// A request builder for a path.
     pub fn request(&self, method: Method, path: &str) -> reqwest::RequestBuilder {
         let url = format!("http://{}{path}", self.address);
@@ -120,6 +128,12 @@ impl Api {
         ];
         let subscribed = self.sns_with_attributes("Subscribe", &parameters, attributes);
         subscribed.await.ok().element("SubscriptionArn").to_owned()
+    }
+
+    /// Subscribes a queue's ARN with raw delivery.
+    pub async fn subscribe_raw(&self, topic: &str, queue: &str) {
+        let raw = [("RawMessageDelivery", "true")];
+        self.subscribe(topic, queue, &raw).await;
     }
 
     /// Publishes a message and returns its id.

@@ -80,6 +80,13 @@ impl Senders {
         }
     }
 
+    /// Runs `count` senders until this many sends are acknowledged.
+    pub async fn run(clients: &[Client], queue_url: &str, count: usize, sends: usize) -> Outcome {
+        let mut senders = Senders::start(clients, queue_url, count);
+        senders.acknowledge(sends).await;
+        senders.finish().await
+    }
+
     /// Waits until this many more sends are acknowledged than now.
     pub async fn acknowledge(&mut self, more: usize) {
         const WITHIN: Duration = Duration::from_mins(1);

@@ -6,7 +6,7 @@ use zonemq_tests::binary;
 use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_tests::queue_groups::BusyQueues;
 
-use super::{restart, until_status_says};
+use super::until_status_says;
 
 /// The nodes that `zonemq status` names, and the whole line.
 async fn advice(cluster: &TestCluster) -> (Vec<u64>, String) {
@@ -24,9 +24,7 @@ async fn advice(cluster: &TestCluster) -> (Vec<u64>, String) {
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_share_groups_are_backed_up_one_at_a_time() {
     let cluster = TestCluster::start_with(&["--queue-groups", "6", "--zones", "a,b,c,d"]);
-    cluster
-        .wait_until("the groups are placed", Status::are_groups_placed)
-        .await;
+    cluster.groups_placed().await;
     let (nodes, line) = advice(&cluster).await;
     assert!(
         nodes.len() > 1 && line.contains("only one at a time"),
@@ -71,10 +69,8 @@ async fn backup_that_is_made_during_a_move_stops_no_group_and_restores_the_clust
         .send()
         .await
         .expect("all groups serve");
-    restart(&cluster, &nodes);
-    cluster
-        .wait_until("the move has ended", Status::are_groups_placed)
-        .await;
+    cluster.fault_nodes("restart", &nodes);
+    cluster.groups_placed().await;
 
     cluster.down();
     for node in 1..=6 {

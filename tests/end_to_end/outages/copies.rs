@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use zonemq_tests::cluster::{Status, TestCluster};
-use zonemq_tests::queue::Queue;
+use zonemq_tests::wait::until;
 
-use super::{eventually, metric};
+use super::metric;
 
 fn bytes_in(folder: &Path) -> u64 {
     // Files come and go meanwhile.
@@ -26,12 +26,12 @@ fn bytes_in(folder: &Path) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn copy_of_76_mib_survives_ten_changes_of_leader_in_little_more_space() {
     let cluster = TestCluster::start();
-    let queue = Queue::create(&cluster.client(1), "large", &[]).await;
+    let queue = cluster.create_queue(1, "large").await;
     for _ in 0..304 {
         queue.send(&"x".repeat(256 << 10)).await;
     }
     for node in 1..=3 {
-        eventually("there is a snapshot", async || {
+        until("there is a snapshot", async || {
             metric(&cluster, node, "zonemq_raft_snapshot_index").await > Some(0.0)
         })
         .await;
@@ -52,7 +52,7 @@ async fn copy_of_76_mib_survives_ten_changes_of_leader_in_little_more_space() {
                 .unwrap_or(0.0)
         };
         let (leader, before) = (cluster.leader().await, written().await);
-        eventually("the copy goes on", async || {
+        until("the copy goes on", async || {
             written().await > before + 4e6 || has_copy(5)(&cluster.status())
         })
         .await;

@@ -8,14 +8,13 @@ mod copies;
 mod recovery;
 mod time;
 
-use std::cell::RefCell;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_tests::queue::Queue;
+use zonemq_tests::wait::until_seen;
 
 /// Adds a node to each zone of three nodes with six groups. Groups 1 to 3 then live on n4 to n6, the others on n1 to n3.
 async fn grow_to_six(cluster: &TestCluster) {
@@ -62,38 +61,16 @@ fn name(queue: &Queue) -> &str {
 
 /// Kills these nodes, and deletes their data.
 fn destroy(cluster: &TestCluster, nodes: &[u64]) {
-    for node in nodes {
-        cluster.fault("kill", &format!("n{node}"));
-    }
+    cluster.fault_nodes("kill", nodes);
     for node in nodes {
         fs::remove_dir_all(cluster.node_folder(*node)).expect("the folder can be removed");
     }
 }
 
-fn restart(cluster: &TestCluster, nodes: &[u64]) {
-    for node in nodes {
-        cluster.fault("restart", &format!("n{node}"));
-    }
-}
-
-/// Polls until the condition holds.
-async fn eventually(what: &str, is_so: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + Duration::from_mins(1);
-    while !is_so().await {
-        assert!(Instant::now() < deadline, "not within a minute: {what}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-}
-
 /// Waits until `zonemq status` prints this text, and returns all that it prints then.
 async fn until_status_says(cluster: &TestCluster, text: &str) -> String {
-    let printed = RefCell::new(String::new());
-    eventually(text, async || {
-        printed.replace(cluster.stdout(&["status"]));
-        printed.borrow().contains(text)
-    })
-    .await;
-    printed.into_inner()
+    let status = async || cluster.stdout(&["status"]);
+    until_seen(text, status, |it| it.contains(text)).await
 }
 
 /// The value of the series that begins like this, on one node.
@@ -103,7 +80,7 @@ async fn metric(cluster: &TestCluster, node: u64, series: &str) -> Option<f64> {
     line.rsplit(' ').next()?.parse().ok()
 }
 
-fn copy_folder(from: &Path, to: &Path) {
+pub(crate) fn copy_folder(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("-a").args([from, to]).status();
     assert!(status.expect("cp is there").success());
 }

@@ -1,17 +1,16 @@
 //! Nodes are destroyed, and the operator does what `zonemq status` says.
 
-use std::cell::RefCell;
 use std::fs;
 
 use serde_json::Value;
-use zonemq_tests::binary;
-use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::binary::{self, assert_usage_error, words};
+use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::raw_http::Api;
+use zonemq_tests::wait::until;
 
 use super::{
-    copy_folder, destroy, eventually, grow_to_six, metric, name, queue_in_each_group, restart,
-    until_status_says,
+    copy_folder, destroy, grow_to_six, metric, name, queue_in_each_group, until_status_says,
 };
 
 /// Six nodes, with one message in each group.
@@ -34,14 +33,13 @@ async fn assert_messages_are_kept(cluster: &TestCluster, node: u64, queues: &[Qu
 }
 
 fn diagnosis(cluster: &TestCluster) -> Value {
-    let status: Value = serde_json::from_str(&cluster.stdout(&["status", "--json"])).expect("JSON");
-    status["diagnosis"].clone()
+    cluster.json(&["status"])["diagnosis"].take()
 }
 
 /// Runs the commands that `zonemq status` prints, until it has no advice left. Returns them.
 async fn follow_advice(cluster: &TestCluster) -> Vec<String> {
-    let commands = RefCell::new(Vec::new());
-    eventually("the cluster is whole", async || {
+    let mut commands = Vec::new();
+    until("the cluster is whole", async || {
         let printed = cluster.stdout(&["status"]);
         let advice = printed
             .lines()
@@ -52,12 +50,12 @@ async fn follow_advice(cluster: &TestCluster) -> Vec<String> {
             let mut words: Vec<&str> = command.split(' ').skip(1).collect();
             words.extend((words[0] == "recover").then_some("--yes"));
             cluster.stdout(&words);
-            commands.borrow_mut().push(command.to_owned());
+            commands.push(command.to_owned());
         }
         diagnosis(cluster)["next_steps"] == Value::Array(Vec::new())
     })
     .await;
-    commands.into_inner()
+    commands
 }
 
 /// By default, one pair of each kind: of a zone, of the cluster's own group, of a queue group, and of different groups.
@@ -76,16 +74,14 @@ async fn advice_of_status_makes_six_nodes_whole_within_five_commands_after_two_a
     for pair in pairs {
         copy_folder(&saved, &data);
         cluster.up(&[]);
-        cluster
-            .wait_until("all groups serve", Status::are_groups_placed)
-            .await;
+        cluster.groups_placed().await;
         destroy(&cluster, &pair);
         // Until then, a node may claim a majority that is gone.
         let has_noticed = |group: &Value| {
             group["state"] != "degraded"
                 || group["current"].as_array().is_some_and(|it| it.len() == 2)
         };
-        eventually("all have noticed", async || {
+        until("all have noticed", async || {
             diagnosis(&cluster)["groups"]
                 .as_array()
                 .is_some_and(|it| it.iter().all(has_noticed))
@@ -107,7 +103,7 @@ async fn advice_of_status_makes_six_nodes_whole_within_five_commands_after_two_a
 async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_confirmation() {
     let (cluster, queues) = six_nodes().await;
     destroy(&cluster, &[5, 6]);
-    eventually("all have noticed", async || {
+    until("all have noticed", async || {
         let all = diagnosis(&cluster);
         let mut groups = all["groups"].as_array().into_iter().flatten();
         groups.any(|it| it["state"] == "without_majority") && !all.to_string().contains("unknown")
@@ -123,42 +119,25 @@ async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_co
     for zone in ["b", "c"] {
         cluster.stdout(&["member", "add", "--zone", zone]);
     }
-    for (words, says) in [
+    let advice = "zonemq recover --destroyed n5,n6";
+    for (line, says) in [
         (
-            &["member", "replace", "n5"][..],
+            "member replace n5",
             "members cannot be changed while queue group 1 is without a majority",
         ),
-        (&["recover", "n4"], "zonemq recover --destroyed n5,n6"),
+        ("recover n4", advice),
+        ("recover --destroyed n5 --yes", advice),
+        ("recover --destroyed n4,n5,n6 --yes", "n4 responds"),
         (
-            &["recover", "--destroyed", "n5", "--yes"],
-            "zonemq recover --destroyed n5,n6",
-        ),
-        (
-            &["recover", "--destroyed", "n4,n5,n6", "--yes"],
-            "n4 responds",
-        ),
-        (
-            &[
-                "recover",
-                "--destroyed",
-                "n5,n6",
-                "--abandon-group",
-                "1",
-                "--yes",
-            ],
+            "recover --destroyed n5,n6 --abandon-group 1 --yes",
             "queue group 1 is not lost",
         ),
         (
-            &["recover", "--destroyed", "n5,n6"],
+            "recover --destroyed n5,n6",
             "nothing was changed: add --yes",
         ),
     ] {
-        let output = cluster.zonemq(words);
-        assert_eq!(output.status.code(), Some(2), "{output:?}");
-        assert!(
-            String::from_utf8_lossy(&output.stderr).contains(says),
-            "{output:?}"
-        );
+        assert_usage_error(&cluster.zonemq(&words(line)), says);
     }
     assert_eq!(
         cluster.status().queue_groups[0].wanted.iter().sum::<u64>(),
@@ -171,9 +150,7 @@ async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_co
         "{printed}"
     );
     assert_messages_are_kept(&cluster, 1, &queues).await;
-    cluster
-        .wait_until("the groups have moved", Status::are_groups_placed)
-        .await;
+    cluster.groups_placed().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,10 +158,10 @@ async fn nodes_with_empty_disks_count_for_no_majority_and_one_command_recovers_a
     let (cluster, queues) = six_nodes().await;
     let emptied = [2, 3, 5, 6];
     destroy(&cluster, &emptied);
-    restart(&cluster, &emptied);
+    cluster.fault_nodes("restart", &emptied);
     let printed = until_status_says(&cluster, "run `zonemq recover`").await;
     assert!(!printed.contains("as placed"), "{printed}");
-    eventually("the metrics agree", async || {
+    until("the metrics agree", async || {
         let state = "zonemq_group_state{group=\"1\",state=\"without_majority\"}";
         metric(&cluster, 4, "zonemq_raft_hears_majority{group=\"1\"}").await == Some(0.0)
             && metric(&cluster, 4, state).await == Some(1.0)
@@ -206,7 +183,7 @@ async fn nodes_without_a_vote_continue_alone_and_lost_groups_are_abandoned() {
     topics.subscribe(&topic, &queues[5].arn().await, &[]).await;
     destroy(&cluster, &[1, 2, 3]);
     topics.publish(&topic, "waits in a channel").await;
-    eventually("the metrics show it", async || {
+    until("the metrics show it", async || {
         metric(&cluster, 4, "zonemq_channel_messages{group=\"1\"}").await == Some(1.0)
             && metric(
                 &cluster,
@@ -244,7 +221,7 @@ async fn nodes_without_a_vote_continue_alone_and_lost_groups_are_abandoned() {
         .await
         .send("new")
         .await;
-    eventually("the channel is empty", async || {
+    until("the channel is empty", async || {
         metric(&cluster, 4, "zonemq_channel_messages{group=\"1\"}").await == Some(0.0)
     })
     .await;

@@ -2,11 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::bodies;
 use zonemq_tests::raw_http::Api;
+use zonemq_tests::wait::until;
 
-use super::{eventually, grow_to_six, metric, name, queue_in_each_group, restart};
+use super::{grow_to_six, metric, name, queue_in_each_group};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hidden_message_does_not_return_early_after_restarts_moves_and_a_kill_of_all_nodes() {
@@ -14,10 +15,8 @@ async fn hidden_message_does_not_return_early_after_restarts_moves_and_a_kill_of
     let cluster = TestCluster::start_with(&["--queue-groups", "6"]);
     let queues = queue_in_each_group(&cluster, ".fifo").await;
     for (round, node) in [1, 2, 3, 1, 2, 3].into_iter().enumerate() {
-        restart(&cluster, &[node]);
-        cluster
-            .wait_until("it is back", Status::are_groups_placed)
-            .await;
+        cluster.fault_nodes("restart", &[node]);
+        cluster.groups_placed().await;
         for queue in &queues {
             queue
                 .through(&cluster.client(node))
@@ -71,13 +70,7 @@ async fn fifo_publish_is_not_dropped_because_an_earlier_one_has_waited_in_a_chan
     let topic = topics
         .create_topic(name(&queues[5]), &[("FifoTopic", "true")])
         .await;
-    topics
-        .subscribe(
-            &topic,
-            &queue.arn().await,
-            &[("RawMessageDelivery", "true")],
-        )
-        .await;
+    topics.subscribe_raw(&topic, &queue.arn().await).await;
     let publish = async |body| {
         let ids = [("MessageGroupId", "g"), ("MessageDeduplicationId", "same")];
         topics
@@ -89,9 +82,7 @@ async fn fifo_publish_is_not_dropped_because_an_earlier_one_has_waited_in_a_chan
             .ok();
     };
 
-    for node in ["n5", "n6"] {
-        cluster.fault("kill", node);
-    }
+    cluster.fault_nodes("kill", &[5, 6]);
     publish("first").await;
     let published_at = Instant::now();
     let waits = async || {
@@ -102,19 +93,19 @@ async fn fifo_publish_is_not_dropped_because_an_earlier_one_has_waited_in_a_chan
         )
         .await
     };
-    eventually("it has waited", async || {
+    until("it has waited", async || {
         published_at.elapsed() > Duration::from_secs(5) && waits().await != Some(0.0)
     })
     .await;
-    restart(&cluster, &[5, 6]);
-    eventually("it arrives", async || {
+    cluster.fault_nodes("restart", &[5, 6]);
+    until("it arrives", async || {
         queue.try_counts().await.is_some_and(|it| it.visible == 1)
     })
     .await;
     let rest = Duration::from_secs(301).saturating_sub(published_at.elapsed());
     cluster.advance_clock(1, rest).await;
     publish("second").await;
-    eventually("the channel is empty", async || {
+    until("the channel is empty", async || {
         metric(&cluster, 1, "zonemq_channel_messages{group=\"6\"}").await != Some(1.0)
     })
     .await;
