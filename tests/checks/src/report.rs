@@ -36,6 +36,11 @@ impl Report {
         }
     }
 
+    /// Adds a figure that must have exactly the expected value.
+    pub fn equal<T: Display + PartialEq + Copy>(&mut self, check: &str, expected: T, seen: T) {
+        self.figure(check, expected, seen, seen == expected);
+    }
+
     /// Adds a number with its upper limit.
     pub fn at_most(&mut self, check: &str, limit: f64, seen: f64, unit: &str) {
         let figure = format!("at most {} {unit}", Short(limit));

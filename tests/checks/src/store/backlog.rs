@@ -94,19 +94,7 @@ pub fn report_losses(report: &mut Report, load: &Load) {
     let counts = load.ledger.counts();
     report.note("acknowledged", counts.acknowledged);
     let missing = load.ledger.missing();
-    report.figure(
-        "acknowledged and never received",
-        "0",
-        missing,
-        missing == 0,
-    );
-    let came_back = counts.came_back;
-    report.figure(
-        "came back after their delete",
-        "0",
-        came_back,
-        came_back == 0,
-    );
-    let strange = counts.strange;
-    report.figure("messages that nobody sent", "0", strange, strange == 0);
+    report.equal("acknowledged and never received", 0, missing);
+    report.equal("came back after their delete", 0, counts.came_back);
+    report.equal("messages that nobody sent", 0, counts.strange);
 }

@@ -38,7 +38,7 @@ pub async fn run(args: &MemoryArgs, report: &mut Report) {
     let after = of_each_node(&cluster);
     report_memory(report, "after a tenth was replaced", &after, limit);
     let strange = load.ledger.counts().strange;
-    report.figure("messages that nobody sent", "0", strange, strange == 0);
+    report.equal("messages that nobody sent", 0, strange);
 }
 
 /// Reports the memory of each node, with an optional limit in MiB.

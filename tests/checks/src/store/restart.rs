@@ -58,13 +58,9 @@ pub async fn run(args: &RestartArgs, report: &mut Report) {
 
 /// Kills these nodes. If any others remain, waits until one of them leads.
 async fn kill(cluster: &TestCluster, nodes: &[u64]) {
-    for node in nodes {
-        cluster.fault("kill", &format!("n{node}"));
-    }
+    cluster.fault_nodes("kill", nodes);
     if nodes.len() == 1 {
-        cluster
-            .wait_until("another node leads", |status| status.leader().is_some())
-            .await;
+        cluster.leader().await;
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -22,18 +21,14 @@ impl Balancer {
         let address = listener.local_addr()?;
         let mut serving = JoinSet::new();
         serving.spawn(async move {
-            let turn = AtomicUsize::new(0);
+            let mut turn = 0;
             let mut connections = JoinSet::new();
             while let Ok((mut client, _)) = listener.accept().await {
-                let first = turn.fetch_add(1, Ordering::Relaxed);
-                let nodes = nodes.clone();
+                let mut nodes = nodes.clone();
+                nodes.rotate_left(turn);
+                turn = (turn + 1) % nodes.len();
                 connections.spawn(async move {
-                    for node in nodes
-                        .iter()
-                        .cycle()
-                        .skip(first % nodes.len())
-                        .take(nodes.len())
-                    {
+                    for node in nodes {
                         if let Ok(mut taken) = TcpStream::connect(node).await {
                             // If either side closes the connection, the other side is closed too.
                             let _ = copy_bidirectional(&mut client, &mut taken).await;

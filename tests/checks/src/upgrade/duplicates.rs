@@ -70,7 +70,7 @@ impl Duplicates {
         let again = self.sent_again;
         report.figure("duplicates that were sent", "some", again, again > 0);
         let twice = self.taken_twice.len();
-        report.figure("duplicates that were taken", 0, twice, twice == 0);
+        report.equal("duplicates that were taken", 0, twice);
         for taken in self.taken_twice.iter().take(3) {
             report.note("taken twice", taken);
         }

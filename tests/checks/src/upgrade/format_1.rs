@@ -212,7 +212,7 @@ impl Stored {
             queues.work.delete(message).await;
         }
         let held = queues.work.counts().await.in_flight;
-        report.figure("in flight, once old handles deleted", 0, held, held == 0);
+        report.equal("in flight, once old handles deleted", 0, held);
 
         let large_bodies = emptied(&queues.large).await.into_iter();
         let mut bodies: Vec<String> = large_bodies.filter_map(|message| message.body).collect();
@@ -245,12 +245,7 @@ impl Stored {
         report.figure("the move task", "goes on to its end", is_over, is_over);
         let rest = emptied(&queues.work).await.len();
         let expected = WORK - self.held.len() + LETTERS;
-        report.figure(
-            "letters that are back, other work",
-            expected,
-            rest,
-            rest == expected,
-        );
+        report.equal("letters that are back, other work", expected, rest);
     }
 }
 

@@ -30,12 +30,7 @@ pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
         })
         .await;
     let found = in_groups(&status);
-    report.figure(
-        "messages of new queues in queue groups",
-        sent,
-        found,
-        found == sent,
-    );
+    report.equal("messages of new queues in queue groups", sent, found);
     queues.drain(&clients).await;
 
     let mut senders = Senders::start(&clients, &older, 3);
@@ -44,11 +39,6 @@ pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
     senders.acknowledge(100).await;
     let sent = senders.finish().await;
     let errors = sent.errors.len();
-    report.figure(
-        "failed sends while an older queue is spread",
-        0,
-        errors,
-        errors == 0,
-    );
+    report.equal("failed sends while an older queue is spread", 0, errors);
     assert_exactly_as_sent(&sent.acknowledged, &drain(&clients, &older).await);
 }

@@ -86,20 +86,10 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         let log = std::fs::read_to_string(cluster.node_folder(node).join("node.log"))?;
         differ += log.lines().filter(|line| line.contains("differ")).count();
     }
-    report.figure(
-        "states that differ between releases",
-        0,
-        differ,
-        differ == 0,
-    );
+    report.equal("states that differ between releases", 0, differ);
     let raised_at = raised(&cluster).await;
     let is_raised = raised_at.is_some();
-    report.figure(
-        "new rules in force on all nodes",
-        true,
-        is_raised,
-        is_raised,
-    );
+    report.equal("new rules in force on all nodes", true, is_raised);
     duplicates.go_on(&client, "the new rules").await;
     duplicates.go_on(&client, "the end").await;
     duplicates.report_results(report);
@@ -120,17 +110,16 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
 
     let outcome = senders.finish().await;
     let errors = outcome.errors.len();
-    report.figure("errors", 0, errors, errors == 0);
+    report.equal("errors", 0, errors);
     for error in outcome.errors.iter().take(3) {
         report.note("error", error);
     }
     let received = drain(&cluster.clients_except(0), &url).await;
     assert_exactly_as_sent(&outcome.acknowledged, &received);
-    report.figure(
+    report.equal(
         "acknowledged messages that came out, as sent",
         outcome.acknowledged.len(),
         received.len(),
-        received.len() == outcome.acknowledged.len(),
     );
 
     if admin_status(&cluster, 1).await["rules"] == before["rules"] {

@@ -88,7 +88,7 @@ impl TopicSettings {
             key.and_then(|key| key.next_sibling_element()?.text()) == Some(value)
         };
         let are_kept = TOPIC_ATTRIBUTES.iter().all(is_kept);
-        report.figure("stored policies are unchanged", true, are_kept, are_kept);
+        report.equal("stored policies are unchanged", true, are_kept);
         self.check_filter(cluster, "the stored filter", PICTURE, report)
             .await;
         if let Some(refusal) = self.set_new_filter(cluster).await {
