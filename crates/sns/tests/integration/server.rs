@@ -161,22 +161,17 @@ impl Server {
         endpoint: &str,
         attributes: &[(&str, &str)],
     ) -> String {
-        let mut parameters = vec![
-            ("TopicArn".to_owned(), topic.to_owned()),
-            ("Protocol".to_owned(), protocol.to_owned()),
-            ("Endpoint".to_owned(), endpoint.to_owned()),
-        ];
+        let mut entries = Vec::new();
         for (number, (name, value)) in (1..).zip(attributes) {
-            parameters.push((format!("Attributes.entry.{number}.key"), (*name).to_owned()));
-            parameters.push((
-                format!("Attributes.entry.{number}.value"),
-                (*value).to_owned(),
-            ));
+            entries.push((format!("Attributes.entry.{number}.key"), *name));
+            entries.push((format!("Attributes.entry.{number}.value"), *value));
         }
-        let parameters: Vec<_> = parameters
-            .iter()
-            .map(|(a, b)| (a.as_str(), b.as_str()))
-            .collect();
+        let mut parameters = vec![
+            ("TopicArn", topic),
+            ("Protocol", protocol),
+            ("Endpoint", endpoint),
+        ];
+        parameters.extend(entries.iter().map(|(name, value)| (name.as_str(), *value)));
         let response = self.ok("Subscribe", &parameters);
         response.trim_start_matches("SubscriptionArn=").to_owned()
     }

@@ -9,8 +9,8 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::{Defaults, Identity, decode};
 
 use crate::json;
-use crate::server::over_both;
-use crate::wire::{Protocol, request};
+use crate::server::{decoded, over_both};
+use crate::wire::{Protocol, request, set_header};
 
 fn key(account: &str, region: &str, name: &str) -> QueueKey {
     QueueKey {
@@ -22,7 +22,7 @@ fn key(account: &str, region: &str, name: &str) -> QueueKey {
 
 /// The queue to which a request refers.
 fn asked_for(request: &Request<Bytes>) -> QueueKey {
-    let mut call = decode(request, &Defaults::default(), &Identity::Unverified).expect("a call");
+    let mut call = decoded(request).expect("a call");
     match call.take_command().expect("a command") {
         Command::SendMessages { queue, .. }
         | Command::PurgeQueue { queue, .. }
@@ -34,8 +34,7 @@ fn asked_for(request: &Request<Bytes>) -> QueueKey {
 /// The queue that a caller with this Authorization header creates.
 fn created(authorization: &str) -> QueueKey {
     let mut create = request(Protocol::Json, "CreateQueue", &json!({"QueueName": "q"}));
-    let value = authorization.parse().expect("a header");
-    create.headers_mut().insert("authorization", value);
+    set_header(&mut create, "authorization", authorization);
     asked_for(&create)
 }
 
@@ -121,13 +120,9 @@ fn queue_urls_have_the_path_of_aws_in_every_region_and_may_name_the_region() {
     over_both(|server| {
         let mut ask = |operation: &str, input: &Value, region: Option<&str>| {
             let mut asked = request(server.protocol, operation, input);
-            let headers = asked.headers_mut();
             match region {
-                Some(region) => {
-                    let scope = scope_of(region).parse().expect("a header");
-                    headers.insert("authorization", scope);
-                }
-                None => drop(headers.remove("authorization")),
+                Some(region) => set_header(&mut asked, "authorization", &scope_of(region)),
+                None => drop(asked.headers_mut().remove("authorization")),
             }
             server.send(operation, &asked).expect(operation)
         };
@@ -210,7 +205,7 @@ fn queue_urls_of_emulators_are_accepted_only_by_test_servers() {
         let call = decode(&asked, &for_tests, &Identity::Unverified).expect("a call");
         let queue = call.command().and_then(Command::queue);
         assert_eq!(queue, Some(&key("000000000000", "us-east-1", "orders")));
-        let strict = decode(&asked, &Defaults::default(), &Identity::Unverified);
+        let strict = decoded(&asked);
         assert!(strict.is_err(), "{asked:?}");
     }
 }
@@ -243,8 +238,7 @@ fn queue_urls_may_end_with_a_slash() {
 #[test]
 fn the_content_type_selects_the_protocol() {
     let mut form = request(Protocol::Query, "PurgeQueue", &json!({"QueueUrl": "q"}));
-    let target = "AmazonSQSv20121105.PurgeQueue".parse().expect("a header");
-    form.headers_mut().insert("x-amz-target", target);
+    set_header(&mut form, "x-amz-target", "AmazonSQSv20121105.PurgeQueue");
     assert_eq!(asked_for(&form).name, "q");
 }
 
@@ -259,8 +253,7 @@ fn the_region_of_a_presigned_url_is_read() {
 fn queue_url(defaults: &Defaults, headers: &[(&'static str, &str)]) -> String {
     let mut create = request(Protocol::Json, "CreateQueue", &json!({"QueueName": "q"}));
     for (name, value) in headers {
-        let value = value.parse().expect("a header");
-        create.headers_mut().insert(*name, value);
+        set_header(&mut create, name, value);
     }
     returned_url(&create, defaults)
 }
@@ -316,8 +309,7 @@ fn queue_urls_start_with_the_address_that_the_caller_used() {
 fn queue_urls_keep_the_scheme() {
     let mut create = request(Protocol::Json, "CreateQueue", &json!({"QueueName": "q"}));
     create.extensions_mut().insert(Transport::Tls);
-    let host = "queues.example:9324".parse().expect("a header");
-    create.headers_mut().insert("host", host);
+    set_header(&mut create, "host", "queues.example:9324");
     let url = returned_url(&create, &Defaults::default());
     assert_eq!(url, "https://queues.example:9324");
 }
@@ -333,8 +325,7 @@ fn messages_keep_the_trace_header_of_their_request() {
                 "QueueUrl": queue, "MessageBody": "m", "MessageSystemAttributes": attributes,
             });
             let mut send = request(server.protocol, "SendMessage", &input);
-            let header = trace.parse().expect("a header");
-            send.headers_mut().insert("x-amzn-trace-id", header);
+            set_header(&mut send, "x-amzn-trace-id", trace);
             server.send("SendMessage", &send).expect("sent");
             let asked = json!({"AttributeNames": ["AWSTraceHeader"]});
             let received = server.receive(&queue, &asked);

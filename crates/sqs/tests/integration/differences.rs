@@ -7,7 +7,7 @@ use http::Request;
 use serde_json::{Value, json};
 
 use crate::server::{Server, arn, over_both};
-use crate::wire::{Protocol, request};
+use crate::wire::{Protocol, request, set_header};
 
 /// The first cell of a row, and the test for it.
 type Difference = (&'static str, fn(&mut Server));
@@ -23,25 +23,24 @@ const DIFFERENCES: &[Difference] = &[
         |server| {
             let policy = json!({"Statement": {"Effect": "Deny", "Principal": "*", "Action": "*"}});
             let queue = server.queue("q", &json!({"Policy": policy.to_string()}));
-            send(server, &queue, "m");
+            server.send_body(&queue, "m");
         },
     ),
     ("any KMS key id is accepted", |server| {
         let queue = server.queue("q", &json!({"KmsMasterKeyId": "no key of anybody"}));
-        send(server, &queue, "m");
+        server.send_body(&queue, "m");
         assert_eq!(server.bodies(&queue), ["m"]);
     }),
     (
         "message counts and changes are exact and immediate",
         |server| {
             let queue = server.queue("q", &json!({}));
-            send(server, &queue, "m");
+            server.send_body(&queue, "m");
             assert_eq!(
                 server.attributes(&queue)["ApproximateNumberOfMessages"],
                 "1"
             );
-            let attributes = json!({"QueueUrl": queue, "Attributes": {"VisibilityTimeout": "0"}});
-            server.ok("SetQueueAttributes", &attributes);
+            server.set_attributes(&queue, &json!({"VisibilityTimeout": "0"}));
             assert_eq!(server.bodies(&queue), ["m"]);
             assert_eq!(server.bodies(&queue), ["m"]);
         },
@@ -52,7 +51,7 @@ const DIFFERENCES: &[Difference] = &[
             let queue = server.queue("q", &json!({}));
             let sent = ["c", "a", "d", "b"];
             for body in sent {
-                send(server, &queue, body);
+                server.send_body(&queue, body);
             }
             assert_eq!(server.bodies(&queue), sent);
             assert!(server.bodies(&queue).is_empty());
@@ -61,7 +60,7 @@ const DIFFERENCES: &[Difference] = &[
     ("a short poll checks the whole queue", |server| {
         let queue = server.queue("q", &json!({}));
         for number in 0..10 {
-            send(server, &queue, &number.to_string());
+            server.send_body(&queue, &number.to_string());
         }
         assert_eq!(server.bodies(&queue).len(), 10);
     }),
@@ -71,49 +70,35 @@ const DIFFERENCES: &[Difference] = &[
             let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
             let attempt = json!({"ReceiveRequestAttemptId": "a", "MaxNumberOfMessages": 1});
             for body in ["1", "2"] {
-                let message = json!({
-                    "QueueUrl": queue, "MessageBody": body, "MessageGroupId": body,
-                });
-                server.ok("SendMessage", &message);
+                server.send_to_group(&queue, body, body);
             }
             let first = server.receive(&queue, &attempt);
-            let handle = json!({"QueueUrl": queue, "ReceiptHandle": first[0]["ReceiptHandle"]});
-            server.ok("DeleteMessage", &handle);
+            server.delete(&queue, &first[0]);
             assert_eq!(server.receive(&queue, &attempt)[0]["Body"], "2");
         },
     ),
     ("the throughput of FIFO queues is unlimited", |server| {
         let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
         for number in 0..400 {
-            let message = json!({
-                "QueueUrl": queue, "MessageBody": number.to_string(), "MessageGroupId": "g",
-            });
-            server.ok("SendMessage", &message);
+            server.send_to_group(&queue, "g", &number.to_string());
         }
     }),
     (
         "noisy groups are detected by messages in flight only",
         |server| {
             let queue = server.queue("q", &json!({}));
-            let send = |server: &mut Server, group: &str| {
-                let message =
-                    json!({"QueueUrl": queue, "MessageBody": group, "MessageGroupId": group});
-                server.ok("SendMessage", &message);
-            };
             for _ in 0..30 {
-                send(server, "slow");
+                server.send_to_group(&queue, "slow", "slow");
             }
             // Ten messages at a time for a long time, but never thirty in flight.
             for _ in 0..2 {
                 let messages = server.receive(&queue, &json!({"VisibilityTimeout": 43_200}));
                 server.after_seconds(40_000);
                 for message in messages {
-                    let handle = &message["ReceiptHandle"];
-                    let delivery = json!({"QueueUrl": queue, "ReceiptHandle": handle});
-                    server.ok("DeleteMessage", &delivery);
+                    server.delete(&queue, &message);
                 }
             }
-            send(server, "quick");
+            server.send_to_group(&queue, "quick", "quick");
             assert_eq!(server.bodies(&queue)[0], "slow");
         },
     ),
@@ -140,19 +125,16 @@ const DIFFERENCES: &[Difference] = &[
         "a longer delay of a FIFO queue does not hide messages that are already visible",
         |server| {
             let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
-            let message = json!({"QueueUrl": queue, "MessageBody": "m", "MessageGroupId": "g"});
-            server.ok("SendMessage", &message);
-            let delay = json!({"QueueUrl": queue, "Attributes": {"DelaySeconds": "900"}});
-            server.ok("SetQueueAttributes", &delay);
+            server.send_to_group(&queue, "g", "m");
+            server.set_attributes(&queue, &json!({"DelaySeconds": "900"}));
             assert_eq!(server.bodies(&queue), ["m"]);
         },
     ),
     ("a purge also deletes deduplication ids", |server| {
         let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
-        let message = json!({"QueueUrl": queue, "MessageBody": "m", "MessageGroupId": "g"});
-        server.ok("SendMessage", &message);
+        server.send_to_group(&queue, "g", "m");
         server.ok("PurgeQueue", &json!({"QueueUrl": queue}));
-        server.ok("SendMessage", &message);
+        server.send_to_group(&queue, "g", "m");
         assert_eq!(server.bodies(&queue), ["m"]);
     }),
     ("queue URLs may have any host", |server| {
@@ -172,8 +154,7 @@ const DIFFERENCES: &[Difference] = &[
             let queue = server.queue("q", &json!({}));
             let mut elsewhere = request(server.protocol, "PurgeQueue", &json!({"QueueUrl": queue}));
             let signature = "AWS4-HMAC-SHA256 Credential=a/20261220/eu-north-1/sqs/aws4_request";
-            let signature = signature.parse().expect("a header");
-            elsewhere.headers_mut().insert("authorization", signature);
+            set_header(&mut elsewhere, "authorization", signature);
             let refused = server
                 .send("PurgeQueue", &elsewhere)
                 .expect_err("no queue there");
@@ -184,13 +165,9 @@ const DIFFERENCES: &[Difference] = &[
         "a change of DeduplicationScope only affects later messages",
         |server| {
             let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
-            let attributes = json!({"DeduplicationScope": "messageGroup"});
-            let change = json!({"QueueUrl": queue, "Attributes": attributes});
-            server.ok("SetQueueAttributes", &change);
+            server.set_attributes(&queue, &json!({"DeduplicationScope": "messageGroup"}));
             for group in ["a", "b"] {
-                let message =
-                    json!({"QueueUrl": queue, "MessageBody": "m", "MessageGroupId": group});
-                server.ok("SendMessage", &message);
+                server.send_to_group(&queue, group, "m");
             }
             assert_eq!(server.bodies(&queue), ["m", "m"]);
         },
@@ -222,9 +199,7 @@ const DIFFERENCES: &[Difference] = &[
     ("number attributes are only checked for syntax", |server| {
         let queue = server.queue("q", &json!({}));
         let number = json!({"DataType": "Number", "StringValue": "9".repeat(100)});
-        let message =
-            json!({"QueueUrl": queue, "MessageBody": "m", "MessageAttributes": {"n": number}});
-        server.ok("SendMessage", &message);
+        server.send_with(&queue, &json!({"MessageAttributes": {"n": number}}));
     }),
     ("malformed forms always yield MalformedInput", |server| {
         let form = Request::post("/")
@@ -238,18 +213,13 @@ const DIFFERENCES: &[Difference] = &[
     }),
 ];
 
-fn send(server: &mut Server, queue: &str, body: &str) {
-    let message = json!({"QueueUrl": queue, "MessageBody": body});
-    server.ok("SendMessage", &message);
-}
-
 /// Creates a dead-letter queue with this many messages, and returns its URL.
 fn dead_letters(server: &mut Server, count: u32) -> String {
     let dead = server.queue("dead", &json!({}));
     let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 1}).to_string();
     server.queue("live", &json!({"RedrivePolicy": policy}));
     for number in 0..count {
-        send(server, &dead, &number.to_string());
+        server.send_body(&dead, &number.to_string());
     }
     dead
 }

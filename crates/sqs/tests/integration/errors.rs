@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 use zonemq_queue::command::{CommandError, Outcome};
-use zonemq_sqs::{Defaults, Identity, OutcomeCode, decode};
+use zonemq_sqs::OutcomeCode;
 
-use crate::server::{arn, over_both, url};
+use crate::server::{arn, decoded, over_both, url};
 use crate::wire::{Protocol, Refused, read, request};
 
 pub(crate) const INVALID: &str = "InvalidParameterValue";
@@ -28,23 +28,19 @@ fn fifo_queues_require_a_group_and_a_deduplication_id() {
             &send(&queue, &json!({})),
             (400, "MissingParameter", no_group),
         );
-        server.refuses(
+        server.refuses_value(
             "SendMessageBatch",
             &json!({"QueueUrl": queue, "Entries": [
                 {"Id": "a", "MessageBody": "m", "MessageGroupId": "g", "MessageDeduplicationId": "d"},
                 {"Id": "b", "MessageBody": "m", "MessageDeduplicationId": "e"},
             ]}),
-            (400, INVALID, no_group),
+            no_group,
         );
-        server.refuses(
+        server.refuses_value(
             "SendMessage",
             &send(&queue, &json!({"MessageGroupId": "g"})),
-            (
-                400,
-                INVALID,
-                "The queue should either have ContentBasedDeduplication enabled or \
-                 MessageDeduplicationId provided explicitly",
-            ),
+            "The queue should either have ContentBasedDeduplication enabled or \
+             MessageDeduplicationId provided explicitly",
         );
         assert_eq!(server.bodies(&queue), [""; 0]);
     });
@@ -54,20 +50,13 @@ fn fifo_queues_require_a_group_and_a_deduplication_id() {
 fn fifo_queues_reject_per_message_delays() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
-        server.refuses(
+        server.refuses_value(
             "SendMessage",
             &send(&queue, &json!({"MessageGroupId": "g", "DelaySeconds": 2})),
-            (
-                400,
-                INVALID,
-                "Value 2 for parameter DelaySeconds is invalid. Reason: The request include \
-                 parameter that is not valid for this queue type.",
-            ),
+            "Value 2 for parameter DelaySeconds is invalid. Reason: The request include \
+             parameter that is not valid for this queue type.",
         );
-        server.ok(
-            "SendMessage",
-            &send(&queue, &json!({"MessageGroupId": "g", "DelaySeconds": 0})),
-        );
+        server.send_with(&queue, &json!({"MessageGroupId": "g", "DelaySeconds": 0}));
         assert_eq!(server.bodies(&queue), ["m"]);
     });
 }
@@ -88,10 +77,10 @@ fn group_and_deduplication_ids_are_validated() {
                     "Value {value} for parameter {parameter} is invalid. Reason: {parameter} can \
                      only include alphanumeric and punctuation characters. 1 to 128 in length."
                 );
-                server.refuses(
+                server.refuses_value(
                     "SendMessage",
                     &send(&queue, &json!({parameter: value, other: "x"})),
-                    (400, INVALID, &text),
+                    &text,
                 );
             }
         }
@@ -108,10 +97,10 @@ fn standard_queues_reject_fifo_parameters() {
                  parameter that is not valid for this queue type."
             )
         };
-        server.refuses(
+        server.refuses_value(
             "SendMessage",
             &send(&queue, &json!({"MessageDeduplicationId": "d"})),
-            (400, INVALID, &text("d", "MessageDeduplicationId")),
+            &text("d", "MessageDeduplicationId"),
         );
         for (name, value, text) in [
             (
@@ -258,33 +247,21 @@ fn labels_of_permissions_are_unique() {
             })
         };
         server.ok("AddPermission", &add("L", "SendMessage"));
-        server.refuses(
+        server.refuses_value(
             "AddPermission",
             &add("L", "SendMessage"),
-            (
-                400,
-                INVALID,
-                "Value L for parameter Label is invalid. Reason: Already exists.",
-            ),
+            "Value L for parameter Label is invalid. Reason: Already exists.",
         );
-        server.refuses(
+        server.refuses_value(
             "RemovePermission",
             &json!({"QueueUrl": queue, "Label": "M"}),
-            (
-                400,
-                INVALID,
-                "Value M for parameter Label is invalid. Reason: can't find label.",
-            ),
+            "Value M for parameter Label is invalid. Reason: can't find label.",
         );
-        server.refuses(
+        server.refuses_value(
             "AddPermission",
             &add("N", "CreateQueue"),
-            (
-                400,
-                INVALID,
-                "Value SQS:CreateQueue for parameter ActionName is invalid. Reason: Only the queue \
-                 owner is allowed to invoke this action.",
-            ),
+            "Value SQS:CreateQueue for parameter ActionName is invalid. Reason: Only the queue \
+             owner is allowed to invoke this action.",
         );
         let many: Vec<&str> = vec!["SendMessage"; 8];
         server.refuses(
@@ -309,14 +286,10 @@ fn invalid_move_tasks_are_rejected() {
             );
         }
         let dead = server.queue("dead", &json!({}));
-        server.refuses(
+        server.refuses_value(
             "StartMessageMoveTask",
             &source,
-            (
-                400,
-                INVALID,
-                "Source queue must be configured as a Dead Letter Queue.",
-            ),
+            "Source queue must be configured as a Dead Letter Queue.",
         );
         let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 1}).to_string();
         server.queue("live", &json!({"RedrivePolicy": policy}));
@@ -329,28 +302,24 @@ fn invalid_move_tasks_are_rejected() {
                 "The resource that you specified for the DestinationArn parameter doesn't exist.",
             ),
         );
-        server.ok("SendMessage", &send(&dead, &json!({})));
+        server.send_with(&dead, &json!({}));
         let started = server.ok("StartMessageMoveTask", &source);
-        server.refuses(
+        server.refuses_value(
             "StartMessageMoveTask",
             &source,
-            (
-                400,
-                INVALID,
-                "There is already a task running. Only one active task is allowed for a source \
-                 queue arn at a given time.",
-            ),
+            "There is already a task running. Only one active task is allowed for a source \
+             queue arn at a given time.",
         );
         server.ok("CancelMessageMoveTask", &started);
-        server.refuses(
+        server.refuses_value(
             "CancelMessageMoveTask",
             &started,
-            (400, INVALID, "Only active tasks can be cancelled."),
+            "Only active tasks can be cancelled.",
         );
-        server.refuses(
+        server.refuses_value(
             "CancelMessageMoveTask",
             &json!({"TaskHandle": "garbage"}),
-            (400, INVALID, "Value for parameter TaskHandle is invalid."),
+            "Value for parameter TaskHandle is invalid.",
         );
     });
 }
@@ -400,9 +369,9 @@ fn redrive_policies_are_validated() {
             let policy = policy.to_string();
             let text =
                 format!("Value {policy} for parameter RedrivePolicy is invalid. Reason: {reason}");
-            server.refuses("SetQueueAttributes", &set(&policy), (400, INVALID, &text));
+            server.refuses_value("SetQueueAttributes", &set(&policy), &text);
             let create = json!({"QueueName": "other", "Attributes": {"RedrivePolicy": policy}});
-            server.refuses("CreateQueue", &create, (400, INVALID, &text));
+            server.refuses_value("CreateQueue", &create, &text);
         }
         assert_eq!(server.attributes(&queue).get("RedrivePolicy"), None);
     });
@@ -416,15 +385,11 @@ fn a_missing_deduplication_id_rejects_the_whole_batch() {
             {"Id": "a", "MessageBody": "m", "MessageGroupId": "g", "MessageDeduplicationId": "d"},
             {"Id": "b", "MessageBody": "m", "MessageGroupId": "g"},
         ]);
-        server.refuses(
+        server.refuses_value(
             "SendMessageBatch",
             &json!({"QueueUrl": fifo, "Entries": entries}),
-            (
-                400,
-                INVALID,
-                "The queue should either have ContentBasedDeduplication enabled or \
-                 MessageDeduplicationId provided explicitly",
-            ),
+            "The queue should either have ContentBasedDeduplication enabled or \
+             MessageDeduplicationId provided explicitly",
         );
         assert_eq!(server.bodies(&fifo), [""; 0]);
     });
@@ -444,7 +409,7 @@ fn abandoned_request_gets_a_retryable_error() {
         let text = "The request was cancelled before it was executed. Try again.";
         assert_eq!(given_up, Err(unavailable(text)));
         let request = request(server.protocol, "SendMessage", &input);
-        let call = decode(&request, &Defaults::default(), &Identity::Unverified).expect("a call");
+        let call = decoded(&request).expect("a call");
         let response = call.unavailable("no leader", "request-1");
         let answer = read(server.protocol, "SendMessage", &response);
         assert_eq!(answer, Err(unavailable("no leader")));

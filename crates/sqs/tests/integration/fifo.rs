@@ -8,27 +8,9 @@ fn queue(server: &mut Server) -> String {
     server.fifo("q", &json!({"ContentBasedDeduplication": "true"}))
 }
 
-fn send(server: &mut Server, queue: &str, group: &str, body: &str) -> Value {
-    let input = json!({"QueueUrl": queue, "MessageBody": body, "MessageGroupId": group});
-    server.ok("SendMessage", &input)
-}
-
 fn send_with_id(server: &mut Server, queue: &str, group: &str, body: &str, id: &str) -> Value {
-    let input = json!({
-        "QueueUrl": queue,
-        "MessageBody": body,
-        "MessageGroupId": group,
-        "MessageDeduplicationId": id,
-    });
-    server.ok("SendMessage", &input)
-}
-
-fn delete(server: &mut Server, queue: &str, message: &Value) {
-    let handle = &message["ReceiptHandle"];
-    server.ok(
-        "DeleteMessage",
-        &json!({"QueueUrl": queue, "ReceiptHandle": handle}),
-    );
+    let more = json!({"MessageBody": body, "MessageGroupId": group, "MessageDeduplicationId": id});
+    server.send_with(queue, &more)
 }
 
 fn body(message: &Value) -> &str {
@@ -39,16 +21,16 @@ fn body(message: &Value) -> &str {
 fn duplicates_get_the_reply_of_the_original_for_5_minutes() {
     over_both(|server| {
         let queue = queue(server);
-        let first = send(server, &queue, "g", "m");
+        let first = server.send_to_group(&queue, "g", "m");
         let received = server.receive(&queue, &json!({}));
-        delete(server, &queue, &received[0]);
+        server.delete(&queue, &received[0]);
         server.after_seconds(299);
-        let again = send(server, &queue, "g", "m");
+        let again = server.send_to_group(&queue, "g", "m");
         assert_eq!(again["MessageId"], first["MessageId"]);
         assert_eq!(again["SequenceNumber"], first["SequenceNumber"]);
         assert_eq!(server.bodies(&queue), [""; 0]);
         server.after_seconds(2);
-        let new = send(server, &queue, "g", "m");
+        let new = server.send_to_group(&queue, "g", "m");
         assert_ne!(new["MessageId"], first["MessageId"]);
         assert!(new["SequenceNumber"].as_str() > first["SequenceNumber"].as_str());
         assert_eq!(server.bodies(&queue), ["m"]);
@@ -59,7 +41,7 @@ fn duplicates_get_the_reply_of_the_original_for_5_minutes() {
 fn content_based_deduplication_ignores_attributes() {
     over_both(|server| {
         let queue = queue(server);
-        let first = send(server, &queue, "g", "m");
+        let first = server.send_to_group(&queue, "g", "m");
         let with_attribute = json!({
             "QueueUrl": queue, "MessageBody": "m", "MessageGroupId": "g",
             "MessageAttributes": {"a": {"DataType": "String", "StringValue": "v"}},
@@ -85,8 +67,8 @@ fn deduplication_scope_is_the_queue_or_the_group() {
             &json!({"ContentBasedDeduplication": "true", "DeduplicationScope": "messageGroup"}),
         );
         for (queue, are_equal) in [(whole, true), (by_group, false)] {
-            let in_a = send(server, &queue, "a", "m");
-            let in_b = send(server, &queue, "b", "m");
+            let in_a = server.send_to_group(&queue, "a", "m");
+            let in_b = server.send_to_group(&queue, "b", "m");
             assert_eq!(in_a["MessageId"] == in_b["MessageId"], are_equal);
             assert_eq!(server.bodies(&queue).len(), if are_equal { 1 } else { 2 });
         }
@@ -99,20 +81,20 @@ fn a_receive_returns_messages_of_a_group_in_order_and_locks_it() {
         let queue = queue(server);
         let bodies: Vec<String> = (10..22).map(|number| number.to_string()).collect();
         for body in &bodies {
-            send(server, &queue, "g", body);
+            server.send_to_group(&queue, "g", body);
         }
         let first = server.receive(&queue, &json!({}));
         let actual: Vec<&str> = first.iter().map(body).collect();
         assert_eq!(actual, bodies[..10]);
         assert_eq!(server.bodies(&queue), [""; 0]);
-        send(server, &queue, "g", "late");
-        send(server, &queue, "other", "free");
+        server.send_to_group(&queue, "g", "late");
+        server.send_to_group(&queue, "other", "free");
         assert_eq!(server.bodies(&queue), ["free"]);
         for message in &first[..9] {
-            delete(server, &queue, message);
+            server.delete(&queue, message);
         }
         assert_eq!(server.bodies(&queue), [""; 0], "one is still in flight");
-        delete(server, &queue, &first[9]);
+        server.delete(&queue, &first[9]);
         assert_eq!(server.bodies(&queue), ["20", "21", "late"]);
     });
 }
@@ -122,7 +104,7 @@ fn in_flight_message_blocks_later_messages_of_its_group() {
     over_both(|server| {
         let queue = queue(server);
         for body in ["1", "2", "3", "4"] {
-            send(server, &queue, "g", body);
+            server.send_to_group(&queue, "g", body);
         }
         let all = server.receive(&queue, &json!({"VisibilityTimeout": 10}));
         assert_eq!(all.len(), 4);
@@ -140,12 +122,9 @@ fn in_flight_message_blocks_later_messages_of_its_group() {
 fn delayed_messages_do_not_lock_their_group() {
     over_both(|server| {
         let queue = queue(server);
-        send(server, &queue, "g", "now");
-        server.ok(
-            "SetQueueAttributes",
-            &json!({"QueueUrl": queue, "Attributes": {"DelaySeconds": "10"}}),
-        );
-        send(server, &queue, "g", "later");
+        server.send_to_group(&queue, "g", "now");
+        server.set_attributes(&queue, &json!({"DelaySeconds": "10"}));
+        server.send_to_group(&queue, "g", "later");
         assert_eq!(server.bodies(&queue), ["now"]);
         assert_eq!(
             server.attributes(&queue)["ApproximateNumberOfMessagesDelayed"],
@@ -158,8 +137,8 @@ fn delayed_messages_do_not_lock_their_group() {
 fn a_receive_attempt_id_returns_the_same_messages_again() {
     over_both(|server| {
         let queue = queue(server);
-        send(server, &queue, "g", "1");
-        send(server, &queue, "g", "2");
+        server.send_to_group(&queue, "g", "1");
+        server.send_to_group(&queue, "g", "2");
         let attempt = json!({"ReceiveRequestAttemptId": "a", "VisibilityTimeout": 30});
         let first = server.receive(&queue, &attempt);
         server.after_seconds(20);
@@ -172,7 +151,7 @@ fn a_receive_attempt_id_returns_the_same_messages_again() {
         // The visibility timeout has been restarted.
         server.after_seconds(20);
         assert_eq!(server.bodies(&queue), [""; 0]);
-        delete(server, &queue, &again[0]);
+        server.delete(&queue, &again[0]);
         assert!(server.receive(&queue, &attempt).is_empty());
     });
 }
@@ -206,8 +185,8 @@ fn fifo_dead_letters_get_a_deduplication_id_and_keep_their_sent_timestamp() {
 fn without_a_dead_letter_queue_a_message_blocks_its_group() {
     over_both(|server| {
         let queue = queue(server);
-        send(server, &queue, "g", "poison");
-        send(server, &queue, "g", "behind");
+        server.send_to_group(&queue, "g", "poison");
+        server.send_to_group(&queue, "g", "behind");
         for _ in 0..5 {
             let one = json!({"MaxNumberOfMessages": 1, "VisibilityTimeout": 30});
             assert_eq!(body(&server.receive(&queue, &one)[0]), "poison");
@@ -215,7 +194,7 @@ fn without_a_dead_letter_queue_a_message_blocks_its_group() {
             server.after_seconds(31);
         }
         let poison = server.receive(&queue, &json!({"MaxNumberOfMessages": 1}));
-        delete(server, &queue, &poison[0]);
+        server.delete(&queue, &poison[0]);
         assert_eq!(server.bodies(&queue), ["behind"]);
     });
 }
@@ -251,10 +230,10 @@ fn high_throughput_fifo_requires_both_deduplication_scope_and_throughput_limit()
 fn a_purge_forgets_deduplication_ids() {
     over_both(|server| {
         let queue = queue(server);
-        let first = send(server, &queue, "g", "m");
+        let first = server.send_to_group(&queue, "g", "m");
         server.ok("PurgeQueue", &json!({"QueueUrl": queue}));
         assert_eq!(server.bodies(&queue), [""; 0]);
-        let second = send(server, &queue, "g", "m");
+        let second = server.send_to_group(&queue, "g", "m");
         assert_ne!(first["MessageId"], second["MessageId"]);
     });
 }

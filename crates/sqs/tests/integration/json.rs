@@ -4,24 +4,16 @@ use bytes::Bytes;
 use http::{Request, Response};
 use serde_json::{Value, json};
 use zonemq_queue::command::Outcome;
-use zonemq_sqs::{Defaults, Failure, Identity, OperationName, Unreadable, decode};
+use zonemq_sqs::{Failure, OperationName, Unreadable};
 
 use crate::errors::send;
-use crate::server::{over_both, url};
+use crate::server::{decoded, over_both, respond, url};
 use crate::wire::{self, Protocol, Refused};
 
 /// A request with this body.
 pub(crate) fn request(operation: &str, body: impl Into<Bytes>) -> Request<Bytes> {
     let (parts, _) = wire::request(Protocol::Json, operation, &json!({})).into_parts();
     Request::from_parts(parts, body.into())
-}
-
-/// The response to a request, assuming that its queue exists.
-fn respond(request: &Request<Bytes>) -> Response<Bytes> {
-    match decode(request, &Defaults::default(), &Identity::Unverified) {
-        Ok(call) => call.answer(Some(Ok(Outcome::Exists)), "request-1"),
-        Err(failure) => failure.into_response("request-1"),
-    }
 }
 
 fn refused(request: &Request<Bytes>) -> Refused {
@@ -39,7 +31,7 @@ fn shape(response: &Response<Bytes>) -> String {
 fn responses_have_a_request_id_and_a_content_type() {
     for body in ["{}", "{"] {
         let request = request("GetQueueUrl", body);
-        let response = match decode(&request, &Defaults::default(), &Identity::Unverified) {
+        let response = match decoded(&request) {
             Ok(call) => call.answer(Some(Ok(Outcome::Exists)), "id-of-request"),
             Err(failure) => failure.into_response("id-of-request"),
         };
@@ -47,12 +39,7 @@ fn responses_have_a_request_id_and_a_content_type() {
         assert_eq!(headers["x-amzn-requestid"], "id-of-request");
         assert_eq!(headers["content-type"], "application/x-amz-json-1.0");
     }
-    let call = decode(
-        &request("ListQueues", "{}"),
-        &Defaults::default(),
-        &Identity::Unverified,
-    )
-    .expect("a call");
+    let call = decoded(&request("ListQueues", "{}")).expect("a call");
     let response = call.answer(None, "line\nbreak");
     assert_eq!(response.headers().get("x-amzn-requestid"), None);
 }
@@ -95,21 +82,13 @@ fn json_error_types_use_the_sqs_or_the_framework_namespace() {
 fn parameters_of_the_content_type_are_allowed() {
     let mut request = request("ListQueues", "{}");
     let value = "Application/X-Amz-Json-1.0; charset=utf-8";
-    let value = value.parse().expect("a header");
-    request.headers_mut().insert("content-type", value);
-    assert!(decode(&request, &Defaults::default(), &Identity::Unverified).is_ok());
+    wire::set_header(&mut request, "content-type", value);
+    assert!(decoded(&request).is_ok());
 }
 
 #[test]
 fn empty_request_body_is_treated_as_an_empty_json_object() {
-    assert!(
-        decode(
-            &request("ListQueues", ""),
-            &Defaults::default(),
-            &Identity::Unverified
-        )
-        .is_ok()
-    );
+    assert!(decoded(&request("ListQueues", "")).is_ok());
 }
 
 #[test]

@@ -41,10 +41,7 @@ fn message_attribute_names_are_validated() {
         let queue = server.queue("q", &json!({"VisibilityTimeout": "0"}));
         for name in [&longest, "Name_1-a.b", "attr.1\u{f8}\u{df}\u{e4}"] {
             let attributes = json!({name: string("v")});
-            server.ok(
-                "SendMessage",
-                &send(&queue, &json!({"MessageAttributes": attributes})),
-            );
+            server.send_with(&queue, &json!({"MessageAttributes": attributes}));
             let received = server.receive(&queue, &json!({"MessageAttributeNames": [name]}));
             let returned = received.iter().map(|message| &message["MessageAttributes"]);
             assert!(returned.into_iter().any(|returned| *returned == attributes));
@@ -174,7 +171,7 @@ fn the_trace_header_is_the_only_system_attribute_in_requests() {
         ] {
             let attributes = json!({name: {"DataType": data_type, "StringValue": "1"}});
             let input = send(&queue, &json!({"MessageSystemAttributes": attributes}));
-            server.refuses("SendMessage", &input, (400, INVALID, text));
+            server.refuses_value("SendMessage", &input, text);
         }
     });
 }

@@ -8,9 +8,10 @@ use zonemq_queue::command::{CommandError, Outcome};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueId};
 use zonemq_queue::message::SentMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
-use zonemq_sqs::{Defaults, Identity, OperationName, decode};
+use zonemq_sqs::OperationName;
 
 use crate::json::request;
+use crate::server::decoded;
 
 const URL: &str = "http://127.0.0.1:9324/000000000000/orders";
 
@@ -184,7 +185,7 @@ fn answer(
     request: &Request<Bytes>,
     reply: Option<Result<Outcome, CommandError>>,
 ) -> Response<Bytes> {
-    let response = match decode(request, &Defaults::default(), &Identity::Unverified) {
+    let response = match decoded(request) {
         Ok(mut call) => {
             drop(call.take_command());
             call.answer(reply, "request-1")

@@ -6,7 +6,10 @@ use serde_json::{Value, json};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::MessageId;
 use zonemq_queue::message::SentMessage;
-use zonemq_sqs::{Defaults, Identity, OperationName, OutcomeCode, decode};
+use zonemq_sqs::{OperationName, OutcomeCode};
+
+use crate::server::{decoded, respond};
+use crate::wire::set_header;
 
 /// The reply of the state for a single accepted message.
 fn accepted() -> Outcome {
@@ -32,7 +35,7 @@ fn post(uri: &str, form: &'static [u8]) -> Request<Bytes> {
 }
 
 fn command(request: &Request<Bytes>) -> Command {
-    let mut call = decode(request, &Defaults::default(), &Identity::Unverified).expect("a call");
+    let mut call = decoded(request).expect("a call");
     call.take_command().expect("a command")
 }
 
@@ -42,11 +45,7 @@ fn text(response: &Response<Bytes>) -> &str {
 
 /// Status, content type and body of an error.
 fn refused(request: &Request<Bytes>) -> (u16, String, String) {
-    let response = match decode(request, &Defaults::default(), &Identity::Unverified) {
-        // The queue is looked up first.
-        Ok(call) => call.answer(Some(Ok(Outcome::Exists)), "request-1"),
-        Err(failure) => failure.into_response("request-1"),
-    };
+    let response = respond(request);
     let content_type = response.headers().get("content-type");
     let content_type = content_type.map_or("", |value| value.to_str().expect("text"));
     (
@@ -105,7 +104,7 @@ fn responses_are_xml_with_the_request_id() {
         "/000000000000/orders",
         b"Action=SendMessage&MessageBody=a+b%21",
     );
-    let mut call = decode(&request, &Defaults::default(), &Identity::Unverified).expect("a call");
+    let mut call = decoded(&request).expect("a call");
     let Some(Command::SendMessages { messages, .. }) = call.take_command() else {
         panic!("another command");
     };
@@ -146,14 +145,7 @@ fn unknown_action_and_non_queue_action_on_a_queue_url_are_invalid() {
         invalid("CreateQueue")
     );
     assert_eq!(refused(&get("/?Action=")), invalid(""));
-    assert!(
-        decode(
-            &get("/?Action=ListQueues"),
-            &Defaults::default(),
-            &Identity::Unverified
-        )
-        .is_ok()
-    );
+    assert!(decoded(&get("/?Action=ListQueues")).is_ok());
 }
 
 #[test]
@@ -176,8 +168,7 @@ fn requests_that_match_no_protocol_get_unknown_operation_exception() {
     let with = |method: Method, content_type: &'static str| {
         let mut request = post("/?Action=ListQueues", b"Action=ListQueues");
         *request.method_mut() = method;
-        let value = http::HeaderValue::from_static(content_type);
-        request.headers_mut().insert("content-type", value);
+        set_header(&mut request, "content-type", content_type);
         request
     };
     for request in [
@@ -207,8 +198,7 @@ fn missing_parameters_are_reported_by_name() {
 #[test]
 fn clients_that_accept_json_get_json() {
     let mut request = get("/000000000000/q?Action=ListQueues");
-    let json = http::HeaderValue::from_static("application/json");
-    request.headers_mut().insert("accept", json.clone());
+    set_header(&mut request, "accept", "application/json");
     let (status, content_type, body) = refused(&request);
     assert_eq!((status, &*content_type), (400, "application/json"));
     let body: Value = serde_json::from_str(&body).expect("JSON");
@@ -225,8 +215,8 @@ fn clients_that_accept_json_get_json() {
         })
     );
     let mut request = get("/?Action=GetQueueUrl&QueueName=q");
-    request.headers_mut().insert("accept", json);
-    let call = decode(&request, &Defaults::default(), &Identity::Unverified).expect("a call");
+    set_header(&mut request, "accept", "application/json");
+    let call = decoded(&request).expect("a call");
     let response = call.answer(Some(Ok(Outcome::Exists)), "request-1");
     let body: Value = serde_json::from_str(text(&response)).expect("JSON");
     assert_eq!(
@@ -266,8 +256,7 @@ fn malformed_query_requests_are_client_errors() {
         b"Action=TagQueue&Tag.1.Key=a&Tag.1.Value=b&Tag.2.Key=a&Tag.2.Value=c",
     ] {
         let request = post("/000000000000/orders", form);
-        let failure =
-            decode(&request, &Defaults::default(), &Identity::Unverified).expect_err("refused");
+        let failure = decoded(&request).expect_err("refused");
         let response = failure.into_response("request-1");
         let form = String::from_utf8_lossy(form);
         assert_eq!(response.status(), 400, "{form}");
@@ -279,7 +268,7 @@ fn malformed_query_requests_are_client_errors() {
 fn query_protocol_recognizes_every_sqs_operation() {
     for &operation in OperationName::ALL {
         let uri = format!("/?Action={operation}");
-        if let Err(failure) = decode(&get(&uri), &Defaults::default(), &Identity::Unverified) {
+        if let Err(failure) = decoded(&get(&uri)) {
             assert_eq!(failure.operation, Some(operation));
             assert_eq!(failure.code(), "MissingParameter", "{operation}");
             let response = failure.into_response("r");

@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use zonemq_queue::command::Outcome;
 
-use crate::errors::INVALID;
 use crate::server::{over_both, url};
 
 fn set(queue: &str, attributes: &Value) -> Value {
@@ -42,32 +41,23 @@ fn only_one_kind_of_encryption_can_be_enabled() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         let period = json!({"KmsDataKeyReusePeriodSeconds": "600"});
-        server.ok("SetQueueAttributes", &set(&queue, &period));
+        server.set_attributes(&queue, &period);
         let answer = server.attributes(&queue);
         assert_eq!(
             answer.get("KmsDataKeyReusePeriodSeconds"),
             None,
             "no key, no period"
         );
-        server.ok(
-            "SetQueueAttributes",
-            &set(&queue, &json!({"KmsMasterKeyId": "alias/k"})),
-        );
+        server.set_attributes(&queue, &json!({"KmsMasterKeyId": "alias/k"}));
         let answer = server.attributes(&queue);
         assert_eq!(answer["KmsMasterKeyId"], "alias/k");
         assert_eq!(answer["KmsDataKeyReusePeriodSeconds"], "600");
         assert_eq!(answer["SqsManagedSseEnabled"], "false");
-        server.ok(
-            "SetQueueAttributes",
-            &set(&queue, &json!({"KmsMasterKeyId": ""})),
-        );
+        server.set_attributes(&queue, &json!({"KmsMasterKeyId": ""}));
         let answer = server.attributes(&queue);
         assert_eq!(answer.get("KmsMasterKeyId"), None);
         assert_eq!(answer.get("KmsDataKeyReusePeriodSeconds"), None);
-        server.ok(
-            "SetQueueAttributes",
-            &set(&queue, &json!({"SqsManagedSseEnabled": "true"})),
-        );
+        server.set_attributes(&queue, &json!({"SqsManagedSseEnabled": "true"}));
         assert_eq!(server.attributes(&queue)["SqsManagedSseEnabled"], "true");
         let both = json!({"KmsMasterKeyId": "k", "SqsManagedSseEnabled": "true"});
         server.refuses(
@@ -162,12 +152,9 @@ fn policies_are_stored_without_whitespace_and_can_be_removed() {
         let queue = server.queue("q", &json!({}));
         let policy = "{ \"Version\": \"2012-10-17\",\n  \"Id\": \"a \\\" b\", \"Statement\":[] }";
         let kept = r#"{"Version":"2012-10-17","Id":"a \" b","Statement":[]}"#;
-        server.ok(
-            "SetQueueAttributes",
-            &set(&queue, &json!({"Policy": policy})),
-        );
+        server.set_attributes(&queue, &json!({"Policy": policy}));
         assert_eq!(server.attributes(&queue)["Policy"], kept);
-        server.ok("SetQueueAttributes", &set(&queue, &json!({"Policy": ""})));
+        server.set_attributes(&queue, &json!({"Policy": ""}));
         assert_eq!(server.attributes(&queue).get("Policy"), None);
     });
 }
@@ -225,20 +212,13 @@ fn the_size_of_policies_is_limited() {
                 "Submitted policy is over max allowed size.",
             ),
         ] {
-            server.ok("SetQueueAttributes", &set(&queue, &largest));
+            server.set_attributes(&queue, &largest);
             let wanted = (403, "OverLimit", answer);
             server.refuses("SetQueueAttributes", &set(&queue, &too_large), wanted);
             let create = json!({"QueueName": "new", "Attributes": too_large});
-            server.refuses(
-                "CreateQueue",
-                &create,
-                (400, "InvalidParameterValue", answer),
-            );
+            server.refuses_value("CreateQueue", &create, answer);
         }
-        server.ok(
-            "SetQueueAttributes",
-            &set(&queue, &policy(&principals(50), 1)),
-        );
+        server.set_attributes(&queue, &policy(&principals(50), 1));
         let expected = "Invalid value for the parameter 51 principals were found in a statement from the submitted \
                     policy, max allowed is 50.";
         let wanted = (400, "InvalidAttributeValue", expected);
@@ -308,15 +288,7 @@ fn tags_can_be_added_changed_removed_and_listed() {
             .map(|number| (number.to_string(), json!("v")))
             .collect();
         let many = json!({"QueueUrl": queue, "Tags": many});
-        server.refuses(
-            "TagQueue",
-            &many,
-            (
-                400,
-                "InvalidParameterValue",
-                "Too many tags added for queue q.",
-            ),
-        );
+        server.refuses_value("TagQueue", &many, "Too many tags added for queue q.");
         let longest = json!({"k".repeat(128): "v".repeat(256), "Größe 1": "a_.:/=+-@ 数"});
         server.ok("TagQueue", &json!({"QueueUrl": queue, "Tags": longest}));
         let (key_length, value_length, reserved, characters) = (
@@ -340,7 +312,7 @@ fn tags_can_be_added_changed_removed_and_listed() {
         }
         for (key, answer) in [(&*"k".repeat(129), key_length), ("aws:k", reserved)] {
             let untag = json!({"QueueUrl": queue, "TagKeys": [key]});
-            server.refuses("UntagQueue", &untag, (400, "InvalidParameterValue", answer));
+            server.refuses_value("UntagQueue", &untag, answer);
         }
     });
 }
@@ -370,11 +342,7 @@ fn lists_of_queues_are_paginated() {
                 "Value {value} for parameter MaxResults is invalid. Reason: Must be >= 1 and <= \
                  1000, if provided."
             );
-            server.refuses(
-                "ListQueues",
-                &json!({"MaxResults": value}),
-                (400, INVALID, &text),
-            );
+            server.refuses_value("ListQueues", &json!({"MaxResults": value}), &text);
         }
         for token in ["garbage!", "IA", "____"] {
             let refused = server.refused("ListQueues", &json!({"NextToken": token}));
@@ -441,11 +409,7 @@ fn queue_name_is_1_to_80_letters_digits_hyphens_and_underscores() {
             &format!("{longest}q"),
         ] {
             let text = "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length";
-            server.refuses(
-                "CreateQueue",
-                &json!({"QueueName": name}),
-                (400, INVALID, text),
-            );
+            server.refuses_value("CreateQueue", &json!({"QueueName": name}), text);
         }
         let missing = "The request must contain the parameter QueueName.";
         let expected = (400, "MissingParameter", missing);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use zonemq_queue::command::{CommandError, Outcome};
 
-use crate::errors::{INVALID, send};
+use crate::errors::INVALID;
 use crate::server::{Server, over_both};
 
 #[test]
@@ -11,8 +11,8 @@ fn an_expired_handle_deletes_in_a_standard_queue_and_not_in_a_fifo_queue() {
     over_both(|server| {
         let standard = server.queue("q", &json!({}));
         let fifo = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
-        server.ok("SendMessage", &send(&standard, &json!({})));
-        server.ok("SendMessage", &send(&fifo, &json!({"MessageGroupId": "g"})));
+        server.send_with(&standard, &json!({}));
+        server.send_with(&fifo, &json!({"MessageGroupId": "g"}));
         let handle_of = |server: &mut Server, queue: &str| {
             let messages = server.receive(queue, &json!({"VisibilityTimeout": 5}));
             messages[0]["ReceiptHandle"]
@@ -31,10 +31,10 @@ fn an_expired_handle_deletes_in_a_standard_queue_and_not_in_a_fifo_queue() {
             "Value {of_fifo} for parameter ReceiptHandle is invalid. Reason: The receipt handle \
              has expired."
         );
-        server.refuses(
+        server.refuses_value(
             "DeleteMessage",
             &json!({"QueueUrl": fifo, "ReceiptHandle": of_fifo}),
-            (400, INVALID, &text),
+            &text,
         );
         assert_eq!(server.bodies(&standard), [""; 0]);
         assert_eq!(server.bodies(&fifo), ["m"]);
@@ -62,7 +62,7 @@ fn unknown_receipt_handles_are_rejected() {
             let text = "The request must contain the parameter ReceiptHandle.";
             server.refuses(operation, &empty, (400, "MissingParameter", text));
         }
-        server.ok("SendMessage", &send(&queue, &json!({})));
+        server.send_with(&queue, &json!({}));
         let handle = server.receive(&queue, &json!({}))[0]["ReceiptHandle"].clone();
         let delivery = json!({"QueueUrl": queue, "ReceiptHandle": handle, "VisibilityTimeout": 1});
         // A well-formed handle that the queue never returned.
@@ -83,7 +83,7 @@ fn unknown_receipt_handles_are_rejected() {
              not available for visibility timeout change.",
             handle.as_str().expect("text")
         );
-        server.refuses("ChangeMessageVisibility", &delivery, (400, INVALID, &text));
+        server.refuses_value("ChangeMessageVisibility", &delivery, &text);
     });
 }
 
@@ -91,7 +91,7 @@ fn unknown_receipt_handles_are_rejected() {
 fn single_and_cumulative_visibility_timeouts_are_limited() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
-        server.ok("SendMessage", &send(&queue, &json!({})));
+        server.send_with(&queue, &json!({}));
         let handle = server.receive(&queue, &json!({}))[0]["ReceiptHandle"].clone();
         let change = |seconds: i64| json!({"QueueUrl": queue, "ReceiptHandle": handle, "VisibilityTimeout": seconds});
         for seconds in [-1, 43_201] {
@@ -122,7 +122,7 @@ fn single_and_cumulative_visibility_timeouts_are_limited() {
 fn changing_an_expired_visibility_timeout_succeeds() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
-        server.ok("SendMessage", &send(&queue, &json!({})));
+        server.send_with(&queue, &json!({}));
         let handle =
             server.receive(&queue, &json!({"VisibilityTimeout": 1}))[0]["ReceiptHandle"].clone();
         server.after_seconds(2);
@@ -142,7 +142,7 @@ fn batch_entries_have_short_errors_for_invalid_handles() {
         let (queue, other) = (server.queue("q", &json!({})), server.queue("o", &json!({})));
         let fifo = server.fifo("f", &json!({"VisibilityTimeout": "5"}));
         let handle_of = |server: &mut Server, queue: &str, more: &Value| {
-            server.ok("SendMessage", &send(queue, more));
+            server.send_with(queue, more);
             server.receive(queue, &json!({}))[0]["ReceiptHandle"].clone()
         };
         let of_other = handle_of(server, &other, &json!({}));

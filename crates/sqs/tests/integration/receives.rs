@@ -4,22 +4,13 @@ use serde_json::{Value, json};
 
 use zonemq_queue::command::CommandError;
 
-use crate::errors::INVALID;
-use crate::server::{Server, over_both};
-
-fn send(server: &mut Server, queue: &str, more: &Value) -> Value {
-    let mut input = json!({"QueueUrl": queue, "MessageBody": "m"});
-    for (name, value) in more.as_object().expect("an object") {
-        input[name] = value.clone();
-    }
-    server.ok("SendMessage", &input)
-}
+use crate::server::over_both;
 
 #[test]
 fn md5_sums_are_omitted_without_attributes() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
-        let plain = send(server, &queue, &json!({}));
+        let plain = server.send_with(&queue, &json!({}));
         assert_eq!(
             plain["MD5OfMessageBody"],
             "6f8f57715090da2632453988d9a1501b"
@@ -45,7 +36,7 @@ fn requested_attributes_are_returned_with_their_md5_sum() {
                 "StringValue": "4563442423554324324264524243.32543234",
             },
         });
-        let sent = send(server, &queue, &json!({"MessageAttributes": attributes}));
+        let sent = server.send_with(&queue, &json!({"MessageAttributes": attributes}));
         assert_eq!(
             sent["MD5OfMessageAttributes"],
             "c932db14a896c663f83c260297d594ff"
@@ -77,8 +68,7 @@ fn system_attributes_are_selected_by_name() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         let trace = json!({"AWSTraceHeader": {"DataType": "String", "StringValue": "Root=1"}});
-        let sent = send(
-            server,
+        let sent = server.send_with(
             &queue,
             &json!({"MessageSystemAttributes": trace, "MessageGroupId": "tenant"}),
         );
@@ -102,7 +92,7 @@ fn system_attributes_are_selected_by_name() {
 fn unknown_attribute_names_are_ignored() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
-        send(server, &queue, &json!({}));
+        server.send_with(&queue, &json!({}));
         let names = json!(["All ", "Colour", "VisibilityTimeout", "SenderId"]);
         let asked = json!({"AttributeNames": names, "MessageSystemAttributeNames": names});
         let received = server.receive(&queue, &asked);
@@ -115,17 +105,9 @@ fn unknown_attribute_names_are_ignored() {
 fn the_delay_of_a_message_overrides_that_of_the_queue() {
     over_both(|server| {
         let queue = server.queue("q", &json!({"DelaySeconds": "10"}));
-        send(server, &queue, &json!({"MessageBody": "queue"}));
-        send(
-            server,
-            &queue,
-            &json!({"MessageBody": "none", "DelaySeconds": 0}),
-        );
-        send(
-            server,
-            &queue,
-            &json!({"MessageBody": "long", "DelaySeconds": 900}),
-        );
+        server.send_with(&queue, &json!({"MessageBody": "queue"}));
+        server.send_with(&queue, &json!({"MessageBody": "none", "DelaySeconds": 0}));
+        server.send_with(&queue, &json!({"MessageBody": "long", "DelaySeconds": 900}));
         assert_eq!(server.bodies(&queue), ["none"]);
         server.after_seconds(10);
         assert_eq!(server.bodies(&queue), ["queue"]);
@@ -138,7 +120,7 @@ fn the_delay_of_a_message_overrides_that_of_the_queue() {
 fn messages_are_deleted_after_the_retention_period() {
     over_both(|server| {
         let queue = server.queue("q", &json!({"MessageRetentionPeriod": "60"}));
-        send(server, &queue, &json!({}));
+        server.send_with(&queue, &json!({}));
         server.after_seconds(61);
         assert_eq!(server.bodies(&queue), [""; 0]);
         assert_eq!(
@@ -153,7 +135,7 @@ fn message_received_three_times_moves_to_the_back_of_the_queue() {
     over_both(|server| {
         let queue = server.queue("q", &json!({"VisibilityTimeout": "0"}));
         for body in ["first", "second"] {
-            send(server, &queue, &json!({"MessageBody": body}));
+            server.send_with(&queue, &json!({"MessageBody": body}));
         }
         let one = json!({"MaxNumberOfMessages": 1});
         for _ in 0..3 {
@@ -169,20 +151,12 @@ fn fair_queues_prefer_quiet_groups() {
         let queue = server.queue("q", &json!({}));
         for number in 0..60 {
             let body = format!("noisy {number}");
-            send(
-                server,
-                &queue,
-                &json!({"MessageBody": body, "MessageGroupId": "noisy"}),
-            );
+            server.send_to_group(&queue, "noisy", &body);
         }
         for _ in 0..3 {
             assert_eq!(server.bodies(&queue).len(), 10);
         }
-        send(
-            server,
-            &queue,
-            &json!({"MessageBody": "quiet", "MessageGroupId": "quiet"}),
-        );
+        server.send_to_group(&queue, "quiet", "quiet");
         assert_eq!(server.bodies(&queue)[0], "quiet");
     });
 }
@@ -191,9 +165,9 @@ fn fair_queues_prefer_quiet_groups() {
 fn approximate_message_counts_are_exact() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
-        send(server, &queue, &json!({"DelaySeconds": 5}));
+        server.send_with(&queue, &json!({"DelaySeconds": 5}));
         for _ in 0..3 {
-            send(server, &queue, &json!({}));
+            server.send_with(&queue, &json!({}));
         }
         server.receive(&queue, &json!({"MaxNumberOfMessages": 2}));
         let returned = server.attributes(&queue);
@@ -208,7 +182,7 @@ fn a_receive_returns_one_message_by_default() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         for _ in 0..2 {
-            send(server, &queue, &json!({}));
+            server.send_with(&queue, &json!({}));
         }
         // Standard queues ignore receive attempt ids.
         let input = json!({"QueueUrl": queue, "ReceiveRequestAttemptId": "a"});
@@ -253,7 +227,7 @@ fn numeric_parameters_of_receive_message_are_validated() {
                 let text =
                     format!("Value {value} for parameter {parameter} is invalid. Reason: {reason}");
                 let input = json!({"QueueUrl": queue, parameter: value});
-                server.refuses("ReceiveMessage", &input, (400, INVALID, &text));
+                server.refuses_value("ReceiveMessage", &input, &text);
             }
         }
     });
@@ -277,7 +251,7 @@ fn short_polls_beyond_the_in_flight_limit_are_rejected() {
 fn attribute_names_and_message_system_attribute_names_are_both_accepted() {
     over_both(|server| {
         let queue = server.queue("q", &json!({"VisibilityTimeout": "0"}));
-        send(server, &queue, &json!({}));
+        server.send_with(&queue, &json!({}));
         let names = json!({
             "AttributeNames": ["SenderId", "SequenceNumber", "Policy"],
             "MessageSystemAttributeNames": ["ApproximateReceiveCount"],
@@ -301,7 +275,7 @@ fn message_attributes_are_selected_by_name_or_prefix_and_the_md5_covers_the_sele
     });
     over_both(|server| {
         let queue = server.queue("q", &json!({"VisibilityTimeout": "0"}));
-        send(server, &queue, &json!({"MessageAttributes": attributes}));
+        server.send_with(&queue, &json!({"MessageAttributes": attributes}));
         for (names, selected, sum) in [
             (json!(["All"]), 3, json!("4c360f3fdafd970e05fae2f149d997f5")),
             (json!([".*"]), 3, json!("4c360f3fdafd970e05fae2f149d997f5")),

@@ -15,17 +15,10 @@ fn pair(server: &mut Server, max_receives: u32) -> (String, String) {
     (dead, live)
 }
 
-fn send(server: &mut Server, queue: &str, body: &str) -> Value {
-    server.ok(
-        "SendMessage",
-        &json!({"QueueUrl": queue, "MessageBody": body}),
-    )
-}
-
 /// Sends messages and receives them until they become dead letters.
 fn bury(server: &mut Server, live: &str, bodies: &[&str]) {
     for body in bodies {
-        send(server, live, body);
+        server.send_body(live, body);
     }
     while !server.bodies(live).is_empty() {}
 }
@@ -39,7 +32,7 @@ fn tasks(server: &mut Server) -> Value {
 fn messages_become_dead_letters_when_they_exceed_max_receive_count() {
     over_both(|server| {
         let (dead, live) = pair(server, 2);
-        let sent = send(server, &live, "m");
+        let sent = server.send_body(&live, "m");
         server.after_seconds(1);
         let first = server.receive(&live, &json!({}));
         assert_eq!(server.bodies(&live), ["m"]);
@@ -152,7 +145,7 @@ fn move_tasks_of_deleted_queues_cannot_be_canceled() {
 fn message_sent_directly_to_a_dead_letter_queue_has_no_source_queue() {
     over_both(|server| {
         let (dead, _) = pair(server, 1);
-        send(server, &dead, "stranger");
+        server.send_body(&dead, "stranger");
         server.ok("StartMessageMoveTask", &json!({"SourceArn": arn("dead")}));
         server.pump();
         let task = tasks(server)[0].clone();
@@ -169,9 +162,7 @@ fn redrive_allow_policies_restrict_source_queues() {
         let dead = server.queue("dead", &json!({}));
         let live = server.queue("live", &json!({}));
         let allow = |server: &mut Server, policy: Value| {
-            let policy = policy.to_string();
-            let input = json!({"QueueUrl": dead, "Attributes": {"RedriveAllowPolicy": policy}});
-            server.ok("SetQueueAttributes", &input);
+            server.set_attributes(&dead, &json!({"RedriveAllowPolicy": policy.to_string()}));
         };
         let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 1}).to_string();
         let redrive = json!({"QueueUrl": live, "Attributes": {"RedrivePolicy": policy}});
@@ -190,8 +181,7 @@ fn redrive_allow_policies_restrict_source_queues() {
                 arn("live")
             )
         );
-        let input = json!({"QueueUrl": dead, "Attributes": {"RedriveAllowPolicy": ""}});
-        server.ok("SetQueueAttributes", &input);
+        server.set_attributes(&dead, &json!({"RedriveAllowPolicy": ""}));
         assert_eq!(server.attributes(&dead).get("RedriveAllowPolicy"), None);
     });
 }
@@ -200,9 +190,8 @@ fn redrive_allow_policies_restrict_source_queues() {
 fn dead_letters_keep_their_original_retention() {
     over_both(|server| {
         let (dead, live) = pair(server, 1);
-        let short = json!({"QueueUrl": dead, "Attributes": {"MessageRetentionPeriod": "60"}});
-        server.ok("SetQueueAttributes", &short);
-        send(server, &live, "m");
+        server.set_attributes(&dead, &json!({"MessageRetentionPeriod": "60"}));
+        server.send_body(&live, "m");
         server.bodies(&live);
         server.after_seconds(50);
         server.bodies(&live);

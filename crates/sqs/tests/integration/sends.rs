@@ -10,7 +10,7 @@ fn the_maximum_message_size_includes_attributes() {
     over_both(|server| {
         let largest = server.queue("largest", &json!({}));
         let mebibyte = json!({"MessageBody": "x".repeat(1_048_576)});
-        server.ok("SendMessage", &send(&largest, &mebibyte));
+        server.send_with(&largest, &mebibyte);
         let queue = server.queue("q", &json!({"MaximumMessageSize": "1024"}));
         // Name, type and value of the attribute are 1 + 6 + 1 bytes. System attributes do not count.
         let more = json!({
@@ -69,10 +69,7 @@ fn delays_are_limited_to_900_seconds() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         for delay in [0, 900] {
-            server.ok(
-                "SendMessage",
-                &send(&queue, &json!({"DelaySeconds": delay})),
-            );
+            server.send_with(&queue, &json!({"DelaySeconds": delay}));
         }
         for delay in [-1, 901, 54_524] {
             let text = format!(
@@ -80,7 +77,7 @@ fn delays_are_limited_to_900_seconds() {
                  >= 0 and <= 900."
             );
             let input = send(&queue, &json!({"DelaySeconds": delay}));
-            server.refuses("SendMessage", &input, (400, INVALID, &text));
+            server.refuses_value("SendMessage", &input, &text);
         }
     });
 }

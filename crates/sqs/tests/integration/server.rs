@@ -1,12 +1,15 @@
 //! A server without a network: decoder, encoder and the replicated state, with a manual clock.
 
+use bytes::Bytes;
+use http::{Request, Response};
 use serde_json::{Value, json};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Batch, Command, Cooldown, Reply};
+use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply};
 use zonemq_queue::testing::{self, LoggedState};
 use zonemq_queue::time::Millis;
-use zonemq_sqs::{Defaults, Identity, decode};
+use zonemq_sqs::{Call, Defaults, Failure, Identity, decode};
 
+use crate::errors::{INVALID, send};
 use crate::wire::{Answer, Protocol, Refused, read, request};
 
 pub(crate) struct Server {
@@ -50,11 +53,7 @@ impl Server {
         self.send(operation, &request(self.protocol, operation, input))
     }
 
-    pub(crate) fn send(
-        &mut self,
-        operation: &str,
-        request: &http::Request<bytes::Bytes>,
-    ) -> Answer {
+    pub(crate) fn send(&mut self, operation: &str, request: &Request<Bytes>) -> Answer {
         let response = match decode(request, &self.defaults(), &Identity::Unverified) {
             Ok(mut call) => {
                 let reply = call.take_command().map(|command| self.carry_out(command));
@@ -142,6 +141,11 @@ impl Server {
         );
     }
 
+    /// Checks that a call fails with `InvalidParameterValue` and this message.
+    pub(crate) fn refuses_value(&mut self, operation: &str, input: &Value, message: &str) {
+        self.refuses(operation, input, (400, INVALID, message));
+    }
+
     /// Creates a queue and returns its URL.
     pub(crate) fn queue(&mut self, name: &str, attributes: &Value) -> String {
         let input = json!({"QueueName": name, "Attributes": attributes});
@@ -154,6 +158,33 @@ impl Server {
         let mut attributes = attributes.clone();
         attributes["FifoQueue"] = json!("true");
         self.queue(&format!("{name}.fifo"), &attributes)
+    }
+
+    /// Sends the message `m`, with further members of the input.
+    pub(crate) fn send_with(&mut self, queue: &str, more: &Value) -> Value {
+        self.ok("SendMessage", &send(queue, more))
+    }
+
+    pub(crate) fn send_body(&mut self, queue: &str, body: &str) -> Value {
+        self.send_with(queue, &json!({"MessageBody": body}))
+    }
+
+    pub(crate) fn send_to_group(&mut self, queue: &str, group: &str, body: &str) -> Value {
+        self.send_with(
+            queue,
+            &json!({"MessageBody": body, "MessageGroupId": group}),
+        )
+    }
+
+    /// Deletes a received message.
+    pub(crate) fn delete(&mut self, queue: &str, message: &Value) {
+        let input = json!({"QueueUrl": queue, "ReceiptHandle": message["ReceiptHandle"]});
+        self.ok("DeleteMessage", &input);
+    }
+
+    pub(crate) fn set_attributes(&mut self, queue: &str, attributes: &Value) {
+        let input = json!({"QueueUrl": queue, "Attributes": attributes});
+        self.ok("SetQueueAttributes", &input);
     }
 
     /// Receives messages with all their attributes.
@@ -188,6 +219,20 @@ impl Server {
     pub(crate) fn attributes(&mut self, queue: &str) -> Value {
         let input = json!({"QueueUrl": queue, "AttributeNames": ["All"]});
         self.ok("GetQueueAttributes", &input)["Attributes"].take()
+    }
+}
+
+/// Decodes a request with the default settings, and without verifying its signature.
+pub(crate) fn decoded(request: &Request<Bytes>) -> Result<Call, Failure> {
+    decode(request, &Defaults::default(), &Identity::Unverified)
+}
+
+/// The response to a request, assuming that its queue exists.
+pub(crate) fn respond(request: &Request<Bytes>) -> Response<Bytes> {
+    match decoded(request) {
+        // The queue is looked up first.
+        Ok(call) => call.answer(Some(Ok(Outcome::Exists)), "request-1"),
+        Err(failure) => failure.into_response("request-1"),
     }
 }
 

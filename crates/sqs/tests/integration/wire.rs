@@ -52,6 +52,13 @@ pub(crate) fn request(protocol: Protocol, operation: &str, input: &Value) -> Req
     request.expect("a request")
 }
 
+/// Sets a header of a request, or replaces it.
+pub(crate) fn set_header(request: &mut Request<Bytes>, name: &'static str, value: &str) {
+    request
+        .headers_mut()
+        .insert(name, value.parse().expect("a header"));
+}
+
 /// The parameter name of a flattened list or map.
 fn flat_name<'n>(operation: &'n str, name: &'n str) -> &'n str {
     match name {
