@@ -10,14 +10,8 @@ async fn node_votes_again_once_its_lost_message_bodies_are_restored() {
     const BODY: &str = "a body of which a bit flips, and which is a good deal longer than what a \
         snapshot says of each message, so that one of a few dozen like it is due as soon as somebody \
         looks, and not only after many more of them";
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
-    let mut nodes = start_all(&addresses, folder.path()).await;
-    assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
-    for sequence in 2..60 {
-        let sent = propose(&nodes, send(sequence, BODY)).await;
-        assert!(matches!(sent, Ok(Outcome::Sent(_))));
-    }
+    let (site, mut nodes) = Site::with_queue().await;
+    send_some(&nodes, 2..60, BODY).await;
     let follower = leader_known_to(&nodes[&1]).await % 3 + 1;
     let group = &nodes[&follower].group;
     let snapshot = group.wait_for(|status| status.snapshot_index >= 30);
@@ -26,18 +20,15 @@ async fn node_votes_again_once_its_lost_message_bodies_are_restored() {
     let checked = nodes[&follower].group.check_disk().await;
     nodes.remove(&follower).unwrap().stop().await;
 
-    let log = folder
-        .path()
-        .join(format!("n{follower}/log/{:016x}.log", 1));
+    let log = site.folder_of(follower).join(format!("log/{:016x}.log", 1));
     let mut bytes = std::fs::read(&log).unwrap();
     let body = bytes
         .windows(BODY.len())
         .position(|at| at == BODY.as_bytes());
     bytes[body.unwrap()] ^= 1;
     std::fs::write(&log, bytes).unwrap();
-    nodes.insert(follower, start(follower, &addresses, folder.path()).await);
-    let votes = nodes[&follower].group.until_votes();
-    timeout(TIMEOUT, votes).await.expect("it votes again");
+    nodes.insert(follower, site.start(follower).await);
+    nodes[&follower].until_it_votes().await;
     let again = nodes[&follower].group.check_disk().await;
     assert_eq!(again.problems, Vec::<String>::new());
     assert_eq!(
@@ -49,13 +40,8 @@ async fn node_votes_again_once_its_lost_message_bodies_are_restored() {
 
 /// Swaps the last two entries in the log of a stopped node, so that its state becomes wrong as if its memory had
 /// failed.
-async fn swap_the_last_two_entries(node: u64, folder: &Path) {
-    let options = Options {
-        segment_bytes: 1 << 20,
-        open_segments: 4,
-        progress: zonemq_wal::Progress::default(),
-        directory: folder.join(format!("n{node}/log")),
-    };
+async fn swap_the_last_two_entries(folder: &Path) {
+    let options = wal_options(folder);
     let (wal, recovered) = Wal::open(&RealWorld::new(), options).await.unwrap();
     let last = recovered.groups[&GROUP].entries.back().unwrap().index;
     let read = wal.read_entries(GROUP, last - 1, last + 1, usize::MAX);
@@ -80,10 +66,7 @@ async fn swap_the_last_two_entries(node: u64, folder: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replica_stops_when_its_state_diverges_from_the_others() {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
-    let mut nodes = start_all(&addresses, folder.path()).await;
-    assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
+    let (site, mut nodes) = Site::with_queue().await;
     for (sequence, body) in [(2, "short"), (3, "a longer one")] {
         let sent = propose(&nodes, send(sequence, body)).await;
         assert!(matches!(sent, Ok(Outcome::Sent(_))));
@@ -91,8 +74,8 @@ async fn replica_stops_when_its_state_diverges_from_the_others() {
     assert_equal_state(&nodes).await;
     let odd = leader_known_to(&nodes[&1]).await % 3 + 1;
     nodes.remove(&odd).unwrap().stop().await;
-    swap_the_last_two_entries(odd, folder.path()).await;
-    let odd = start(odd, &addresses, folder.path()).await;
+    swap_the_last_two_entries(&site.folder_of(odd)).await;
+    let odd = site.start(odd).await;
 
     let mut sequence = 4;
     let traffic = async {

@@ -8,7 +8,8 @@ mod silent_clients;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::path::Path;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,7 +22,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::testing;
 use zonemq_raft::{
     ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, Host, LinkKey, NodeIdentity,
-    PeerServer, Peers, ProposeError, StopReason,
+    PeerServer, Peers, ProposeError, Role, StopReason,
 };
 use zonemq_wal::{Options, Wal};
 use zonemq_world::real::RealWorld;
@@ -52,10 +53,24 @@ impl TestNode {
         }
         self.wal.close().await;
     }
+
+    /// Waits until it has a complete log again.
+    async fn until_it_votes(&self) {
+        let votes = timeout(TIMEOUT, self.group.until_votes()).await;
+        votes.expect("it votes again");
+    }
+
+    /// Checks that it cannot win an election.
+    async fn assert_not_elected(&self) {
+        let elected = self.group.wait_for(|status| status.role == Role::Leader);
+        // With a majority, an election takes less than half a second.
+        let elected = timeout(Duration::from_secs(2), elected).await;
+        assert!(elected.is_err(), "{elected:?}");
+    }
 }
 
 /// Lower than the ports of outgoing connections, which could otherwise take the port of a node that is not running.
-const PORTS: std::ops::Range<u16> = 10_000..30_000;
+const PORTS: Range<u16> = 10_000..30_000;
 
 async fn free_addresses() -> BTreeMap<u64, SocketAddr> {
     let world = RealWorld::new();
@@ -73,23 +88,65 @@ async fn free_addresses() -> BTreeMap<u64, SocketAddr> {
     addresses
 }
 
-async fn start(id: u64, addresses: &BTreeMap<u64, SocketAddr>, folder: &Path) -> TestNode {
-    // Each test has its own cluster name, because nodes of an earlier test may still connect to this port.
-    let cluster = folder.display().to_string();
-    start_in(id, addresses, &cluster, &folder.join(format!("n{id}"))).await
+/// The folder and the addresses of three nodes, which outlast their restarts.
+struct Site {
+    folder: tempfile::TempDir,
+    addresses: BTreeMap<u64, SocketAddr>,
 }
 
-/// Starts a node with this data directory.
-async fn start_in(
-    id: u64,
-    addresses: &BTreeMap<u64, SocketAddr>,
-    cluster: &str,
-    folder: &Path,
-) -> TestNode {
-    start_with_groups(1, id, addresses, cluster, folder).await
+impl Site {
+    async fn new() -> Site {
+        Site {
+            folder: tempfile::tempdir().unwrap(),
+            addresses: free_addresses().await,
+        }
+    }
+
+    /// Starts three new nodes, and creates the queue.
+    async fn with_queue() -> (Site, BTreeMap<u64, TestNode>) {
+        let site = Site::new().await;
+        let nodes = site.start_all().await;
+        assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
+        (site, nodes)
+    }
+
+    /// Each test has its own cluster name, because nodes of an earlier test may still connect to this port.
+    fn cluster(&self) -> String {
+        self.folder.path().display().to_string()
+    }
+
+    fn folder_of(&self, id: u64) -> PathBuf {
+        self.folder.path().join(format!("n{id}"))
+    }
+
+    async fn start(&self, id: u64) -> TestNode {
+        start_node(1, id, &self.addresses, &self.cluster(), &self.folder_of(id)).await
+    }
+
+    async fn start_some(&self, ids: &[u64]) -> BTreeMap<u64, TestNode> {
+        let mut nodes = BTreeMap::new();
+        for id in ids {
+            nodes.insert(*id, self.start(*id).await);
+        }
+        nodes
+    }
+
+    async fn start_all(&self) -> BTreeMap<u64, TestNode> {
+        self.start_some(&[1, 2, 3]).await
+    }
 }
 
-async fn start_with_groups(
+fn wal_options(folder: &Path) -> Options {
+    Options {
+        segment_bytes: SEGMENT_BYTES,
+        open_segments: 4,
+        progress: zonemq_wal::Progress::default(),
+        directory: folder.join("log"),
+    }
+}
+
+/// Starts a node with so many groups, and this data directory.
+async fn start_node(
     groups: u32,
     id: u64,
     addresses: &BTreeMap<u64, SocketAddr>,
@@ -97,13 +154,7 @@ async fn start_with_groups(
     folder: &Path,
 ) -> TestNode {
     let world = RealWorld::new();
-    let options = Options {
-        segment_bytes: SEGMENT_BYTES,
-        open_segments: 4,
-        progress: zonemq_wal::Progress::default(),
-        directory: folder.join("log"),
-    };
-    let (wal, mut recovered) = Wal::open(&world, options).await.unwrap();
+    let (wal, mut recovered) = Wal::open(&world, wal_options(folder)).await.unwrap();
     let key = LinkKey::Cluster(ClusterKey::new([7; 32]));
     let me = NodeIdentity::new(cluster, id, &[key]).unwrap();
     let me = me.listening_at(addresses[&id].into());
@@ -159,17 +210,6 @@ async fn start_with_groups(
     }
 }
 
-async fn start_all(
-    addresses: &BTreeMap<u64, SocketAddr>,
-    folder: &Path,
-) -> BTreeMap<u64, TestNode> {
-    let mut nodes = BTreeMap::new();
-    for id in 1..=3 {
-        nodes.insert(id, start(id, addresses, folder).await);
-    }
-    nodes
-}
-
 async fn stop_all(nodes: BTreeMap<u64, TestNode>) {
     for node in nodes.into_values() {
         node.stop().await;
@@ -220,6 +260,20 @@ async fn propose(nodes: &BTreeMap<u64, TestNode>, request: Request) -> Reply {
     }
 }
 
+/// Sends a message for each sequence number.
+async fn send_some(nodes: &BTreeMap<u64, TestNode>, sequences: Range<u64>, body: &'static str) {
+    for sequence in sequences {
+        let sent = propose(nodes, send(sequence, body)).await;
+        assert!(matches!(sent, Ok(Outcome::Sent(_))));
+    }
+}
+
+/// The number of messages, once all nodes have the same state.
+async fn messages_at(nodes: &BTreeMap<u64, TestNode>) -> u64 {
+    assert_equal_state(nodes).await;
+    nodes[&1].group.read(zonemq_queue::state::State::messages)
+}
+
 /// Waits until all nodes have applied the last entry that any of them has now, and returns its index.
 async fn caught_up(nodes: &BTreeMap<u64, TestNode>) -> u64 {
     let last = nodes
@@ -256,16 +310,13 @@ async fn assert_equal_state(nodes: &BTreeMap<u64, TestNode>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
-    let mut nodes = start_all(&addresses, folder.path()).await;
-    assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
+    let (site, mut nodes) = Site::with_queue().await;
     let first = propose(&nodes, send(2, "one")).await;
     assert!(matches!(&first, Ok(Outcome::Sent(sent)) if sent[0].is_ok()));
     assert_equal_state(&nodes).await;
 
     stop_all(nodes).await;
-    nodes = start_all(&addresses, folder.path()).await;
+    nodes = site.start_all().await;
     // A retry of an acknowledged request gets the first reply.
     assert_eq!(propose(&nodes, send(2, "one")).await, first);
     let described = propose(
@@ -285,18 +336,15 @@ async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
 async fn nodes_that_restart_often_take_snapshots() {
     const BODY: &str =
         "a body that is longer than what a snapshot says of each message, to be worth one";
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
+    let site = Site::new().await;
     for round in 0..3 {
-        let nodes = start_all(&addresses, folder.path()).await;
+        let nodes = site.start_all().await;
         propose(&nodes, create(1)).await.unwrap();
         // Only the messages of all rounds together make a snapshot due.
-        for sequence in 10 * round + 2..10 * round + 12 {
-            propose(&nodes, send(sequence, BODY)).await.unwrap();
-        }
+        send_some(&nodes, 10 * round + 2..10 * round + 12, BODY).await;
         stop_all(nodes).await;
     }
-    let nodes = start_all(&addresses, folder.path()).await;
+    let nodes = site.start_all().await;
     for node in nodes.values() {
         let snapshot = node.group.wait_for(|status| status.snapshot_index > 0);
         timeout(TIMEOUT, snapshot).await.expect("a snapshot");
@@ -306,13 +354,8 @@ async fn nodes_that_restart_often_take_snapshots() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_show_the_same_entries_and_bodies() {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
-    let nodes = start_all(&addresses, folder.path()).await;
-    propose(&nodes, create(1)).await.unwrap();
-    for sequence in 2..5 {
-        propose(&nodes, send(sequence, "one")).await.unwrap();
-    }
+    let (_site, nodes) = Site::with_queue().await;
+    send_some(&nodes, 2..5, "one").await;
     assert_equal_state(&nodes).await;
     for node in nodes.values() {
         let seen = node.group.last_entries(3).await.unwrap();
@@ -345,10 +388,7 @@ async fn all_nodes_show_the_same_entries_and_bodies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_can_be_transferred() {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
-    let nodes = start_all(&addresses, folder.path()).await;
-    assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
+    let (_site, nodes) = Site::with_queue().await;
     assert_equal_state(&nodes).await;
     let old = leader_known_to(&nodes[&1]).await;
     nodes[&old].group.hand_over_leadership().await;
@@ -363,10 +403,7 @@ async fn leadership_can_be_transferred() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_transfer_to_a_stopped_node_does_not_block_the_leader() {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
-    let mut nodes = start_all(&addresses, folder.path()).await;
-    assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
+    let (_site, mut nodes) = Site::with_queue().await;
     let leader = leader_known_to(&nodes[&1]).await;
     let leader = nodes.remove(&leader).unwrap();
     stop_all(nodes).await;

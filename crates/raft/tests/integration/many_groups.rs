@@ -2,7 +2,6 @@
 
 use zonemq_queue::command::Cooldown;
 use zonemq_queue::testing;
-use zonemq_raft::Role;
 
 use super::*;
 
@@ -10,8 +9,7 @@ use super::*;
 const GROUPS: u32 = 13;
 
 struct Cluster {
-    folder: tempfile::TempDir,
-    addresses: BTreeMap<u64, SocketAddr>,
+    site: Site,
     nodes: BTreeMap<u64, TestNode>,
     sequence: u64,
 }
@@ -26,8 +24,7 @@ impl Cluster {
     /// Three nodes, with a queue in each group.
     async fn new() -> Cluster {
         let mut cluster = Cluster {
-            folder: tempfile::tempdir().unwrap(),
-            addresses: free_addresses().await,
+            site: Site::new().await,
             nodes: BTreeMap::new(),
             sequence: 0,
         };
@@ -42,10 +39,10 @@ impl Cluster {
     }
 
     async fn start(&mut self, ids: &[u64]) {
-        let name = self.folder.path().display().to_string();
+        let (site, name) = (&self.site, self.site.cluster());
         for id in ids {
-            let folder = self.folder.path().join(format!("n{id}"));
-            let node = start_with_groups(GROUPS, *id, &self.addresses, &name, &folder);
+            let folder = site.folder_of(*id);
+            let node = start_node(GROUPS, *id, &site.addresses, &name, &folder);
             self.nodes.insert(*id, node.await);
         }
     }

@@ -6,20 +6,17 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_connections_to_the_peer_port_cannot_lock_out_peers() {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses().await;
-    let mut nodes = start_all(&addresses, folder.path()).await;
-    assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
+    let (site, mut nodes) = Site::with_queue().await;
     assert_equal_state(&nodes).await;
     nodes.remove(&3).unwrap().stop().await;
     let mut silent = Vec::new();
     for _ in 0..5 * MAX_CONNECTIONS {
         for node in [1, 2] {
-            silent.push(TcpStream::connect(addresses[&node]).await.unwrap());
+            silent.push(TcpStream::connect(site.addresses[&node]).await.unwrap());
         }
     }
 
-    nodes.insert(3, start(3, &addresses, folder.path()).await);
+    nodes.insert(3, site.start(3).await);
     for node in [1, 2] {
         let asked = nodes[&3].peers.inspect(node, GROUP, "hello".into());
         // Silent clients are disconnected after five seconds.
