@@ -244,6 +244,16 @@ impl Cluster {
         (0..self.hosts.len()).map(HostIndex)
     }
 
+    /// The hosts that are up.
+    pub(crate) fn running(&self) -> impl Iterator<Item = HostIndex> {
+        self.indexes().filter(|host| self.host(*host).is_up)
+    }
+
+    /// All hosts but this one.
+    pub(crate) fn others(&self, host: HostIndex) -> Vec<HostIndex> {
+        self.indexes().filter(|it| *it != host).collect()
+    }
+
     /// Stops the node on a host, if one runs.
     pub(crate) fn crash(&mut self, index: HostIndex, crash: Crash) {
         let host = &mut self.hosts[index.0];

@@ -45,7 +45,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         "ReceiveMessageWaitTimeSeconds": WAIT_SECONDS.to_string(),
         "RedrivePolicy": policy.to_string(),
     });
-    operator.sqs("CreateQueue", &queue, json!({"Attributes": attributes}))?;
+    operator.create_queue(&queue, &attributes)?;
 
     let wait = Duration::from_secs(WAIT_SECONDS);
     let mut violations = Vec::new();

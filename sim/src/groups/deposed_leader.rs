@@ -22,11 +22,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     }
     operator.pass(Duration::from_secs(1) + pause())?;
     let old = operator.cluster.leader().context("there is no leader")?;
-    let followers = operator
-        .cluster
-        .indexes()
-        .filter(|host| *host != old)
-        .collect::<Vec<_>>();
+    let followers = operator.cluster.others(old);
     let set_replies = |operator: &Operator, from, passage| {
         let cluster = &operator.cluster;
         cluster

@@ -7,7 +7,6 @@ use anyhow::Context;
 use serde_json::json;
 use zonemq_faults::LinkRule;
 use zonemq_raft::GroupId;
-use zonemq_world::World;
 
 use super::operator::Operator;
 use crate::cluster::HostIndex;
@@ -30,11 +29,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         )?;
     }
     operator.pass(Duration::from_secs(3))?;
-    let stored = |operator: &Operator, host| -> usize {
-        let files = operator.cluster.host(host).world.disk().files();
-        files.iter().map(|(_, it)| it.len()).sum()
-    };
-    let whole = stored(&operator, HostIndex(0));
+    let whole = operator.stored_bytes(HostIndex(0));
 
     let new = operator.add_node("d")?;
     operator.set_links(
@@ -46,17 +41,17 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     );
     let mut most = 0;
     for _ in 0..10 {
-        let goal = stored(&operator, new) + whole / 5;
+        let goal = operator.stored_bytes(new) + whole / 5;
         operator.wait_for("the copy goes on", |it| {
             let is_due = it.now().as_millis().is_multiple_of(200);
-            is_due && (stored(it, new) > goal || it.is_settled())
+            is_due && (it.stored_bytes(new) > goal || it.is_settled())
         })?;
         let leader = operator.cluster.leader().context("there is no leader")?;
         operator.restart(&[leader], Duration::from_millis(500))?;
-        most = most.max(stored(&operator, new));
+        most = most.max(operator.stored_bytes(new));
     }
     operator.settle()?;
-    most = most.max(stored(&operator, new));
+    most = most.max(operator.stored_bytes(new));
 
     let mut violations = std::mem::take(&mut operator.invariants.violations);
     if 2 * most > 3 * whole {

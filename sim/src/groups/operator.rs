@@ -17,6 +17,7 @@ use zonemq_raft::GroupId;
 use zonemq_scenario::{Size, Store};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{CallError, Client, Credentials, Names};
+use zonemq_world::World;
 
 use crate::builds::Builds;
 use crate::cluster::{Cluster, Crash, HostIndex};
@@ -25,7 +26,7 @@ use crate::joining::{JoinRequest, download_backup, post_as_operator, send_as_ope
 use crate::run;
 use crate::script::Scripted;
 use crate::software::Layout;
-use crate::world::{EPOCH, SimNetwork, recorder};
+use crate::world::{EPOCH, SimDisk, SimNetwork, recorder};
 
 /// Maximum time for a request, or until the cluster is in a wanted state.
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -140,6 +141,15 @@ impl Operator {
             .hosts_of(&Vec::from_iter(self.cluster.voters_of(group)))
     }
 
+    pub(super) fn disk(&self, host: HostIndex) -> &SimDisk {
+        self.cluster.host(host).world.disk()
+    }
+
+    /// The size of all files on a host.
+    pub(super) fn stored_bytes(&self, host: HostIndex) -> usize {
+        self.disk(host).files().iter().map(|(_, it)| it.len()).sum()
+    }
+
     /// A name that belongs to this group, for a queue or a topic.
     pub(super) fn name_in(&self, group: GroupId) -> anyhow::Result<String> {
         let is_there = |name: &String| {
@@ -194,11 +204,16 @@ impl Operator {
         Ok(host)
     }
 
-    /// Kills the nodes on these hosts, and starts them again after a pause.
-    pub(super) fn restart(&mut self, hosts: &[HostIndex], pause: Duration) -> anyhow::Result<()> {
+    /// Kills the nodes on these hosts.
+    pub(super) fn kill(&mut self, hosts: &[HostIndex]) {
         for host in hosts {
             self.cluster.crash(*host, Crash::Process);
         }
+    }
+
+    /// Kills the nodes on these hosts, and starts them again after a pause.
+    pub(super) fn restart(&mut self, hosts: &[HostIndex], pause: Duration) -> anyhow::Result<()> {
+        self.kill(hosts);
         self.pass(pause)?;
         for host in hosts {
             self.cluster.restart(*host);
@@ -260,6 +275,12 @@ impl Operator {
             .context(action)
     }
 
+    /// Creates a queue with these attributes. It must succeed.
+    pub(super) fn create_queue(&mut self, queue: &str, attributes: &Value) -> anyhow::Result<()> {
+        let input = json!({"Attributes": attributes});
+        self.sqs("CreateQueue", queue, input).map(drop)
+    }
+
     /// Repeats a request after server errors, as an SDK does. It must succeed.
     pub(super) fn until_served(&mut self, request: impl Fn() -> Request) -> anyhow::Result<Value> {
         let end = self.now() + TIMEOUT;
@@ -314,6 +335,12 @@ impl Operator {
         self.sns(&names.topic_creation(topic))?;
         self.sns(&names.subscription(topic, queue, Some(("RawMessageDelivery", "true"))))?;
         Ok(format!("Action=Publish&TopicArn={}", arn("sns", topic)))
+    }
+
+    /// Advances the clock of the queues.
+    pub(super) fn advance_clock(&mut self, seconds: u64) -> anyhow::Result<()> {
+        let input = json!({"millis": seconds * 1000});
+        self.retry_until_ok(self.contact, "/admin/clock/advance", &input)
     }
 
     /// Repeats a request of the operator until the node accepts it.

@@ -7,7 +7,6 @@ use rand::Rng;
 use serde_json::json;
 use zonemq_raft::GroupId;
 use zonemq_scenario::{Size, Store};
-use zonemq_world::World;
 
 use super::operator::Operator;
 use crate::cluster::Crash;
@@ -54,18 +53,11 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 
     let mut violations = Vec::new();
     for host in operator.cluster.indexes() {
-        let host = operator.cluster.host(host);
-        let bytes: usize = host
-            .world
-            .disk()
-            .files()
-            .iter()
-            .map(|(_, it)| it.len())
-            .sum();
+        let bytes = operator.stored_bytes(host);
         if bytes > MAX_SEGMENTS * SEGMENT_BYTES {
             violations.push(format!(
                 "size of the log: {} stores {bytes} bytes for {} small messages",
-                host.name,
+                operator.cluster.host(host).name,
                 sent.len()
             ));
         }

@@ -6,7 +6,6 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 use serde_json::json;
 use zonemq_raft::GroupId;
-use zonemq_world::World;
 
 use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};
@@ -50,7 +49,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     publish(&mut operator, "during")?;
     for host in &lost {
         operator.cluster.crash(*host, Crash::Process);
-        operator.cluster.host(*host).world.disk().replace();
+        operator.disk(*host).replace();
     }
     operator.emptied.extend(&lost);
     // The loss of committed entries breaks Raft's invariants once, so they begin anew.

@@ -9,7 +9,7 @@ use zonemq_faults::{LinkRule, Passage};
 use zonemq_raft::GroupId;
 
 use super::operator::{Operator, Pending, sqs};
-use crate::cluster::{Crash, HostIndex};
+use crate::cluster::HostIndex;
 use crate::script::Scripted;
 
 /// With six nodes, these two groups have none in common, and the first has the voters of the cluster's own group.
@@ -75,9 +75,7 @@ fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()>
 /// While one group has no majority, the other partition takes sends within five seconds, and serves them.
 fn group_lost(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     let down = &operator.hosts_of(OTHER)[..2];
-    for host in down {
-        operator.cluster.crash(*host, Crash::Process);
-    }
+    operator.kill(down);
     let end = operator.now() + 5 * SECOND;
     let send = |operator: &mut Operator, body| {
         operator.sqs("SendMessage", queue, json!({"MessageBody": body}))
@@ -216,13 +214,7 @@ impl Fifo {
             "FifoThroughputLimit": "perMessageGroupId",
             "DelaySeconds": delay_seconds.to_string(),
         });
-        operator
-            .sqs(
-                "CreateQueue",
-                &self.queue,
-                json!({"Attributes": attributes}),
-            )
-            .map(drop)
+        operator.create_queue(&self.queue, &attributes)
     }
 
     fn send(&self, operator: &mut Operator, body: &str) -> anyhow::Result<Value> {
@@ -257,10 +249,6 @@ impl Fifo {
 /// Leaders look at their hand-overs once a second, before and after.
 fn advance_clock(operator: &mut Operator, seconds: u64) -> anyhow::Result<()> {
     operator.pass(2 * SECOND)?;
-    operator.retry_until_ok(
-        operator.contact,
-        "/admin/clock/advance",
-        &json!({"millis": seconds * 1000}),
-    )?;
+    operator.advance_clock(seconds)?;
     operator.pass(2 * SECOND)
 }

@@ -7,7 +7,6 @@ use serde_json::json;
 use zonemq_raft::GroupId;
 
 use super::operator::Operator;
-use crate::cluster::Crash;
 use crate::script::Scripted;
 
 /// With six nodes, these two groups have none in common.
@@ -20,27 +19,17 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.contact = operator.hosts_of(SENDER)[0];
     let topic = operator.name_in(SENDER)? + ".fifo";
     let queue = operator.name_in(RECEIVER)? + ".fifo";
-    operator.sqs(
-        "CreateQueue",
-        &queue,
-        json!({"Attributes": {"FifoQueue": "true"}}),
-    )?;
+    operator.create_queue(&queue, &json!({"FifoQueue": "true"}))?;
     let publish = operator.subscribe(&topic, &queue)?
         + "&MessageGroupId=g&MessageDeduplicationId=same&Message=";
 
     let down = &operator.hosts_of(RECEIVER)[..2];
-    for host in down {
-        operator.cluster.crash(*host, Crash::Process);
-    }
+    operator.kill(down);
     operator.sns(&format!("{publish}first"))?;
     operator.restart(down, Duration::from_secs(15))?;
     operator.settle()?;
     operator.pass(Duration::from_secs(1))?;
-    operator.retry_until_ok(
-        operator.contact,
-        "/admin/clock/advance",
-        &json!({"millis": 286_000}),
-    )?;
+    operator.advance_clock(286)?;
     operator.sns(&format!("{publish}second"))?;
 
     let received = operator.receive_all(&queue)?;

@@ -37,11 +37,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let group = operator.groups()[0];
     let queue = operator.name_in(group)?;
     let key = QueueKey::of_arn(&arn("sqs", &queue)).context("the ARN is invalid")?;
-    operator.sqs(
-        "CreateQueue",
-        &queue,
-        json!({"Attributes": {"VisibilityTimeout": "3600"}}),
-    )?;
+    operator.create_queue(&queue, &json!({"VisibilityTimeout": "3600"}))?;
     let publish = operator.subscribe(&queue, &queue)?;
 
     for round in 0..ROUNDS {
@@ -58,11 +54,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             Failure::LeaderIsCutOff,
             Failure::ReceiverIsCutOff,
         ][below(4)];
-        let others: Vec<HostIndex> = operator
-            .cluster
-            .indexes()
-            .filter(|it| *it != leader)
-            .collect();
+        let others = operator.cluster.others(leader);
         let victim = if failure == Failure::ReceiverIsCutOff {
             others[below(others.len())]
         } else {

@@ -11,7 +11,6 @@ use tokio::sync::oneshot;
 use zonemq_admin::diagnosis::RecoveryRequest;
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_node::BackupReader;
-use zonemq_world::World;
 
 use super::application::Received;
 use super::move_task::MoveTask;
@@ -279,10 +278,8 @@ impl Outage {
         self.operator.settle()?;
         let host = self.any_node();
         self.operator.cluster.crash(host, Crash::Process);
-        let (id, folder) = (
-            self.operator.cluster.host(host).id,
-            self.operator.cluster.host(host).world.disk().durable(),
-        );
+        let id = self.operator.cluster.host(host).id;
+        let folder = self.operator.disk(host).durable();
         self.operator.cluster.restart(host);
         self.send_for(2_000)?;
         self.stop_for_a_copy(host)?;
@@ -368,12 +365,7 @@ impl Outage {
     fn let_destroyed_nodes_return(&mut self) -> anyhow::Result<()> {
         self.operator.settle()?;
         let survivor = self.any_node();
-        let destroyed: Vec<HostIndex> = self
-            .operator
-            .cluster
-            .indexes()
-            .filter(|it| *it != survivor)
-            .collect();
+        let destroyed = self.operator.cluster.others(survivor);
         for host in &destroyed {
             self.operator.cluster.crash(*host, Crash::Process);
             self.operator.gone.insert(*host);

@@ -23,9 +23,8 @@ impl Outage {
         let mut statuses: Vec<Status> = Vec::new();
         for pending in asked {
             if let Ok(response) = self.operator.finish(pending)? {
-                statuses.push(serde_json::from_str(
-                    response.as_str().context("a response is text")?,
-                )?);
+                let text = response.as_str().context("a response is text")?;
+                statuses.push(serde_json::from_str(text)?);
             }
         }
         let diagnosis = diagnose(&statuses);
@@ -39,10 +38,8 @@ impl Outage {
     }
 
     fn reachable(&self) -> impl Iterator<Item = HostIndex> {
-        let cluster = &self.operator.cluster;
-        cluster
-            .indexes()
-            .filter(|host| cluster.host(*host).is_up && !self.cut_off.contains(host))
+        let running = self.operator.cluster.running();
+        running.filter(|host| !self.cut_off.contains(host))
     }
 
     /// The state of the replica on a node that can be reached.

@@ -99,11 +99,8 @@ impl Ledger {
 
     /// Fails if a group does not acknowledge a send.
     pub(super) fn send_to_each_group(&mut self, operator: &mut Operator) -> anyhow::Result<()> {
-        let cluster = &operator.cluster;
-        let host = cluster
-            .indexes()
-            .find(|host| cluster.host(*host).is_up)
-            .unwrap_or(operator.contact);
+        let host = operator.cluster.running().next();
+        let host = host.unwrap_or(operator.contact);
         for group in operator.groups() {
             let message = self.next_message(group, false);
             operator.ask(host, self.request(&message))??;

@@ -19,7 +19,6 @@ use zonemq_admin::diagnosis::NextStep;
 use zonemq_faults::LinkRule;
 use zonemq_faults::Passage;
 use zonemq_raft::GroupId;
-use zonemq_world::World;
 
 use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};
@@ -151,9 +150,7 @@ impl Outage {
     fn work_for(&mut self, time: Duration, with_ledger: bool) -> anyhow::Result<()> {
         let end = self.operator.now() + time;
         while self.operator.now() < end {
-            let cluster = &self.operator.cluster;
-            let hosts = cluster.indexes().filter(|host| cluster.host(*host).is_up);
-            let hosts: Vec<HostIndex> = hosts.collect();
+            let hosts: Vec<HostIndex> = self.operator.cluster.running().collect();
             let (host, pause) =
                 (self.random).draw(|rng| (hosts.choose(rng).copied(), rng.random_range(1..100)));
             let host = host.unwrap_or(self.operator.contact);
@@ -176,10 +173,7 @@ impl Outage {
     /// At least one of the running nodes and at most `most`, but never all that have data.
     fn some_nodes(&self, most: usize) -> Vec<HostIndex> {
         let cluster = &self.operator.cluster;
-        let mut hosts = cluster
-            .indexes()
-            .filter(|host| cluster.host(*host).is_up)
-            .collect::<Vec<_>>();
+        let mut hosts: Vec<HostIndex> = cluster.running().collect();
         self.random.draw(|rng| hosts.shuffle(rng));
         let has_data =
             |host: &HostIndex| cluster.status(*host).is_some_and(|it| it.applied_index > 0);
@@ -198,9 +192,8 @@ impl Outage {
     fn destroy_some(&mut self, most: usize) -> anyhow::Result<()> {
         let destroyed = self.some_nodes(most);
         // A recovery has a choice only if the logs that survive differ.
-        let cluster = &self.operator.cluster;
-        let survives = |host: &HostIndex| cluster.host(*host).is_up && !destroyed.contains(host);
-        let mut lagging: Vec<HostIndex> = cluster.indexes().filter(survives).collect();
+        let running = self.operator.cluster.running();
+        let mut lagging: Vec<HostIndex> = running.filter(|it| !destroyed.contains(it)).collect();
         self.random.draw(|rng| {
             lagging.shuffle(rng);
             lagging.truncate(usize::from(rng.random_bool(0.8)));
@@ -251,7 +244,7 @@ impl Outage {
 
     fn wipe(&mut self, host: HostIndex) {
         self.operator.cluster.crash(host, Crash::Process);
-        self.operator.cluster.host(host).world.disk().replace();
+        self.operator.disk(host).replace();
         self.operator.emptied.insert(host);
     }
 
@@ -300,10 +293,7 @@ impl Outage {
         let mut copies = Vec::new();
         for host in &hosts {
             self.operator.cluster.crash(*host, Crash::Process);
-            copies.push((
-                *host,
-                self.operator.cluster.host(*host).world.disk().durable(),
-            ));
+            copies.push((*host, self.operator.disk(*host).durable()));
             self.note(&format!("{} is stopped for a backup", self.name(*host)));
         }
         let served = self.ledger.send_to_each_group(&mut self.operator);
@@ -320,12 +310,7 @@ impl Outage {
             self.wipe(*host);
         }
         for (host, copy) in &copies {
-            self.operator
-                .cluster
-                .host(*host)
-                .world
-                .disk()
-                .roll_back(copy);
+            self.operator.disk(*host).roll_back(copy);
         }
         self.take_invariants();
         self.operator.restart(&all, Duration::ZERO)?;

@@ -29,11 +29,7 @@ impl MoveTask {
         operator.sqs("CreateQueue", &source, json!({}))?;
         // Only a dead-letter queue can be the source of a task.
         let policy = json!({"deadLetterTargetArn": arn("sqs", &source), "maxReceiveCount": 1_000});
-        operator.sqs(
-            "CreateQueue",
-            &target,
-            json!({"Attributes": {"RedrivePolicy": policy.to_string()}}),
-        )?;
+        operator.create_queue(&target, &json!({"RedrivePolicy": policy.to_string()}))?;
         for batch in 0..BATCHES {
             let entry =
                 |at| json!({"Id": format!("m{at}"), "MessageBody": format!("{batch}-{at}")});
