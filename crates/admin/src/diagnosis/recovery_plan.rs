@@ -66,6 +66,7 @@ impl RecoveryPlan {
     }
 
     /// Moves the steps that earlier releases do not know to `further_steps`.
+    #[must_use]
     pub fn for_any_release(mut self) -> RecoveryPlan {
         let is_new = |step: &mut NextStep| !step.is_known_to_earlier_releases();
         self.further_steps = self.diagnosis.next_steps.extract_if(.., is_new).collect();

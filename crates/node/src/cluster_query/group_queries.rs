@@ -184,9 +184,9 @@ impl GroupQuery {
         &self,
         router: &Router,
         holder: Option<u64>,
-        routes: &[&Route],
+        asked: &[&Route],
     ) -> Result<T, Unanswered> {
-        let groups: Vec<u32> = routes.iter().map(|route| route.id.0).collect();
+        let groups: Vec<u32> = asked.iter().map(|route| route.id.0).collect();
         let answer = async {
             let (holder, request) = (holder?, serde_json::to_vec(&(&groups, self)).ok()?);
             let asked = router.peers.inspect(holder, GROUP_QUERIES, request.into());

@@ -25,8 +25,8 @@ pub(crate) async fn preview(
     query: PreviewQuery,
 ) -> Result<Option<Preview>, String> {
     let (question, mut all) = (GroupQuery::Preview(queue.clone(), query), None::<Vec<_>>);
-    let routes = router.groups.routes_to_partitions(queue);
-    for route in &routes {
+    let partitions = router.groups.routes_to_partitions(queue);
+    for route in &partitions {
         let asked = question.ask(router, route, |replica| {
             preview_in(router, replica, queue, query)
         });
@@ -38,7 +38,7 @@ pub(crate) async fn preview(
         }
     }
     Ok(all.map(|mut all| {
-        if routes.len() > 1 {
+        if partitions.len() > 1 {
             all.sort_by_key(|(it, _)| it.message.sent_at);
         }
         all.into_iter().take(MAX_MESSAGES).unzip()

@@ -42,7 +42,7 @@ async fn snapshot_of_term_2() -> Snapshot {
 async fn queue_time_goes_back_with_a_leader_that_is_known_only_from_a_snapshot() {
     let (node, snapshot) = (TestNode::start().await, snapshot_of_term_2().await);
     let mut store = node.store().await;
-    let (began, ahead) = (Instant::now(), Duration::from_secs(1_800_000_000));
+    let (began, ahead) = (Instant::now(), Duration::from_hours(500_000));
     store.time.settle(1, Millis(millis(ahead)));
     let installed = store
         .machine

@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::prediction::names;
-use zonemq_admin::responses::WantedRole::{Drained, Learner, Voter};
+use zonemq_admin::responses::WantedRole::{Drained, Learner, Removed, Voter};
 use zonemq_admin::responses::{AcceptedChange, Joined, MemberInfo, MemberStanding, ReplicaCopy};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
@@ -301,7 +301,7 @@ fn is_settled(member: &MemberInfo) -> bool {
     let wanted = match member.wanted {
         Voter => Some(MemberStanding::Voter),
         Learner | Drained => Some(MemberStanding::Learner),
-        _ => None,
+        Removed => None,
     };
     member.now == wanted && !is_draining(member)
 }
@@ -384,7 +384,7 @@ fn render_table(listed: &[MemberInfo]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use zonemq_admin::responses::WantedRole::{self, Removed};
+    use zonemq_admin::responses::WantedRole;
 
     use super::*;
 
