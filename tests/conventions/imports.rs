@@ -113,7 +113,9 @@ fn read_module(text: &str, module: &[String], children: &BTreeSet<String>) -> Mo
         let is_use = words[at] == "use";
         let is_path =
             ["crate", "self", "super"].contains(&words[at]) && words.get(at + 1) == Some(&"::");
-        if !is_use && !is_path {
+        // `pub(in crate::a)` imports nothing.
+        let is_visibility = words[..at].ends_with(&["(", "in"]);
+        if is_visibility || (!is_use && !is_path) {
             at += 1;
             continue;
         }
