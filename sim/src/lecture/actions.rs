@@ -51,7 +51,7 @@ impl LessonRunner {
                 self.cluster
                     .join(self.cluster.new_zone(), JoinRequest::Stay);
                 // An isolated node must not reach the new one either.
-                for (number, _) in self.faults.active(HostFault::is_of_links) {
+                for (number, _) in self.faults.active(|it| it.kind == Kind::Isolate) {
                     self.faults.suspend(number, &mut self.cluster);
                     self.faults.resume(number, &mut self.cluster);
                 }

@@ -125,7 +125,10 @@ impl Faults {
             to: None,
             term: term.or(earlier).unwrap_or(0),
         });
-        self.resume(self.all.len() - 1, cluster);
+        // Responses get lost from the next request on, which needs a connection first.
+        if effect.kind != Kind::LoseResponses {
+            self.resume(self.all.len() - 1, cluster);
+        }
     }
 
     /// Lifts an active fault of links, although recordings go on to show it.

@@ -50,6 +50,13 @@ fn duration_with_a_unit_gives_the_same_run_as_seconds() {
 }
 
 #[test]
+fn responses_get_lost_only_from_the_next_request_on() {
+    let script = "step = [{ do = 'add-node', expect = 'joined' }, { do = 'lose-responses' }, \
+                  { do = 'replace-node', expect = 'replaced' }]";
+    simulate_file(0, "play", script, &[]);
+}
+
+#[test]
 fn new_step_of_a_script_does_not_change_the_earlier_ones() {
     let first = "[[step]]\ndo = 'crash'\ntarget = 'leader'\n";
     let step_1 = |script: &str| {
