@@ -32,12 +32,13 @@ const VERBS = {
   "power-loss-after-vote": "Cut the power after the vote of",
   "cut-power": "Cut the power of",
   "cut-power-after-vote": "Cut the power after the vote of",
-  cut: "Cut the link",
   heal: "Heal all faults",
 };
 
 // A step in words.
-export function stepInWords({ do: verb, target, body, bodies = [body], via, expect }) {
+export function stepInWords({ do: name, target, machines, body, bodies = [body], via, expect }) {
+  const isLink = name === "cut" && target?.includes("-");
+  const verb = machines !== undefined ? "power-failure" : isLink ? "cut-the-link" : name;
   const start = VERBS[verb] ?? verb[0].toUpperCase() + verb.slice(1).replaceAll("-", " ");
   // The bodies of a receive are its expected result.
   const isExpected = verb.startsWith("receive") && expect !== undefined;
