@@ -144,12 +144,14 @@ impl Client {
     }
 
     fn builder(&self) -> anyhow::Result<ClientBuilder> {
-        Ok(reqwest::Client::builder()
+        let builder = reqwest::Client::builder()
             .tls_backend_preconfigured(self.trust.config()?)
             .no_proxy()
-            .redirect(redirect::Policy::none())
-            // Each command decides how long a node may be silent.
-            .tcp_keepalive(None))
+            .redirect(redirect::Policy::none());
+        // Each command decides how long a node may be silent.
+        #[cfg(target_os = "linux")]
+        let builder = builder.tcp_user_timeout(None);
+        Ok(builder.tcp_keepalive(None))
     }
 
     fn request(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use axum::http::Uri;
 use zonemq_admin::messages::{CloudEvent, CorrelationTrace, Event};
 use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
@@ -13,6 +14,7 @@ use zonemq_world::World;
 use super::context::CatalogContext;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::http::refusal::Refusal;
+use crate::http::url_query::text_in;
 
 /// Log entries that are searched.
 const ENTRIES: u64 = 50_000;
@@ -37,7 +39,9 @@ fn belongs_to(correlation_id: &str, content: &Content) -> bool {
 pub(super) async fn trace(
     State(node): State<Arc<CatalogContext>>,
     Path(correlation_id): Path<String>,
+    uri: Uri,
 ) -> Result<Json<CorrelationTrace>, Refusal> {
+    let correlation_id = text_in(&uri, "id").unwrap_or(correlation_id);
     let question = GroupQuery::Correlation(correlation_id.clone());
     let parts = question.ask_all(&node.router, |replicas| {
         trace_in(&node, replicas, correlation_id.clone())

@@ -16,6 +16,10 @@ const TEXT_CHARS: usize = 40;
 pub(crate) async fn follow(view: &View, id: &str, as_json: bool) -> Result<(), Failure> {
     let node = best_node(view).await?;
     let mut path = "/admin/correlations/".to_owned();
+    if [".", ".."].contains(&id) {
+        // As a segment, dots would name another path, even if they are escaped.
+        path.push_str("-?id=");
+    }
     for byte in id.bytes() {
         // Writing to a string cannot fail.
         let _ = write!(path, "%{byte:02X}");
