@@ -85,7 +85,7 @@ def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
 ) -> None:
     enable, *_ = blocks("install")
     backup, trial, restore = blocks("recover")
-    machine.types(f"{enable} mkdir /backup")
+    machine.types(enable)
     until_it_serves(machine)
     send(machine, "before the backup")
     assert "node.key" in machine.types(backup)
