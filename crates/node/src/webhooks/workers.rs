@@ -85,7 +85,9 @@ fn update_workers(
     tasks: &mut JoinSet<()>,
 ) {
     let mut subscribers: Vec<(Arc<LeaderService>, Subscriber)> = Vec::new();
-    for service in led(node) {
+    // A new leader may not have applied a confirmation yet, and would ask for it again.
+    let is_current = |it: &Arc<LeaderService>| it.group.status().applied_term == it.group.term();
+    for service in led(node).filter(is_current) {
         let of_group = |it| (service.clone(), it);
         service
             .group
