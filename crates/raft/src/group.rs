@@ -16,6 +16,7 @@ use zonemq_world::World;
 
 use crate::backup::capture::BackupSupport;
 use crate::batching::batch::{Attached, PendingReply, ProposeError};
+use crate::batching::distance::Distance;
 use crate::batching::proposer::Proposer;
 use crate::bootstrap::discovery::Discovery;
 use crate::clock::clock_sync::ClockSync;
@@ -216,8 +217,9 @@ impl Group {
             me: config.me,
             leadership: leadership.clone(),
         };
+        let distance = Distance::new(peers.clone(), membership.clone());
         let group = Group {
-            proposer: Proposer::start(world, stamper, applied.clone()),
+            proposer: Proposer::start(world, stamper, distance, applied.clone()),
             contents: store.contents,
             time: store.time.clone(),
             service: GroupService {

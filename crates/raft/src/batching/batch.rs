@@ -2,12 +2,15 @@
 //!
 //! Every entry has a fixed cost, however small it is. So requests that arrive while entries are in flight wait for the
 //! next one and share it. Large entries are pipelined, so that reading requests, sending copies and writing to disk
-//! overlap. Where a queue is long, its consumers go before its producers.
+//! overlap. If the entries in flight mostly wait for the network, requests do not wait for them. Where a queue is long,
+//! its consumers go before its producers.
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use zonemq_bug_injection::{Limit, limit};
 use zonemq_queue::command::{Command, Reply, Request};
 use zonemq_queue::ids::QueueKey;
@@ -21,8 +24,16 @@ const MAX_REQUESTS: usize = 1024;
 /// A batch takes no further request once it is as large as all entries in flight together, within these bounds. So
 /// entries grow when more arrives than can be committed.
 const FULL_BYTES: RangeInclusive<usize> = 320 << 10..=1 << 20;
-/// How many entries may be in flight at one time.
+/// How many entries may be in flight at one time, unless round trips dominate.
 const ENTRIES_IN_FLIGHT: usize = 4;
+/// Round trips dominate if a commit takes less than this many of them. A commit takes longer when processors or disks
+/// are the limit, and more entries would only add to their work.
+const ROUND_TRIPS_PER_COMMIT: u32 = 3;
+/// While round trips dominate, so many entries may be in flight whatever their size. A further one needs this fraction of
+/// the requests in flight, so the entries spread over the round trip.
+const PIPELINE_ENTRIES: usize = 16;
+/// No entry joins so many bytes in flight.
+const PIPELINE_BYTES: usize = ENTRIES_IN_FLIGHT * *FULL_BYTES.end();
 /// A queue with this many visible messages keeps all its consumers busy for a while, even if nothing more is sent.
 const LONG_QUEUE_MESSAGES: u64 = 500;
 
@@ -223,40 +234,44 @@ fn weight(request: &Request) -> usize {
 /// Entries that were proposed and are not committed yet.
 #[derive(Default)]
 pub(crate) struct InFlight {
-    /// Each task returns the size of its entry.
-    entries: JoinSet<Size>,
+    /// Each task returns the size of its entry, and how long it was in flight.
+    entries: JoinSet<(Size, Duration)>,
     /// The size of all of them.
     size: Size,
+    /// The moving average of these times.
+    commit_time: Duration,
 }
 
 impl InFlight {
-    /// Whether the next entry should be proposed now. While others are in flight, it waits until it is full, or has at
-    /// least 1.5 times as many requests as they have.
-    pub(crate) fn has_room_for(&self, next: &PendingBatch) -> bool {
-        let should_propose = match self.entries.len() {
-            0 => true,
-            entries => {
-                entries < ENTRIES_IN_FLIGHT
-                    && (next.is_full(self) || 2 * next.requests.len() >= 3 * self.size.requests)
-            }
-        };
-        should_propose && !next.requests.is_empty()
+    /// Whether the next entry should be proposed now, if a round trip to a majority takes this long. While others are in
+    /// flight and round trips do not dominate, it waits until it is full, or has at least 1.5 times as many requests as
+    /// they have.
+    pub(crate) fn has_room_for(&self, next: &PendingBatch, round_trip: Duration) -> bool {
+        let (entries, requests) = (self.entries.len(), next.requests.len());
+        let is_worth_an_entry = entries < ENTRIES_IN_FLIGHT
+            && (next.is_full(self) || 2 * requests >= 3 * self.size.requests);
+        let fits_pipeline = self.commit_time < round_trip * ROUND_TRIPS_PER_COMMIT
+            && self.size.bytes < PIPELINE_BYTES
+            && (entries < PIPELINE_ENTRIES || requests * PIPELINE_ENTRIES >= self.size.requests);
+        requests > 0 && (is_worth_an_entry || fits_pipeline)
     }
 
     /// Adds an entry, which is in flight until `answered` resolves.
     pub(crate) fn add(&mut self, size: Size, answered: impl Future<Output = ()> + Send + 'static) {
         self.size.requests += size.requests;
         self.size.bytes += size.bytes;
+        let proposed = Instant::now();
         self.entries.spawn(async move {
             answered.await;
-            size
+            (size, proposed.elapsed())
         });
     }
 
     /// Waits until an entry is done. Returns `None` if there is none, or if the runtime ends.
     pub(crate) async fn completed(&mut self) -> Option<()> {
         match self.entries.join_next().await? {
-            Ok(size) => {
+            Ok((size, time)) => {
+                self.commit_time = (self.commit_time * 7 + time) / 8;
                 self.size.requests -= size.requests;
                 self.size.bytes -= size.bytes;
                 Some(())
@@ -270,168 +285,4 @@ impl InFlight {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::future::pending;
-
-    use bytes::Bytes;
-    use zonemq_queue::ids::QueueKey;
-    use zonemq_queue::message::{Content, MessageAttributes, NewMessage};
-    use zonemq_queue::testing;
-
-    use super::*;
-
-    /// A batch of sends with bodies of the given length.
-    fn batch(requests: usize, body_bytes: usize) -> PendingBatch {
-        let mut batch = PendingBatch::default();
-        for sequence in 0..requests {
-            batch.add(send(sequence, body_bytes));
-        }
-        batch
-    }
-
-    fn queue() -> QueueKey {
-        QueueKey {
-            account: String::new(),
-            region: String::new(),
-            name: String::new(),
-        }
-    }
-
-    fn send(sequence: usize, body_bytes: usize) -> WaitingRequest {
-        let message = NewMessage {
-            content: Content {
-                body: Bytes::from(vec![b'x'; body_bytes]),
-                attributes: MessageAttributes::new(),
-                trace_header: None,
-                sender_id: String::new(),
-                deduplication_id: None,
-            },
-            delay: None,
-            message_group: None,
-        };
-        let command = Command::SendMessages {
-            queue: queue(),
-            messages: vec![message],
-        };
-        ask(sequence, command)
-    }
-
-    #[test]
-    fn attached_requests_come_last_in_the_entry_of_their_send_even_if_that_is_full() {
-        let mut next = PendingBatch::default();
-        let (attached, _reply) = Attached::new(delete(3).0);
-        next.add(Proposal {
-            request: send(1, 1),
-            attached: vec![attached],
-        });
-        next.add(send(2, 1 << 20));
-        assert!(next.is_full(&InFlight::default()));
-        let (requests, _) = next.take_next(|_| 0).into_entry();
-        let order: Vec<u64> = requests.iter().map(|it| it.id.sequence).collect();
-        assert_eq!(order, [1, 2, 3]);
-    }
-
-    fn delete(sequence: usize) -> WaitingRequest {
-        let command = Command::DeleteMessages {
-            queue: queue(),
-            handles: Vec::new(),
-        };
-        ask(sequence, command)
-    }
-
-    fn ask(sequence: usize, command: Command) -> WaitingRequest {
-        let request = testing::request(1, sequence as u64, 0, command);
-        (Box::new(request), oneshot::channel().0)
-    }
-
-    fn sequences(entry: &PendingBatch) -> Vec<u64> {
-        let requests = entry.requests.iter();
-        requests.map(|request| request.id.sequence).collect()
-    }
-
-    fn in_flight(entries: &[PendingBatch]) -> InFlight {
-        let mut in_flight = InFlight::default();
-        for entry in entries {
-            in_flight.add(entry.size(), pending());
-        }
-        in_flight
-    }
-
-    #[test]
-    fn sends_to_a_backlogged_queue_wait_one_log_entry_so_that_deletes_go_first() {
-        let long = |_: &QueueKey| LONG_QUEUE_MESSAGES;
-        let mut next = PendingBatch::default();
-        for request in [send(1, 9), delete(2), send(3, 9), delete(4)] {
-            next.add(request);
-        }
-        assert_eq!(sequences(&next.take_next(long)), [2, 4]);
-        assert_eq!(next.size(), batch(2, 9).size());
-        for request in [send(5, 9), delete(6)] {
-            next.add(request);
-        }
-        assert_eq!(sequences(&next.take_next(long)), [1, 3, 6]);
-        assert_eq!(sequences(&next.take_next(long)), [5]);
-        assert_eq!(next.size(), Size::default());
-    }
-
-    #[test]
-    fn sends_are_not_postponed_for_short_queues_or_few_consumers() {
-        let mut next = PendingBatch::default();
-        for request in [send(1, 9), delete(2)] {
-            next.add(request);
-        }
-        let next_entry = next.take_next(|_| LONG_QUEUE_MESSAGES - 1);
-        assert_eq!(sequences(&next_entry), [1, 2]);
-        for request in [send(3, 9), delete(4), send(5, 9)] {
-            next.add(request);
-        }
-        let next_entry = next.take_next(|_| LONG_QUEUE_MESSAGES);
-        assert_eq!(sequences(&next_entry), [3, 4, 5]);
-    }
-
-    #[tokio::test]
-    async fn small_batch_is_proposed_once_it_has_1_5_times_the_uncommitted_requests() {
-        let small = |requests| batch(requests, 1);
-        assert!(in_flight(&[]).has_room_for(&small(1)));
-        assert!(!in_flight(&[]).has_room_for(&small(0)));
-        assert!(!in_flight(&[small(10)]).has_room_for(&small(14)));
-        assert!(in_flight(&[small(10)]).has_room_for(&small(15)));
-        assert!(!in_flight(&[small(10), small(10)]).has_room_for(&small(29)));
-        assert!(in_flight(&[small(2000)]).has_room_for(&small(MAX_REQUESTS)));
-    }
-
-    #[tokio::test]
-    async fn aborted_proposals_are_not_reported_as_completed() {
-        let mut in_flight = in_flight(&[batch(1, 1)]);
-        in_flight.entries.abort_all();
-        assert_eq!(in_flight.completed().await, None);
-    }
-
-    #[tokio::test]
-    async fn at_most_four_full_batches_are_replicated_at_a_time() {
-        let full = || batch(1, *FULL_BYTES.start());
-        for others in 0..4 {
-            let others: Vec<PendingBatch> = (0..others).map(|_| batch(100, 100)).collect();
-            assert!(in_flight(&others).has_room_for(&full()));
-        }
-        let four = [full(), full(), full(), full()];
-        assert!(!in_flight(&four).has_room_for(&batch(1, *FULL_BYTES.end())));
-    }
-
-    #[tokio::test]
-    async fn batch_size_limit_grows_with_the_bytes_being_replicated() {
-        let (ask, mut asked) = mpsc::channel(100);
-        let mut taken_beside = |others: &[usize]| {
-            while ask.try_send(send(0, 64 << 10)).is_ok() {}
-            let others: Vec<PendingBatch> = others.iter().map(|kib| batch(1, kib << 10)).collect();
-            let mut next = PendingBatch::default();
-            let found = next.add_waiting(&mut asked, &in_flight(&others));
-            assert_eq!(found, Added::Full);
-            next.size().bytes >> 10
-        };
-        assert_eq!(taken_beside(&[]), 320);
-        assert_eq!(taken_beside(&[320]), 320);
-        assert_eq!(taken_beside(&[320, 320]), 640);
-        assert_eq!(taken_beside(&[1024, 1024]), 1024);
-    }
-}
+mod tests;

@@ -5,4 +5,5 @@
 
 pub(crate) mod batch;
 pub(crate) mod coalescing;
+pub(crate) mod distance;
 pub(crate) mod proposer;

@@ -13,6 +13,7 @@ use crate::batching::batch::{
     Attached, InFlight, PendingBatch, Proposal, ProposeError, ReplySender,
 };
 use crate::batching::coalescing;
+use crate::batching::distance::Distance;
 use crate::clock::stamper::Stamper;
 use crate::raft::Raft;
 use crate::replication::applied::{self, Applied};
@@ -29,9 +30,20 @@ pub(crate) struct Proposer {
 }
 
 impl Proposer {
-    pub(crate) fn start<W: World>(world: &W, stamper: Stamper, applied: Applied) -> Proposer {
+    pub(crate) fn start<W: World>(
+        world: &W,
+        stamper: Stamper,
+        distance: Distance,
+        applied: Applied,
+    ) -> Proposer {
         let (waiting, requests) = mpsc::channel(WAITING_REQUESTS);
-        tokio::spawn(run(world.random().clone(), stamper, applied, requests));
+        tokio::spawn(run(
+            world.random().clone(),
+            stamper,
+            distance,
+            applied,
+            requests,
+        ));
         Proposer { waiting }
     }
 
@@ -57,6 +69,7 @@ impl Proposer {
 async fn run(
     random: impl Random,
     mut stamper: Stamper,
+    mut distance: Distance,
     applied: Applied,
     mut requests: mpsc::Receiver<Proposal>,
 ) {
@@ -74,7 +87,7 @@ async fn run(
             }
             else => break,
         }
-        if in_flight.has_room_for(&next) {
+        if in_flight.has_room_for(&next, distance.round_trip()) {
             coalescing::coalesce(|| next.add_waiting(&mut requests, &in_flight)).await;
             let next_entry = applied::read(&applied, |state| {
                 next.take_next(|queue| state.visible_messages(queue))

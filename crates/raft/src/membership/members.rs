@@ -1,7 +1,8 @@
 //! The members of a group. They may change at any time, so callers read them when needed and keep no copy.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
 pub use zonemq_queue::cluster::raft_groups::{GroupMembers, MemberStanding};
@@ -14,6 +15,19 @@ pub(super) fn members_in(stored: &StoredMembership) -> GroupMembers {
         voters: membership.get_joint_config().clone(),
         learners: membership.learner_ids().collect(),
     }
+}
+
+/// The time after which a majority has responded, given the time of each voter. `None` stands for never.
+pub fn time_to_majority(
+    members: &GroupMembers,
+    time_of: impl Fn(NodeId) -> Option<Duration>,
+) -> Option<Duration> {
+    let voters = members.all_voters().into_iter();
+    let times: BTreeMap<_, _> = voters.filter_map(|it| Some((it, time_of(it)?))).collect();
+    let suffices = |limit: &Duration| {
+        members.is_majority(|node| times.get(&node).is_some_and(|time| time <= limit))
+    };
+    times.values().copied().filter(suffices).min()
 }
 
 /// The members of one group as this node knows them. Clones share them.

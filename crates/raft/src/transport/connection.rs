@@ -22,6 +22,7 @@ use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, TrafficCl
 use crate::transport::handshake::{Greeting, GreetingError, MemberStatus};
 use crate::transport::link_security::{PeerStream, explained};
 use crate::transport::pending_rpcs::PendingRpcs;
+use crate::transport::round_trips::RoundTrips;
 use crate::transport::write_buffer::WriteBuffer;
 use crate::types::NodeId;
 
@@ -75,6 +76,7 @@ pub(crate) struct Reachability {
     /// Whether the peer has answered the greeting on the current connection.
     is_met: AtomicBool,
     unanswered: Unanswered,
+    pub(crate) round_trips: RoundTrips,
 }
 
 impl Reachability {
@@ -85,6 +87,7 @@ impl Reachability {
             is_lost: AtomicBool::new(false),
             is_met: AtomicBool::new(false),
             unanswered: Unanswered::default(),
+            round_trips: RoundTrips::new(),
         }
     }
 
@@ -189,7 +192,7 @@ impl<N: Network> Connector<N> {
                         "the peer refuses the connection: {reason}"
                     )));
                 }
-                FrameContent::Pong => {}
+                FrameContent::Pong => self.reach.round_trips.note_pong(frame.rpc_id),
                 FrameContent::Greeting(answer) => {
                     let greeting = Greeting::decode(&answer).map_err(io::Error::other)?;
                     let (cluster, me) = (self.greeting.cluster(), self.greeting.from);
@@ -308,9 +311,15 @@ impl<N: Network> Connector<N> {
 
     /// Adds a frame to the next write, unless its RPC has ended with an earlier connection.
     fn add(&self, frame: &Frame, outgoing: &mut WriteBuffer) {
-        let open = self.pending.locked().contains_key(&frame.rpc_id);
-        if open || matches!(frame.content, FrameContent::Reset(_) | FrameContent::Ping) {
-            frame.write_to(outgoing);
+        match frame.content {
+            FrameContent::Ping => Frame {
+                rpc_id: self.reach.round_trips.ping_id(),
+                content: FrameContent::Ping,
+            }
+            .write_to(outgoing),
+            FrameContent::Reset(_) => frame.write_to(outgoing),
+            _ if self.pending.locked().contains_key(&frame.rpc_id) => frame.write_to(outgoing),
+            _ => {}
         }
     }
 }

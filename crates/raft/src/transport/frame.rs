@@ -201,7 +201,7 @@ pub(crate) enum FrameContent {
     Reset(Bytes),
     /// Asks for a sign of life.
     Ping,
-    /// Answers a ping.
+    /// Answers a ping, with its id.
     Pong,
 }
 

@@ -15,6 +15,8 @@ pub mod message_trace;
 pub(crate) mod peer_server;
 pub(crate) mod peers;
 pub(crate) mod pending_rpcs;
+pub(crate) mod recent_times;
+mod round_trips;
 pub(crate) mod rpc_client;
 pub(crate) mod rpc_server;
 pub(crate) mod write_buffer;

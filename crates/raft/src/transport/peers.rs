@@ -23,6 +23,7 @@ use crate::transport::frame::{Service, TrafficClass};
 use crate::transport::handshake::Greeting;
 use crate::transport::identity::{Incarnation, NodeIdentity};
 use crate::transport::link_security::LinkKeyError;
+use crate::transport::recent_times::RecentTimes;
 use crate::transport::rpc_client::{RpcClient, RpcError, StreamReceiver, StreamSender};
 use crate::types::NodeId;
 
@@ -371,6 +372,25 @@ impl Peers {
             client.ping();
             client.reach.answers_within(limit)
         })
+    }
+
+    /// Begins to measure a round trip to a peer, unless one was begun within the last 0.1 s.
+    pub fn measure_round_trip(&self, node: NodeId) {
+        if let Ok(client) = self.client(node, Service::Heartbeat)
+            && client.reach.round_trips.take_turn()
+        {
+            client.ping();
+        }
+    }
+
+    /// Reads the round trips that were measured to a peer. `None` if it is unknown.
+    pub fn round_trips<T>(
+        &self,
+        node: NodeId,
+        read: impl FnOnce(&RecentTimes) -> Option<T>,
+    ) -> Option<T> {
+        let client = self.client(node, Service::Heartbeat).ok()?;
+        read(&client.reach.round_trips.times())
     }
 
     /// All known nodes, including those that have only called.

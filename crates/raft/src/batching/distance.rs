@@ -1,0 +1,52 @@
+//! How far away a majority is, while the leader proposes entries.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::membership::members::{Membership, time_to_majority};
+use crate::transport::peers::Peers;
+
+/// The distance is measured again after this time, if there is something to propose.
+const PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+pub(crate) struct Distance {
+    peers: Peers,
+    membership: Membership,
+    valid_until: Instant,
+    round_trip: Duration,
+}
+
+impl Distance {
+    pub(crate) fn new(peers: Peers, membership: Membership) -> Distance {
+        Distance {
+            peers,
+            membership,
+            valid_until: Instant::now(),
+            round_trip: Duration::ZERO,
+        }
+    }
+
+    /// The shortest recent round trip to a majority: what the network costs without waiting for any processor. It is zero
+    /// at first, and keeps its value while nothing is measured.
+    pub(crate) fn round_trip(&mut self) -> Duration {
+        let now = Instant::now();
+        if now >= self.valid_until {
+            self.valid_until = now + PAUSE;
+            for voter in self.membership.other_voters() {
+                self.peers.measure_round_trip(voter);
+            }
+            let shortest = |node| {
+                if node == self.membership.me {
+                    return Some(Duration::ZERO);
+                }
+                self.peers.round_trips(node, |times| times.shortest(now))
+            };
+            if let Some(time) = time_to_majority(&self.membership.now(), shortest) {
+                self.round_trip = time;
+            }
+        }
+        self.round_trip
+    }
+}
