@@ -106,17 +106,21 @@ impl Cipher {
         named: &str,
         comparable: Comparable,
         by: ComparedBy,
-        contents: impl Iterator<Item = &'c mut Content>,
+        contents: impl ExactSizeIterator<Item = &'c mut Content>,
     ) -> Result<(), MasterKeyError> {
         let name = master_key_name(named);
         let master = self.master_keys(name, of_cluster)?;
         let master = master.first().ok_or(MasterKeyError::NotFound)?;
-        for content in contents {
+        // One system call for all of them.
+        let mut nonces = vec![[0; 2]; contents.len()];
+        self.random.fill(nonces.as_flattened_mut());
+        for (content, [high, low]) in contents.zip(nonces) {
+            let nonce = u128::from(high) << 64 | u128::from(low);
             let (data_key, key) = self.data_key(name, master);
             let is_compared = comparable == Comparable::Yes && content.deduplication_id.is_none();
             let compared = is_compared.then_some(&*content.body);
             let digests = by.digests(of_cluster, compared);
-            let header = BodyHeader::new(name, data_key, self.random.next_u128(), digests);
+            let header = BodyHeader::new(name, data_key, nonce, digests);
             let mut body = header.write(content.body.len());
             let header_bytes = body.len();
             body.extend_from_slice(&content.body);
