@@ -1,5 +1,6 @@
 //! Receives at the leader. One that would find nothing costs no log entry. A long poll waits, and is proposed in the
-//! entry of the send for which it has waited, so that the message arrives after one commit.
+//! entry of the send for which it has waited, so that the message arrives after one commit. A receiver of a spread
+//! queue waits for many partitions, so none can take its receive. It is woken before the commit instead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use zonemq_queue::state::Readiness;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_raft::{Attached, ProposeError};
 
-use super::long_polling::{Offer, Waiter, Wakeup};
+use super::long_polling::{Announcement, Offer, Waiter, Wakeup};
 use super::pace::Pace;
 use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
@@ -62,7 +63,9 @@ impl LeaderService {
             Readiness::Now | Readiness::NoQueue => true,
             Readiness::At(_) | Readiness::Empty => {
                 let is_at_limit = || self.group.read(|state| state.is_at_in_flight_limit(&queue));
-                self.has_reply(request.id) || (!is_long && is_at_limit())
+                self.has_reply(request.id)
+                    || self.waiters.is_announced(&queue)
+                    || (!is_long && is_at_limit())
             }
         };
         if attempt_id.is_none() && !must_be_logged() {
@@ -176,9 +179,11 @@ impl LeaderService {
         Ok(LeaderReply::Ready)
     }
 
-    /// Takes the receives of as many waiting receivers as the messages of this command need.
-    pub(super) fn waiting_receives(&self, command: &Command) -> Vec<Attached> {
+    /// Takes the receives of as many waiting receivers as the messages of this command need, and announces the
+    /// other messages.
+    pub(super) fn waiting_receives(&self, command: &Command) -> (Vec<Attached>, Vec<Announcement>) {
         let (mut receives, mut offers_left) = (Vec::new(), MAX_OFFERS);
+        let mut announcements = Vec::new();
         let mut attach = |queue: &QueueKey, mut messages: usize| {
             while messages > 0
                 && offers_left > 0
@@ -202,6 +207,9 @@ impl LeaderService {
                     }
                 }
             }
+            if messages > 0 && offers_left > 0 {
+                announcements.extend(self.waiters.announce(queue));
+            }
         };
         match command {
             Command::SendMessages { queue, messages } => attach(queue, messages.len()),
@@ -219,7 +227,7 @@ impl LeaderService {
             }
             _ => {}
         }
-        receives
+        (receives, announcements)
     }
 
     /// Waits in the list. The receiver has left its position afterwards.
@@ -253,7 +261,7 @@ impl LeaderService {
                 Readiness::Empty => {}
             }
             tokio::select! {
-                wakeup = waiter.woken() => if wakeup.is_some() {
+                wakeup = waiter.woken() => if wakeup.is_some() || (node.is_none() && self.waiters.is_announced(queue)) {
                     return Ok(End::Message(wakeup));
                 },
                 () = sleep_until(deadline) => {

@@ -13,7 +13,7 @@ use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Reques
 use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::TopicError;
-use zonemq_raft::{Group, Leadership, ProposeError};
+use zonemq_raft::{CopyState, Group, Leadership, ProposeError};
 
 use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
@@ -151,6 +151,12 @@ impl LeaderService {
     async fn has_directory(&self) -> Result<bool, ProposeError> {
         self.confirm_leadership().await?;
         Ok(self.group.read(|state| state.directory().is_in_force()))
+    }
+
+    /// Whether this replica has all that it needs to serve as the leader.
+    pub(crate) fn is_complete(&self) -> bool {
+        let status = self.group.status();
+        status.copy == CopyState::Complete && status.knows_committed && !self.waits_for_cluster()
     }
 
     /// Whether sends are rejected if this node leads. If its own log runs out of space, they are at once.
@@ -339,7 +345,7 @@ impl LeaderService {
         if let Err(why) = self.encryption.encrypt(&mut request.command, &self.group) {
             return Ok(Err(why.into()));
         }
-        let receives = self.waiting_receives(&request.command);
+        let (receives, _announcements) = self.waiting_receives(&request.command);
         self.group.propose_with(request, receives).await
     }
 

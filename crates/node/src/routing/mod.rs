@@ -9,6 +9,7 @@ pub(crate) mod groups;
 mod lines;
 mod partitions;
 mod polls;
+mod preference;
 mod reach;
 mod recovery_orders;
 mod references;

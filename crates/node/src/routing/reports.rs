@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use zonemq_admin::responses::DiskSpace;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::state::State;
-use zonemq_raft::{CopyState, GroupId, GroupMembers, codec};
+use zonemq_raft::{GroupId, GroupMembers, codec};
 
 use super::groups::Groups;
 use super::route::{GroupReport, REPORT_TTL};
@@ -93,10 +93,7 @@ impl Reports {
         let (mut complete, mut led) = (BTreeSet::new(), Vec::new());
         for replica in self.groups.replicas().skip(1) {
             let (id, status) = (replica.group.id(), replica.group.status());
-            if status.copy == CopyState::Complete
-                && status.knows_committed
-                && !replica.waits_for_cluster()
-            {
+            if replica.is_complete() {
                 complete.insert(id.0);
             }
             if status.hears_majority == Some(true) {
@@ -111,7 +108,7 @@ impl Reports {
         NodeReport {
             node: self.me,
             disk: self.disk_monitor.disk(),
-            is_ready: !members.placement().is_empty() && !*self.leaving.borrow(),
+            is_ready: !members.placement().is_empty() && !self.is_leaving(),
             complete,
             led,
         }
@@ -162,6 +159,11 @@ impl Reports {
         heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
         let is_any_full = heard.values().any(|(_, it)| it.disk.is_full);
         self.disk_monitor.note_any_full(is_any_full);
+    }
+
+    /// Whether this node is about to stop.
+    pub(crate) fn is_leaving(&self) -> bool {
+        *self.leaving.borrow()
     }
 
     /// Whether this node has run for so long that it would have heard of each leader.

@@ -10,6 +10,7 @@ use zonemq_queue::messages::redrive::move_task::MoveTask;
 use zonemq_queue::spread::Spread;
 
 use super::partitions::{Partitions, done, pick, split};
+use super::preference::Preference;
 use super::route::Route;
 use super::router::{Router, Unavailable};
 use crate::leader::arrivals::LONGEST_WAIT;
@@ -215,16 +216,17 @@ impl Partitions<'_> {
         }
     }
 
-    /// A slow partition has more open requests, and so gets fewer new ones. Every node stores the cluster's own group, so
-    /// that is the last resort.
+    /// Prefers partitions that are led nearby, until they are busy. Then all are alike: a slow partition has more open
+    /// requests, and so gets fewer new ones. Every node stores the cluster's own group, so that is the last resort.
     async fn send(self, command: &Command) -> Result<Reply, Unavailable> {
         let cost = |route: &&Route| {
             let is_full = route.last_report().is_some_and(|it| it.refuses_sends);
+            let open = route.session.open_requests();
             (
                 is_full,
                 self.is_at_in_flight_limit(route),
                 route.id.0 == 0,
-                route.session.open_requests(),
+                Preference::of(open, || self.router.distance_to(route)),
             )
         };
         let choose = || {
