@@ -250,6 +250,10 @@ pub(crate) enum GroupCheck {
     DeadLetterPoll,
     /// Spread queues keep their order, wake their receivers, and outlast the loss of a group
     SpreadQueues,
+    /// Between distant zones, a send and a delivery take one round trip
+    RoundTrips,
+    /// Leadership leaves a slow zone once, and stays where it is if all links are alike
+    SlowZone,
 }
 
 /// Planted bugs.

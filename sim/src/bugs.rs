@@ -158,6 +158,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::WaitNotRenewed
         | Bug::NameReusedEarly
         | Bug::QueueIdIgnored => "groups spread-queues",
+        Bug::ReturnsToSlowZone => "groups slow-zone",
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",

@@ -99,6 +99,7 @@ pub(crate) fn run(
         store,
         queue_groups,
         cooldown: with_cooldowns.map_or(Cooldown::Off, |_| Cooldown::Minute),
+        leaves_slow_zones: size.leaves_slow_zones,
     };
     let mut cluster = Cluster::start(sim, seed, size, layout, size.zones.into(), builds, recorder);
     if let Some(failing) = &case.failing_sync {

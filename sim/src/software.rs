@@ -168,6 +168,8 @@ pub(crate) struct Layout {
     /// See [`NodeConfig::queue_groups`].
     pub(crate) queue_groups: u32,
     pub(crate) cooldown: Cooldown,
+    /// See [`NodeConfig::leaves_slow_zones`].
+    pub(crate) leaves_slow_zones: bool,
 }
 
 impl From<Store> for Layout {
@@ -177,6 +179,7 @@ impl From<Store> for Layout {
             store,
             queue_groups: 0,
             cooldown: Cooldown::Off,
+            leaves_slow_zones: false,
         }
     }
 }
@@ -189,6 +192,7 @@ pub(crate) fn node_config(
         store,
         queue_groups,
         cooldown,
+        leaves_slow_zones,
     }: Layout,
     credentials: Option<&Credentials>,
 ) -> NodeConfig {
@@ -235,6 +239,7 @@ pub(crate) fn node_config(
         bootstrap: host.id == 1,
         queue_groups,
         spreading: None,
+        leaves_slow_zones,
         request_timeout: REQUEST_TIMEOUT,
         account: "000000000000".to_owned(),
         region: "us-east-1".to_owned(),

@@ -32,6 +32,7 @@ mod replacement;
 mod restarts;
 mod scenario_runs;
 mod send_command;
+mod slow_zones;
 mod spread_queues;
 mod surface;
 mod test_server;

@@ -21,6 +21,7 @@ pub const DEFAULT_QUEUE_GROUPS: u32 = 12;
 
 /// The response of `/admin/status`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Status {
     pub cluster: String,
     /// Tells apart clusters with the same name, once the node knows which one it belongs to.
@@ -92,6 +93,12 @@ pub struct Status {
     /// In a restored cluster: the number of HTTP endpoints of the original that it does not call yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_webhooks: Option<usize>,
+    /// Whether this node hands over its leadership if another voter would commit much sooner.
+    #[serde(default)]
+    pub leaves_slow_zones: bool,
+    /// For each group, the last time that it has done so since its start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hand_overs: Vec<HandOver>,
     /// The replicas of this node, that of the cluster's own group first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Vec<Replica>>,
@@ -118,6 +125,32 @@ impl Status {
                 .iter_mut()
                 .for_each(|it| it.queue_names.clear());
         }
+    }
+}
+
+/// A transfer of leadership out of a slow zone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HandOver {
+    /// 0 is the cluster's own group.
+    pub group: u32,
+    pub from: u64,
+    pub to: u64,
+    /// The term of the new leader.
+    pub term: u64,
+    /// The estimated time of a commit on the old leader, at its best.
+    pub commit_millis: u64,
+    /// The same on its chosen successor, at its worst.
+    pub expected_millis: u64,
+    pub seconds_ago: u64,
+}
+
+impl HandOver {
+    /// Why leadership has moved, as a part of a sentence.
+    pub fn reason(&self) -> String {
+        format!(
+            "commits took at least {} ms on n{}, and were expected to take at most {} ms on its successor",
+            self.commit_millis, self.from, self.expected_millis
+        )
     }
 }
 

@@ -201,6 +201,8 @@ bugs! {
     HomeKeepsReceivers = "home-keeps-receivers",
     /// A node does not wait for a partition again after it was found empty.
     WaitNotRenewed = "wait-not-renewed",
+    /// A queue group returns to its wanted leader although it has left that node's slow zone.
+    ReturnsToSlowZone = "returns-to-slow-zone",
     /// The name of a spread queue can be used again before all partitions are deleted.
     NameReusedEarly = "name-reused-early",
     /// A partition takes requests that were routed for an earlier queue of the same name.

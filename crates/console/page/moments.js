@@ -32,7 +32,8 @@ export function deed(command) {
 export const isSetup = (command) => command !== FIRST && deed(command) === SETUP;
 
 export function ofRoles(recording) {
-  return recording.roles.flatMap((roles, node) =>
+  const handOvers = recording.handOvers.map(({ at, words }) => ({ at, words: `${words}.` }));
+  const changes = recording.roles.flatMap((roles, node) =>
     roles.slice(1).flatMap((now, place) => {
       const before = roles[place];
       const name = recording.name(node);
@@ -49,6 +50,7 @@ export function ofRoles(recording) {
       return [];
     }),
   );
+  return [...handOvers, ...changes];
 }
 
 // Who asks for votes, and who refuses. Candidates ask first whether they would get the vote, and then for it.

@@ -30,6 +30,7 @@ export class Recording {
     this.electionTimeout = data.election_timeout;
     this.completeFrom = data.complete_from;
     this.faults = data.faults;
+    this.handOvers = data.hand_overs ?? [];
     const of = (items) => data.nodes.map((_, node) => items.filter((item) => item.node === node));
     this.roles = of(data.roles);
     this.progress = of(data.progress);

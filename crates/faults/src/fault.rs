@@ -32,6 +32,9 @@ pub struct Fault {
     /// After this time it ends by itself.
     #[serde(default)]
     pub left_millis: Option<u64>,
+    /// While it is active, leadership does not leave a slow zone. Scenarios and lessons set this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_leaders: bool,
 }
 
 /// The effect of a fault on one link, disk, set of clients, or on queues.

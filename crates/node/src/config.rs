@@ -236,6 +236,8 @@ pub struct NodeConfig {
     pub queue_groups: u32,
     /// Which queues are spread by themselves, unless the cluster has recorded a choice.
     pub spreading: Option<Spreading>,
+    /// Whether a leader hands over to a voter that would commit much sooner.
+    pub leaves_slow_zones: bool,
     /// How long a request may wait for a leader and a majority before it fails with 503.
     pub request_timeout: Duration,
     /// The account of callers whose access key is not an account id.

@@ -29,6 +29,7 @@ use crate::placement::context::PlacementContext;
 use crate::readiness::Readiness;
 use crate::routing::router::Router;
 use crate::secrets::context::SecretsContext;
+use crate::slow_zones::context::SlowZonesContext;
 use crate::sns_signatures::signer::Signer;
 use crate::status::context::StatusContext;
 use crate::status::latest_diagnosis::LatestDiagnosis;
@@ -38,6 +39,7 @@ use crate::webhooks::context::WebhookContext;
 #[derive(Debug)]
 pub(crate) struct Contexts {
     pub(crate) access: Arc<AccessContext>,
+    pub(crate) slow_zones: Arc<SlowZonesContext>,
     pub(crate) status: Arc<StatusContext>,
     pub(crate) membership: Arc<MembershipContext>,
     pub(crate) placement: Arc<PlacementContext>,
@@ -90,6 +92,7 @@ impl Contexts {
             authenticator: authenticator.clone(),
             origin_check: origin_check.clone(),
         });
+        let slow_zones = Arc::new(SlowZonesContext::new(config.clone(), router.clone()));
         let status = Arc::new(StatusContext {
             config: config.clone(),
             router: router.clone(),
@@ -99,6 +102,7 @@ impl Contexts {
             keyring: keyring.clone(),
             disk_monitor: disk_monitor.clone(),
             readiness: readiness.clone(),
+            slow_zones: slow_zones.clone(),
             is_stopping: AtomicBool::default(),
             diagnosis: LatestDiagnosis::default(),
             surveys: Semaphore::new(survey::MAX_AT_ONCE),
@@ -124,6 +128,7 @@ impl Contexts {
             disk_monitor: disk_monitor.clone(),
             peer_client: peer_client.clone(),
             status: status.clone(),
+            slow_zones: slow_zones.clone(),
             recovery: watch::Sender::default(),
         });
         let backup = Arc::new(BackupContext {
@@ -195,6 +200,7 @@ impl Contexts {
         });
         Contexts {
             access,
+            slow_zones,
             status,
             membership,
             placement,

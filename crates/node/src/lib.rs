@@ -40,6 +40,7 @@ mod spread;
 mod status;
 
 mod cluster_query;
+mod slow_zones;
 
 mod access;
 

@@ -61,6 +61,7 @@ use crate::routing::route::Absence;
 use crate::routing::router::Router;
 use crate::secrets::certificates::issue_own_certificate;
 use crate::secrets::cluster_secrets;
+use crate::slow_zones::{leaders, measurements};
 use crate::spread::{readings, repair};
 use crate::startup::Startup;
 use crate::status::context::StatusContext;
@@ -265,6 +266,7 @@ impl Node {
         let config = &node.api.config;
         background.spawn(peer_queries::serve(node.clone(), inspections));
         watch(&node, settled, &mut background);
+        background.spawn(measurements::run(node.slow_zones.clone(), wal.stats()));
         group_tasks::start(&router, &service, events, &mut background);
         let (ended, replica_ended) = watch::channel(None);
         let stored = recovered.groups;
@@ -397,6 +399,7 @@ fn watch(node: &Contexts, settled: watch::Sender<bool>, background: &mut JoinSet
     background.spawn(reconciler::run(membership.clone()));
     background.spawn(address_reset::run(membership.clone()));
     background.spawn(planner::run(node.placement.clone()));
+    background.spawn(leaders::run(node.slow_zones.clone()));
     background.spawn(survey::run(node.status.clone()));
     background.spawn(readings::run(router.clone()));
     background.spawn(repair::run(router.clone()));

@@ -16,6 +16,7 @@ use crate::inspection::queue_report::QueueReport;
 use crate::inspection::{
     channel_messages, dead_letter_sources, message_trace, node_queries, overview, peek, queue_list,
 };
+use crate::slow_zones::survey::TIMES;
 use crate::spread::{readings, repair};
 use crate::status::replicas::contents_in;
 
@@ -37,6 +38,7 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
         let answering = async move {
             let answer = match group {
                 GROUP_QUERIES => of_groups(&node, &request).await,
+                TIMES => json(&node.slow_zones.own_times()),
                 _ => node_queries::answer_to_peer(&node.inspection, &request).await,
             };
             if let Some(answer) = answer {

@@ -82,6 +82,8 @@ pub enum EventKind {
     },
     /// A fault was undone, or its time is over.
     FaultEnded(u64),
+    /// The node begins to transfer its leadership out of a slow zone. The text says to whom, and why.
+    HandsOver(Box<str>),
 }
 
 impl EventKind {
@@ -101,6 +103,7 @@ impl EventKind {
                 .iter()
                 .map(|entry| size_of::<EntryCommand>() + entry.command.len())
                 .sum(),
+            EventKind::HandsOver(words) => words.len(),
             EventKind::Call { queue, .. } => queue.as_ref().map_or(0, |queue| queue.len()),
             _ => 0,
         }

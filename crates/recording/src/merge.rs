@@ -6,7 +6,9 @@ use crate::buffer::{NodeState, Recorded};
 use crate::clocks::ClockOffset;
 use crate::event::{EntryCommand, Event, EventKind};
 use crate::messages::{Messages, Transfer};
-use crate::recording::{ClientCall, Entry, Fault, Node, Progress, Recording, RoleChange, Rpc};
+use crate::recording::{
+    ClientCall, Entry, Fault, HandOver, Node, Progress, Recording, RoleChange, Rpc,
+};
 
 /// The buffer of a node, or none if it did not answer.
 #[derive(Clone, Debug)]
@@ -79,6 +81,7 @@ pub fn merge(buffers: &[NodeBuffer], start: u64, end: u64) -> Recording {
     recording.roles.sort_by_key(|change| change.at);
     recording.progress.sort_by_key(|progress| progress.at);
     recording.entries.sort_by_key(|entry| entry.at);
+    recording.hand_overs.sort_by_key(|hand_over| hand_over.at);
     recording.calls.sort_by_key(|call| call.to);
     recording
 }
@@ -138,6 +141,10 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
             recording.roles.push(role(at, now));
         } else if before != now {
             recording.progress.push(progress(at, now));
+        }
+        if let EventKind::HandsOver(words) = what {
+            let words = words.to_string();
+            recording.hand_overs.push(HandOver { at, node, words });
         }
         if let EventKind::Opened(last) = *what {
             // It had them before.

@@ -32,6 +32,9 @@ pub struct Recording {
     pub calls: Vec<ClientCall>,
     /// Injected faults, ordered by their start.
     pub faults: Vec<Fault>,
+    /// Transfers of leadership out of a slow zone, ordered by time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hand_overs: Vec<HandOver>,
 }
 
 /// A node.
@@ -52,6 +55,16 @@ pub struct RoleChange {
     pub role: Role,
     /// The Raft term; the last known one if the node is down.
     pub term: u64,
+}
+
+/// A leader has begun to transfer its leadership, because it was slow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
+pub struct HandOver {
+    pub at: u64,
+    pub node: usize,
+    /// Its successor and the reason, as a sentence without a full stop.
+    pub words: String,
 }
 
 /// The log positions of a node.

@@ -55,6 +55,8 @@ pub struct Size {
     pub queue_groups: Option<u32>,
     /// Whether busy queues are spread over them, as after `zonemq scale`.
     pub spreads_busy_queues: bool,
+    /// Whether leadership leaves a slow zone, as it does by default outside of scenarios.
+    pub leaves_slow_zones: bool,
 }
 
 /// The form in the file, before it is checked.
@@ -65,6 +67,8 @@ struct WrittenSize {
     nodes_per_zone: Option<u8>,
     #[serde(default)]
     spread_busy_queues: bool,
+    #[serde(default)]
+    leave_slow_zones: bool,
     queue_groups: Option<u32>,
 }
 
@@ -87,6 +91,7 @@ impl TryFrom<WrittenSize> for Size {
             nodes_per_zone,
             queue_groups: written.queue_groups.filter(|count| *count > 0),
             spreads_busy_queues: written.spread_busy_queues,
+            leaves_slow_zones: written.leave_slow_zones,
         })
     }
 }
@@ -98,6 +103,7 @@ impl Default for Size {
             nodes_per_zone: 1,
             queue_groups: None,
             spreads_busy_queues: false,
+            leaves_slow_zones: false,
         }
     }
 }

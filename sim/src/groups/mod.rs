@@ -10,6 +10,8 @@ mod outage;
 mod queue_time;
 mod quiet_group;
 mod recovery;
+mod round_trips;
+mod slow_zone;
 mod spread_queues;
 mod stalled_publish;
 mod waiting_receivers;
@@ -71,6 +73,8 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::DeposedLeader => deposed_leader::check(args.seed)?,
         GroupCheck::WaitingReceivers => waiting_receivers::check(args.seed)?,
         GroupCheck::DeadLetterPoll => dead_letter_poll::check(args.seed)?,
+        GroupCheck::RoundTrips => round_trips::check(args.seed)?,
+        GroupCheck::SlowZone => slow_zone::check(args.seed)?,
         GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,
     };
     trace.as_ref().map(Trace::finish).transpose()?;

@@ -241,6 +241,8 @@ fn scripted_checks_of_groups_pass() {
         "waiting-receivers",
         "dead-letter-poll",
         "spread-queues",
+        "round-trips",
+        "slow-zone",
     ] {
         simulate(0, &["groups", check]);
     }

@@ -13,6 +13,10 @@ use super::node_names::names;
 pub const ELECTION_TIMEOUT_MILLIS: u64 = 320;
 /// Without responses within this time, a leader accepts no writes.
 pub const MAX_ROUND_TRIP_MILLIS: u64 = 600;
+/// A slow leader hands over after this time at the earliest,
+const SLOW_LEADER_STAYS: Duration = Duration::from_secs(10);
+/// and only for this gain beyond half of its time. It includes what a commit takes without faults.
+const SLOW_LEADER_MARGIN_MILLIS: u64 = 15;
 /// Slower votes miss the first round of an election.
 const QUICK_VOTE_MILLIS: u64 = 100;
 /// Lost packets are retransmitted. With this loss rate, some packet is lost twice every few seconds, and is late.
@@ -109,6 +113,13 @@ pub fn predict(
         &without_leader,
     )];
     says.extend(describe_delay(&delay));
+    if !delay.ends_leases() && lasts.is_none_or(|lasts| lasts > SLOW_LEADER_STAYS) {
+        says.extend(describe_slow_leader(
+            prediction.leadership.leaders(),
+            &delay,
+            after,
+        ));
+    }
     says.extend(describe_throttled_disks(after));
     says.extend(describe_full_disks(after));
     if service != Service::Nothing {
@@ -376,6 +387,25 @@ fn describe_delay(delay: &DelayMillis) -> Option<String> {
     Some(format!(
         "A write waits for its majority about {write} ms longer.{lease}"
     ))
+}
+
+/// Says that the leader is likely to hand over, if the faults make another voter much faster.
+fn describe_slow_leader(
+    leaders: &[u64],
+    delay: &DelayMillis,
+    after: &ClusterView,
+) -> Option<String> {
+    let [leader] = *leaders else {
+        return None;
+    };
+    let is_much_faster = |id| {
+        let reached = after.voters().filter(|it| after.connected(id, *it));
+        reached.count() >= after.majority()
+            && 2 * DelayMillis::of(&[id], after).write + SLOW_LEADER_MARGIN_MILLIS <= delay.write
+    };
+    after.voters().any(is_much_faster).then(|| {
+        format!("After about 15 s, n{leader} hands over to a faster node, unless --leave-slow-zones is off.")
+    })
 }
 
 fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String> {

@@ -40,6 +40,7 @@ struct InjectedFault {
     words: String,
     effects: Vec<Effect>,
     until: Option<Instant>,
+    keeps_leaders: bool,
 }
 
 impl ActiveFaults {
@@ -67,6 +68,11 @@ impl ActiveFaults {
 
     pub(crate) fn chaos(&self) -> Option<&Chaos> {
         self.chaos.as_deref()
+    }
+
+    /// Whether one of them forbids that leadership leaves a slow zone.
+    pub(crate) fn keep_leaders(&self) -> bool {
+        self.posted.lock().values().any(|it| it.keeps_leaders)
     }
 
     /// Checks that a new fault leaves each queue with at most one behaviour of chaos.
@@ -130,6 +136,7 @@ impl ActiveFaults {
             words: fault.words,
             effects: fault.effects,
             until: left.map(|left| Instant::now() + left),
+            keeps_leaders: fault.keeps_leaders,
         };
         posted.insert(number, fault);
         self.apply_effects(&posted);
@@ -188,6 +195,7 @@ impl ActiveFaults {
                 words: fault.words.clone(),
                 effects: fault.effects.clone(),
                 left_millis: fault.until.map(left),
+                keeps_leaders: fault.keeps_leaders,
             })
             .filter(|fault| fault.left_millis != Some(0))
             .collect()
@@ -289,6 +297,7 @@ mod tests {
                 rule: LinkRule::passing(Passage::Held),
             }],
             left_millis,
+            keeps_leaders: false,
         }
     }
 

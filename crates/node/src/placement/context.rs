@@ -13,6 +13,7 @@ use crate::disk_space::monitor::DiskMonitor;
 use crate::member_list::MemberList;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
+use crate::slow_zones::context::SlowZonesContext;
 use crate::status::context::StatusContext;
 
 #[derive(Debug)]
@@ -26,6 +27,7 @@ pub(crate) struct PlacementContext {
     pub(crate) disk_monitor: DiskMonitor,
     pub(crate) peer_client: PeerClient,
     pub(crate) status: Arc<StatusContext>,
+    pub(crate) slow_zones: Arc<SlowZonesContext>,
     /// When an operator last accepted the loss of data, and the node whose data counts.
     pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
 }

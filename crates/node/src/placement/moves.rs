@@ -1,5 +1,5 @@
 //! While this node leads a queue group, moves its replicas to the nodes of the placement, and then hands leadership
-//! to the first of them. If the leader fails, its successor continues from Raft's membership.
+//! to the first of them, unless that one is slow. If the leader fails, its successor continues from Raft's membership.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,11 +11,13 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::members::Members;
 use zonemq_raft::{Group, Step, WantedMembers};
 
+use super::context::PlacementContext;
 use super::plan::next_voters;
 use crate::leader::service::LeaderService;
 use crate::membership::catch_up::CatchUp;
 use crate::routing::reports::wanted_voters;
 use crate::routing::router::Router;
+use crate::slow_zones::context::SlowZonesContext;
 
 /// The pause between two checks while something is to be done.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -23,17 +25,19 @@ const PAUSE: Duration = Duration::from_millis(250);
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(30);
 
 /// Runs until the group ends.
-pub(super) async fn run(router: Router, service: Arc<LeaderService>) {
+pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>) {
     let mover = Mover {
-        router: &router,
+        router: &node.router,
+        slow_zones: &node.slow_zones,
         group: &service.group,
         handed_over: Mutex::default(),
     };
-    service.while_leading(router.me, || mover.lead()).await;
+    service.while_leading(node.router.me, || mover.lead()).await;
 }
 
 struct Mover<'m> {
     router: &'m Router,
+    slow_zones: &'m Arc<SlowZonesContext>,
     group: &'m Group,
     handed_over: Mutex<Option<Instant>>,
 }
@@ -52,7 +56,10 @@ impl Mover<'_> {
             let first = wanted_voters(&members, group.id()).first().copied();
             match first.map(|first| (first, self.next_step(&members, keeps_up))) {
                 Some((first, Step::Settled)) if first != router.me => {
-                    if keeps_up(first) && self.may_hand_over() {
+                    if keeps_up(first)
+                        && self.slow_zones.may_return(group, first)
+                        && self.may_hand_over()
+                    {
                         group.hand_over_to(|id| id == first).await;
                     }
                 }

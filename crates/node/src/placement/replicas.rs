@@ -107,7 +107,7 @@ impl ReplicaSupervisor {
         let service = Arc::new(service);
         let mut running = JoinSet::new();
         group_tasks::start(&node.router, &service, applied, &mut running);
-        running.spawn(moves::run(node.router.clone(), service.clone()));
+        running.spawn(moves::run(node.clone(), service.clone()));
         running.spawn(key_revision::run(node.clone(), service.clone()));
         running.spawn(disk_space::run(node.router.clone(), service.clone()));
         running.spawn(recovery::follow_decisions(node.clone(), group.clone()));

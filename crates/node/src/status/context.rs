@@ -14,6 +14,7 @@ use crate::member_list::MemberList;
 use crate::readiness::Readiness;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
+use crate::slow_zones::context::SlowZonesContext;
 
 #[derive(Debug)]
 pub(crate) struct StatusContext {
@@ -25,6 +26,7 @@ pub(crate) struct StatusContext {
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) disk_monitor: DiskMonitor,
     pub(crate) readiness: Readiness,
+    pub(crate) slow_zones: Arc<SlowZonesContext>,
     /// Whether the node is about to stop.
     pub(crate) is_stopping: AtomicBool,
     pub(crate) diagnosis: LatestDiagnosis,

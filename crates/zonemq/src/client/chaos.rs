@@ -47,6 +47,7 @@ pub(crate) async fn switch_on(
         words,
         effects,
         left_millis: None,
+        keeps_leaders: false,
     };
     let json = serde_json::to_string(&fault).context("the fault cannot be written")?;
     let client = local_client(folder);

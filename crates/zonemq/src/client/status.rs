@@ -14,7 +14,8 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use zonemq_admin::diagnosis::{Diagnosis, GroupState, diagnose};
 use zonemq_admin::responses::{
-    DiskSpace, MemberStanding, QueueGroup, ReplicaCopy, Role, SpreadQueues, Status, StatusMember,
+    DiskSpace, HandOver, MemberStanding, QueueGroup, ReplicaCopy, Role, SpreadQueues, Status,
+    StatusMember,
 };
 
 use crate::client::view::{Process, View, ViewedNode};
@@ -39,6 +40,11 @@ pub(crate) struct ClusterStatus {
     /// In a restored cluster: the number of HTTP endpoints of the original that it does not call yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) paused_webhooks: Option<usize>,
+    /// Whether all nodes that respond hand over their leadership if they are slow.
+    pub(crate) leaves_slow_zones: bool,
+    /// The current leaders that have taken over from a slow one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hand_overs: Vec<HandOver>,
     /// The nodes that responded only through the one at `--endpoint`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) unreachable: Vec<u64>,
@@ -173,6 +179,8 @@ fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
     let most_applied = statuses.iter().max_by_key(|status| status.applied_index);
     let spread = most_applied.and_then(|status| status.spread.clone());
     let paused_webhooks = most_applied.and_then(|status| status.paused_webhooks);
+    let leaves_slow_zones = !statuses.is_empty() && statuses.iter().all(|it| it.leaves_slow_zones);
+    let hand_overs = current_hand_overs(&statuses);
     // The node in the latest term has the latest member list.
     let latest = statuses.into_iter().max_by_key(|status| status.term);
     set_standings(
@@ -186,8 +194,27 @@ fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
         spread,
         diagnosis,
         paused_webhooks,
+        leaves_slow_zones,
+        hand_overs,
         unreachable: Vec::new(),
     }
+}
+
+/// Leaves out the hand-overs that have failed, or were followed by another election.
+fn current_hand_overs(statuses: &[Status]) -> Vec<HandOver> {
+    let is_current = |hand_over: &&HandOver| {
+        let leaders = statuses.iter().filter_map(|status| match hand_over.group {
+            0 => Some((status.term, status.leader?)),
+            group => {
+                let mut reports = status.queue_groups.iter().map(|it| &it.report);
+                let report = reports.find(|it| it.group == group)?;
+                Some((report.term, report.leader?))
+            }
+        });
+        leaders.max() == Some((hand_over.term, hand_over.to))
+    };
+    let all = statuses.iter().flat_map(|status| &status.hand_overs);
+    all.filter(is_current).copied().collect()
 }
 
 /// Asks the nodes that are missing in the view: those that are being removed, and those that its source has not heard of.

@@ -83,6 +83,9 @@ pub(crate) fn start(
     if let Some(spreading) = cluster.service.spread_queues {
         command.args(["--spread-queues", spreading.as_str()]);
     }
+    if let Some(switch) = cluster.service.leave_slow_zones {
+        command.args(["--leave-slow-zones", &word(&switch)]);
+    }
     if let Some(auth) = cluster.service.auth {
         command.args(["--auth", &word(&auth)]);
     }

@@ -109,6 +109,19 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
         }
         remarks.extend(node.missing_data());
     }
+    for hand_over in &status.hand_overs {
+        let of_group = match hand_over.group {
+            0 => String::new(),
+            group => format!(" of queue group {group}"),
+        };
+        remarks.push(format!(
+            "Leadership{of_group} left the slow n{} for n{} {} s ago: {}.",
+            hand_over.from,
+            hand_over.to,
+            hand_over.seconds_ago,
+            hand_over.reason()
+        ));
+    }
     remarks.extend(status.disk_advice());
     remarks.extend(status.scale_advice());
     if !status.queue_groups.is_empty() && status.diagnosis.outages().next().is_none() {

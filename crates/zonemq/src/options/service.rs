@@ -46,6 +46,11 @@ pub(crate) struct ServiceArgs {
     #[arg(help_heading = CLUSTER, long, value_name = "BUSY|ALL|ON-REQUEST", requires = "queue_groups", env = "ZONEMQ_SPREAD_QUEUES")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) spread_queues: Option<Spreading>,
+    /// Hand over leadership if another voter would commit in less than half the time, for ten seconds in a row. Use the
+    /// same value on all nodes [default: on]
+    #[arg(help_heading = CLUSTER, long, value_name = "ON|OFF", env = "ZONEMQ_LEAVE_SLOW_ZONES")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) leave_slow_zones: Option<Switch>,
     /// Enforce the 60 seconds that AWS requires after DeleteQueue and between two PurgeQueue requests [default: on
     /// for `node`, off for `up`]
     #[arg(help_heading = SQS, long, value_name = "ON|OFF", env = "ZONEMQ_AWS_COOLDOWNS")]

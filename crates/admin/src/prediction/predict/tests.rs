@@ -130,6 +130,26 @@ fn an_election_takes_longer_if_votes_are_slow() {
 }
 
 #[test]
+fn slow_leader_is_expected_to_hand_over_only_if_another_voter_is_faster() {
+    let slow = |(from, to)| Effect::Link {
+        from,
+        to,
+        rule: LinkRule {
+            latency_millis: 60,
+            ..LinkRule::default()
+        },
+    };
+    let far = cluster(3, Some(1)).with_effects(&[(1, 2), (1, 3)].map(slow));
+    assert!(predicted(&far).1.contains("n1 hands over"));
+    for alike in [
+        far.with_effects(&[slow((2, 3))]),
+        far.with_state(&[3], ProcessState::Down),
+    ] {
+        assert!(!predicted(&alike).1.contains("hands over"));
+    }
+}
+
+#[test]
 fn write_latency_is_that_of_the_fastest_majority() {
     let slow = |from, to| Effect::Link {
         from,

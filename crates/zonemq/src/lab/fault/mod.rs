@@ -123,11 +123,20 @@ pub(crate) struct InjectedFault {
     pub(crate) nodes: Vec<u64>,
 }
 
+/// Whether leadership may leave a zone that a fault has made slow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Leaders {
+    /// As the nodes are configured.
+    MayMove,
+    Stay,
+}
+
 /// Injects a fault without output. `cut` applies if it cuts links.
 pub(crate) async fn inject(
     fault: &Injection,
     lasts: Option<DurationArg>,
     cut: Cut,
+    leaders: Leaders,
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
@@ -135,7 +144,7 @@ pub(crate) async fn inject(
     if cut == Cut::Drop {
         plan.action.drop_held_packets();
     }
-    let outcome = act(&target, &before, &plan, lasts).await?;
+    let outcome = act(&target, &before, &plan, lasts, leaders).await?;
     Ok(InjectedFault {
         number: outcome.number,
         nodes: plan.action.nodes(),
@@ -205,10 +214,13 @@ async fn change(
     let (done, observation) = if flags.dry_run {
         (Outcome::default(), None)
     } else if flags.no_watch {
-        (act(&target, &before, &plan, lasts).await?, None)
+        (
+            act(&target, &before, &plan, lasts, Leaders::MayMove).await?,
+            None,
+        )
     } else {
         let watch = Watch::begin(&target, before.group)?;
-        let acting = act(&target, &before, &plan, lasts);
+        let acting = act(&target, &before, &plan, lasts, Leaders::MayMove);
         let watched = watch.watch_during(&before, &after, &prediction.leadership, duration, acting);
         let (done, observation) = watched.await?;
         (done, Some(observation))
@@ -270,6 +282,7 @@ async fn act(
     before: &ClusterState,
     plan: &Plan,
     lasts: Option<DurationArg>,
+    leaders: Leaders,
 ) -> Result<Outcome, Failure> {
     let _alone = target.lock_for_change().await?;
     match &plan.action {
@@ -281,6 +294,8 @@ async fn act(
                 words: plan.description.clone(),
                 effects: effects.clone(),
                 left_millis: lasts.map(plan::millis),
+                // Earlier releases would reject the field.
+                keeps_leaders: leaders == Leaders::Stay && before.leaves_slow_zones,
             };
             let mut unreached = target.inject(&fault, &running).await?;
             unreached.extend(before.topology.ids().filter(|id| !running.contains(id)));

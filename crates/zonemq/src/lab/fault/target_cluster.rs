@@ -43,6 +43,8 @@ pub(super) struct ClusterState {
     pub(super) queue_groups: Vec<QueueGroup>,
     /// Active faults by their numbers.
     pub(super) active: BTreeMap<u64, ActiveFault>,
+    /// Whether all nodes that respond hand over their leadership if they are slow.
+    pub(super) leaves_slow_zones: bool,
     /// Why a node rejects faults.
     refusal: Option<String>,
 }
@@ -183,6 +185,7 @@ impl TargetCluster {
                 leader,
                 effects: effects(&active),
             },
+            leaves_slow_zones: status.leaves_slow_zones,
             queue_groups: status.queue_groups,
             active,
             refusal,

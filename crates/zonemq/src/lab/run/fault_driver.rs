@@ -12,7 +12,7 @@ use zonemq_workload::{Recorder, Seeded};
 use super::steps::{self, Step};
 use super::test_cluster::TestCluster;
 use crate::failure::Failure;
-use crate::lab::fault::{self, InjectedFault, Injection};
+use crate::lab::fault::{self, InjectedFault, Injection, Leaders};
 use crate::options::DurationArg;
 
 /// A command with the fault that it belongs to.
@@ -111,7 +111,12 @@ impl<'d> FaultDriver<'d> {
         lasts: Option<DurationArg>,
     ) -> Result<InjectedFault, Failure> {
         let cut = self.scenario.network.cut.unwrap_or_default();
-        fault::inject(command, lasts, cut, &self.test_cluster.data).await
+        let leaders = if self.scenario.cluster.leaves_slow_zones {
+            Leaders::MayMove
+        } else {
+            Leaders::Stay
+        };
+        fault::inject(command, lasts, cut, leaders, &self.test_cluster.data).await
     }
 
     /// Executes each command at its time on the recorder's clock, and calls `announce` for it. Returns at the end of the

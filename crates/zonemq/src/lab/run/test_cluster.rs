@@ -111,12 +111,14 @@ impl TestCluster {
 }
 
 /// The options of `zonemq up` for the cluster of a scenario.
-fn arguments(size: Size) -> [String; 6] {
+fn arguments(size: Size) -> [String; 7] {
     let zones: Vec<String> = (b'a'..=b'z')
         .take(size.zones.into())
         .map(|letter| char::from(letter).to_string())
         .collect();
+    let leaves = if size.leaves_slow_zones { "on" } else { "off" };
     [
+        format!("--leave-slow-zones={leaves}"),
         "--request-timeout".to_owned(),
         REQUEST_TIMEOUT.to_owned(),
         "--zones".to_owned(),

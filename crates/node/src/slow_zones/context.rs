@@ -1,0 +1,52 @@
+//! What this folder may touch.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use zonemq_admin::responses::HandOver;
+use zonemq_raft::GroupId;
+
+use super::measurements::Measurements;
+use super::survey::Answers;
+use crate::config::NodeConfig;
+use crate::fault_injection::active_faults::ActiveFaults;
+use crate::routing::router::Router;
+
+#[derive(Debug)]
+pub(crate) struct SlowZonesContext {
+    pub(super) config: Arc<NodeConfig>,
+    pub(super) router: Router,
+    pub(super) measurements: Mutex<Measurements>,
+    pub(super) answers: Answers,
+    /// When this node has last handed over each group because it was slow.
+    pub(super) hand_overs: Mutex<BTreeMap<GroupId, (Instant, HandOver)>>,
+}
+
+impl SlowZonesContext {
+    pub(crate) fn new(config: Arc<NodeConfig>, router: Router) -> SlowZonesContext {
+        SlowZonesContext {
+            config,
+            router,
+            measurements: Mutex::new(Measurements::new(Instant::now())),
+            answers: Answers::default(),
+            hand_overs: Mutex::default(),
+        }
+    }
+
+    /// Whether this node moves leadership for the sake of speed.
+    pub(super) fn is_on(&self) -> bool {
+        let faults = self.config.faults.as_ref();
+        self.config.leaves_slow_zones && !faults.is_some_and(ActiveFaults::keep_leaders)
+    }
+
+    /// The last hand-over of each group by this node.
+    pub(crate) fn hand_overs(&self) -> Vec<HandOver> {
+        let with_age = |(at, hand_over): &(Instant, HandOver)| HandOver {
+            seconds_ago: at.elapsed().as_secs(),
+            ..*hand_over
+        };
+        self.hand_overs.lock().values().map(with_age).collect()
+    }
+}

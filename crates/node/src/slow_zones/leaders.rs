@@ -1,0 +1,183 @@
+//! Hands over the groups that this node leads too slowly, and tells the placement whether a group may return.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use zonemq_admin::responses::HandOver;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_raft::{Group, GroupId, RecentTimes, time_to_majority, timing::millis};
+use zonemq_recording::EventKind;
+
+use super::context::SlowZonesContext;
+use super::decision::{Leader, NEAR, Successor, Voters};
+
+/// The pause between two decisions.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// A term in which this node leads a group.
+#[derive(Debug)]
+struct Term {
+    leader: Leader,
+    began: Instant,
+    /// No hand-over begins earlier, so that each rests on a whole window of this leader's own measurements.
+    stays_until: Instant,
+    /// The length of the log at the previous decision. A successor has at least that much.
+    last_log_index: u64,
+}
+
+/// Runs until the node stops.
+pub(crate) async fn run(node: Arc<SlowZonesContext>) {
+    let mut terms: BTreeMap<GroupId, Term> = BTreeMap::new();
+    loop {
+        sleep(PAUSE).await;
+        let mut before = std::mem::take(&mut terms);
+        let mut chosen: Vec<(Arc<Group>, Successor)> = Vec::new();
+        for replica in node.router.groups.replicas().filter(|_| node.is_on()) {
+            let group = &replica.group;
+            let Some(number) = group.led_term() else {
+                continue;
+            };
+            let known = before
+                .remove(&group.id())
+                .filter(|it| it.leader.term == number);
+            let mut term = known.unwrap_or_else(|| Term::begin(group, number));
+            if let Some(successor) = term.successor(&node, group, &chosen) {
+                term.stays_until = Instant::now() + RecentTimes::WINDOW;
+                chosen.push((group.clone(), successor));
+            }
+            terms.insert(group.id(), term);
+        }
+        join_all(chosen.iter().map(|(group, to)| node.hand_over(group, *to))).await;
+    }
+}
+
+impl Term {
+    fn begin(group: &Group, term: u64) -> Term {
+        let began = Instant::now();
+        Term {
+            leader: Leader {
+                id: group.me(),
+                term,
+                shortest_round_trip: None,
+            },
+            began,
+            stays_until: began + RecentTimes::WINDOW,
+            last_log_index: 0,
+        }
+    }
+
+    /// `chosen` are the successors for other groups, which are about to lead these.
+    fn successor(
+        &mut self,
+        node: &Arc<SlowZonesContext>,
+        group: &Group,
+        chosen: &[(Arc<Group>, Successor)],
+    ) -> Option<Successor> {
+        let (now, members) = (Instant::now(), group.members());
+        let required = std::mem::replace(&mut self.last_log_index, group.status().last_log_index);
+        let round_trip = time_to_majority(&members, |voter| {
+            if voter == group.me() {
+                return Some(Duration::ZERO);
+            }
+            node.router
+                .peers
+                .round_trips(voter, |times| times.mean(now))
+        });
+        if now >= self.began + RecentTimes::LATELY - PAUSE {
+            let known = self.leader.shortest_round_trip.into_iter();
+            self.leader.shortest_round_trip = known.chain(round_trip).min();
+        }
+        if round_trip.is_some_and(|it| it < NEAR) {
+            return None;
+        }
+        let mut times = node.survey(&members.all_voters());
+        let is_changing_voters = members.voters.len() > 1;
+        if now < self.stays_until || is_changing_voters {
+            return None;
+        }
+        for (_, successor) in chosen {
+            times.entry(successor.id).and_modify(|it| it.leads += 1);
+        }
+        let voters = Voters {
+            group: group.id().0,
+            members: &members,
+            times: &times,
+        };
+        let durable = group.durable_indexes();
+        let keeps_up = |id| {
+            durable
+                .iter()
+                .any(|(it, has)| *it == id && *has >= required)
+        };
+        voters.successor(self.leader, keeps_up)
+    }
+}
+
+impl SlowZonesContext {
+    async fn hand_over(&self, group: &Group, successor: Successor) {
+        let planned = HandOver {
+            group: group.id().0,
+            from: group.me(),
+            to: successor.id,
+            term: group.term() + 1,
+            commit_millis: millis(successor.before),
+            expected_millis: millis(successor.after) + 1,
+            seconds_ago: 0,
+        };
+        let reason = planned.reason();
+        tracing::warn!(
+            group = planned.group,
+            successor = planned.to,
+            reason,
+            "leadership leaves a slow zone"
+        );
+        let words = format!(
+            "n{} hands its leadership to n{}: {reason}",
+            planned.from, planned.to
+        );
+        let recorder = self.config.recorder.of_group(planned.group);
+        recorder.record(EventKind::HandsOver(words.into()));
+        // Before the transfer, since a slow node learns late of its result.
+        self.hand_overs
+            .lock()
+            .insert(group.id(), (Instant::now(), planned));
+        group.hand_over_to(|id| id == successor.id).await;
+        // If the successor was told too late, the other voters have held an election.
+        let now = *group.leadership().borrow();
+        if let Some(to) = now.leader.filter(|it| *it != planned.from) {
+            let done = HandOver {
+                to,
+                term: now.term,
+                ..planned
+            };
+            self.hand_overs
+                .lock()
+                .insert(group.id(), (Instant::now(), done));
+        }
+    }
+
+    /// Whether this leader may hand a queue group to the node that the placement wants. If that node is not near, the
+    /// caller must ask again until both have measured their times.
+    pub(crate) fn may_return(self: &Arc<Self>, group: &Group, wanted: u64) -> bool {
+        let range = self
+            .router
+            .peers
+            .round_trips(wanted, |it| it.range(Instant::now()));
+        if !self.is_on()
+            || range.is_some_and(|it| it.worst < NEAR)
+            || is_injected(Bug::ReturnsToSlowZone)
+        {
+            return true;
+        }
+        let members = group.members();
+        let voters = Voters {
+            group: group.id().0,
+            members: &members,
+            times: &self.survey(&members.all_voters()),
+        };
+        self.measures_nothing(wanted) || voters.is_fast_enough(wanted, group.me())
+    }
+}

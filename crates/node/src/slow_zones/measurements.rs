@@ -1,0 +1,122 @@
+//! Measures the round trips, the syncs and the scheduling delay of this node. In a cluster whose zones are near each other,
+//! only leaders send a few pings. All else is measured while a slow leader asks for it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+use zonemq_raft::RecentTimes;
+use zonemq_wal::Stats;
+
+use super::context::SlowZonesContext;
+use super::decision::NodeTimes;
+use crate::disk_space::decision::FreeSpace;
+use crate::leader::service::LeaderService;
+
+/// The pause between two measurements while nobody asks for them.
+const PAUSE: Duration = Duration::from_millis(500);
+/// The pause while somebody does. It is shorter than TCP's retransmission timeout, so each lost packet shows.
+const SHORT_PAUSE: Duration = Duration::from_millis(150);
+/// How long a question keeps the measurements going. The next one may be delayed by a lossy link.
+const WANTED_FOR: Duration = Duration::from_secs(8);
+
+/// What is measured besides the round trips, which the connections keep.
+#[derive(Debug)]
+pub(crate) struct Measurements {
+    wanted_until: Instant,
+    sync: RecentTimes,
+    scheduling_delay: RecentTimes,
+}
+
+impl Measurements {
+    pub(super) fn new(now: Instant) -> Measurements {
+        Measurements {
+            wanted_until: now,
+            sync: RecentTimes::new(now),
+            scheduling_delay: RecentTimes::new(now),
+        }
+    }
+}
+
+/// The mean time of the syncs since the last look at the log's statistics.
+#[derive(Debug, Default)]
+struct Syncs {
+    count: u64,
+    total: Duration,
+    mean: Duration,
+}
+
+impl Syncs {
+    /// An idle log keeps its last mean.
+    fn mean(&mut self, stats: &Stats) -> Duration {
+        let times = stats.sync_times();
+        let count = times.buckets.iter().map(|(_, count)| count).sum::<u64>();
+        if let Ok(new @ 1..) = u32::try_from(count.saturating_sub(self.count)) {
+            self.mean = times.total.saturating_sub(self.total) / new;
+            (self.count, self.total) = (count, times.total);
+        }
+        self.mean
+    }
+}
+
+/// Runs until the node stops.
+pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
+    let (router, mut syncs) = (&node.router, Syncs::default());
+    let mut due = Instant::now();
+    loop {
+        let now = Instant::now();
+        let is_wanted = {
+            let mut measurements = node.measurements.lock();
+            measurements.scheduling_delay.note(now, now - due);
+            measurements.sync.note(now, syncs.mean(&log));
+            now < measurements.wanted_until
+        };
+        let is_on = node.is_on();
+        let replicas = router.groups.replicas();
+        let replicas = replicas.filter(|it| is_wanted || (is_on && it.group.led_term().is_some()));
+        let voters: BTreeSet<u64> = replicas
+            .flat_map(|it| it.group.members().all_voters())
+            .collect();
+        for voter in voters {
+            router.peers.measure_round_trip(voter);
+        }
+        due = now + if is_wanted { SHORT_PAUSE } else { PAUSE };
+        sleep_until(due).await;
+    }
+}
+
+impl SlowZonesContext {
+    /// The times of this node, for a leader. They are complete once it has asked for the length of a window.
+    pub(crate) fn own_times(&self) -> NodeTimes {
+        let (now, router) = (Instant::now(), &self.router);
+        let (peers, groups) = (&router.peers, &router.groups);
+        let round_trip = |node| Some((node, peers.round_trips(node, |it| it.range(now))?));
+        let is_fit = !router.reports.is_leaving()
+            && FreeSpace::from(groups.of_cluster().disk_monitor.disk()) == FreeSpace::Ample;
+        let can_lead = |it: &Arc<LeaderService>| is_fit && it.is_complete();
+        let (sync, scheduling_delay) = {
+            let mut measurements = self.measurements.lock();
+            measurements.wanted_until = now + WANTED_FOR;
+            (
+                measurements.sync.range(now),
+                measurements.scheduling_delay.range(now),
+            )
+        };
+        NodeTimes {
+            round_trips: peers.nodes().into_iter().filter_map(round_trip).collect(),
+            sync,
+            scheduling_delay,
+            can_lead: groups
+                .replicas()
+                .filter(can_lead)
+                .map(|it| it.group.id().0)
+                .collect(),
+            leads: groups
+                .replicas()
+                .filter_map(|it| it.group.led_term())
+                .count(),
+            hand_overs: self.hand_overs(),
+        }
+    }
+}

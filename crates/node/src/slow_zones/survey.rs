@@ -1,0 +1,65 @@
+//! Collects the times of other nodes. No caller waits for them: it gets the latest answers, and asks again soon.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout};
+use zonemq_raft::{GroupId, RpcError};
+
+use super::context::SlowZonesContext;
+use super::decision::NodeTimes;
+
+/// The question is an inspection of this group id, which no group has. It is empty, so earlier releases refuse it.
+pub(crate) const TIMES: GroupId = GroupId(u32::MAX - 1);
+
+/// A node is asked at most this often, however many groups need its times.
+const ASK_PAUSE: Duration = Duration::from_millis(900);
+/// An answer counts for this long after the question. On a lossy link, it may take most of that to arrive.
+const ANSWER_TTL: Duration = Duration::from_secs(5);
+
+/// What the other nodes have answered.
+#[derive(Debug, Default)]
+pub(crate) struct Answers {
+    asked: Mutex<BTreeMap<u64, Instant>>,
+    /// With the time of the question. `None` from a release that measures nothing.
+    latest: Mutex<BTreeMap<u64, (Instant, Option<NodeTimes>)>>,
+}
+
+impl SlowZonesContext {
+    /// The times of this node, and of those of these nodes that have answered lately.
+    pub(super) fn survey(self: &Arc<Self>, nodes: &BTreeSet<u64>) -> BTreeMap<u64, NodeTimes> {
+        let (now, me) = (Instant::now(), self.config.id);
+        let own = self.own_times();
+        let mut asked = self.answers.asked.lock();
+        asked.retain(|_, at| now - *at < ASK_PAUSE);
+        for &node in nodes {
+            if node != me && !asked.contains_key(&node) {
+                asked.insert(node, now);
+                tokio::spawn(timeout(ANSWER_TTL, self.clone().ask(node, now)));
+            }
+        }
+        let mut latest = self.answers.latest.lock();
+        latest.retain(|_, (at, _)| now - *at < ANSWER_TTL);
+        let others = nodes
+            .iter()
+            .filter_map(|node| Some((*node, latest.get(node)?.1.clone()?)));
+        others.chain([(me, own)]).collect()
+    }
+
+    /// Whether this node has just refused the question, as earlier releases do.
+    pub(super) fn measures_nothing(&self, node: u64) -> bool {
+        matches!(self.answers.latest.lock().get(&node), Some((_, None)))
+    }
+
+    async fn ask(self: Arc<Self>, node: u64, asked: Instant) {
+        let times = match self.router.peers.inspect(node, TIMES, Bytes::new()).await {
+            Ok(answer) => serde_json::from_slice(&answer).ok(),
+            Err(RpcError::Refused(..)) => None,
+            Err(_) => return,
+        };
+        self.answers.latest.lock().insert(node, (asked, times));
+    }
+}
