@@ -6,10 +6,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use zonemq_admin::responses::HandOver;
-use zonemq_raft::GroupId;
+use zonemq_raft::{GroupId, RecentTimes};
 
-use super::measurements::Measurements;
-use super::survey::Answers;
+use super::decision::NodeTimes;
 use crate::config::NodeConfig;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::routing::router::Router;
@@ -24,12 +23,34 @@ pub(crate) struct SlowZonesContext {
     pub(super) hand_overs: Mutex<BTreeMap<GroupId, (Instant, HandOver)>>,
 }
 
+/// What is measured besides the round trips, which the connections keep.
+#[derive(Debug)]
+pub(super) struct Measurements {
+    /// Until when a leader is interested in them.
+    pub(super) wanted_until: Instant,
+    pub(super) sync: RecentTimes,
+    pub(super) scheduling_delay: RecentTimes,
+}
+
+/// What the other nodes have answered.
+#[derive(Debug, Default)]
+pub(super) struct Answers {
+    pub(super) asked: Mutex<BTreeMap<u64, Instant>>,
+    /// With the time of the question. `None` from a release that measures nothing.
+    pub(super) latest: Mutex<BTreeMap<u64, (Instant, Option<NodeTimes>)>>,
+}
+
 impl SlowZonesContext {
     pub(crate) fn new(config: Arc<NodeConfig>, router: Router) -> SlowZonesContext {
+        let now = Instant::now();
         SlowZonesContext {
             config,
             router,
-            measurements: Mutex::new(Measurements::new(Instant::now())),
+            measurements: Mutex::new(Measurements {
+                wanted_until: now,
+                sync: RecentTimes::new(now),
+                scheduling_delay: RecentTimes::new(now),
+            }),
             answers: Answers::default(),
             hand_overs: Mutex::default(),
         }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
-use zonemq_raft::RecentTimes;
 use zonemq_wal::Stats;
 
 use super::context::SlowZonesContext;
@@ -20,24 +19,6 @@ const PAUSE: Duration = Duration::from_millis(500);
 const SHORT_PAUSE: Duration = Duration::from_millis(150);
 /// How long a question keeps the measurements going. The next one may be delayed by a lossy link.
 const WANTED_FOR: Duration = Duration::from_secs(8);
-
-/// What is measured besides the round trips, which the connections keep.
-#[derive(Debug)]
-pub(crate) struct Measurements {
-    wanted_until: Instant,
-    sync: RecentTimes,
-    scheduling_delay: RecentTimes,
-}
-
-impl Measurements {
-    pub(super) fn new(now: Instant) -> Measurements {
-        Measurements {
-            wanted_until: now,
-            sync: RecentTimes::new(now),
-            scheduling_delay: RecentTimes::new(now),
-        }
-    }
-}
 
 /// The mean time of the syncs since the last look at the log's statistics.
 #[derive(Debug, Default)]

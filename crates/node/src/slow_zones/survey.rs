@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 use zonemq_raft::{GroupId, RpcError};
 
@@ -19,14 +18,6 @@ pub(crate) const TIMES: GroupId = GroupId(u32::MAX - 1);
 const ASK_PAUSE: Duration = Duration::from_millis(900);
 /// An answer counts for this long after the question. On a lossy link, it may take most of that to arrive.
 const ANSWER_TTL: Duration = Duration::from_secs(5);
-
-/// What the other nodes have answered.
-#[derive(Debug, Default)]
-pub(crate) struct Answers {
-    asked: Mutex<BTreeMap<u64, Instant>>,
-    /// With the time of the question. `None` from a release that measures nothing.
-    latest: Mutex<BTreeMap<u64, (Instant, Option<NodeTimes>)>>,
-}
 
 impl SlowZonesContext {
     /// The times of this node, and of those of these nodes that have answered lately.
