@@ -28,6 +28,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     };
     let result = waiting_receivers(&mut operator, &standard)
         .context("long poll")
+        .and_then(|()| group_stalled(&mut operator, &standard).context("group stalled"))
         .and_then(|()| fifo.hand_over(&mut operator).context("hand-over"))
         .and_then(|()| {
             fifo.name_used_again(&mut operator)
@@ -70,6 +71,49 @@ fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()>
         operator.pass(SECOND / 4)?;
     }
     Ok(())
+}
+
+/// Sends to a partition that cannot commit keep at most one waiting receiver from the messages of the other partition.
+fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
+    let leader_of = |group| {
+        operator
+            .cluster
+            .leader_of(group)
+            .context("there is no leader")
+    };
+    let (stalled, healthy) = (leader_of(HOME)?, leader_of(OTHER)?);
+    let input = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 43_200});
+    let receive = |host| operator.begin(host, sqs("ReceiveMessage", queue, input.clone()));
+    let mut receivers: Vec<Pending> = operator.hosts_of(OTHER).into_iter().map(receive).collect();
+    operator.pass(SECOND)?;
+    let set_delay = |operator: &Operator, delay| {
+        for host in operator.hosts_of(HOME) {
+            operator
+                .disk(host)
+                .set_faults(|faults| faults.delay = delay);
+        }
+    };
+    set_delay(operator, 2 * SECOND);
+    let send = || sqs("SendMessage", queue, json!({"MessageBody": "m"}));
+    let _stalled_send = operator.begin(stalled, send());
+    operator.pass(SECOND)?;
+    for _ in 0..2 {
+        operator.ask(healthy, send())??;
+    }
+    operator.pass(SECOND / 2)?;
+    receivers.retain_mut(|it| it.try_recv().is_err());
+    ensure!(
+        receivers.len() == 1,
+        "{} of three receivers wait beside two messages",
+        receivers.len()
+    );
+    set_delay(operator, Duration::ZERO);
+    let last = operator.finish(receivers.remove(0))??;
+    ensure!(
+        last["Messages"][0].is_object(),
+        "the last receiver got nothing"
+    );
+    operator.pass(2 * SECOND)
 }
 
 /// While one group has no majority, the other partition takes sends within five seconds, and serves them.

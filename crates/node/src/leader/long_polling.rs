@@ -13,6 +13,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{PendingReply, QueueTime};
 
+use super::announcements::Announcements;
 use super::protocol::LongPoll;
 
 /// Alarms refer to queue time, which continues while the machine sleeps. Timers do not, so none is longer
@@ -23,6 +24,7 @@ const MAX_SLEEP: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Waiters {
     shared: Arc<Shared>,
+    pub(super) announcements: Announcements,
 }
 
 #[derive(Debug, Default)]
@@ -37,8 +39,6 @@ struct WaitLists {
     by_queue: BTreeMap<QueueKey, VecDeque<Position>>,
     /// Times at which a queue with waiting receivers may have a message.
     alarms: BTreeSet<(Millis, QueueKey)>,
-    /// The number of [`Announcement`]s by queue.
-    announced: BTreeMap<QueueKey, usize>,
     next_number: u64,
 }
 
@@ -194,23 +194,6 @@ impl Waiters {
         Some((offer, wake))
     }
 
-    /// Wakes the receiver that has waited longest for a send that is about to be proposed. `None` if none waits.
-    pub(crate) fn announce(&self, queue: &QueueKey) -> Option<Announcement> {
-        let mut lists = self.locked();
-        lists.by_queue.get(queue)?;
-        *lists.announced.entry(queue.clone()).or_default() += 1;
-        lists.wake(queue, 1);
-        Some(Announcement {
-            waiters: self.clone(),
-            queue: queue.clone(),
-        })
-    }
-
-    /// Whether a receive that is proposed now follows a send that is not committed yet.
-    pub(crate) fn is_announced(&self, queue: &QueueKey) -> bool {
-        self.locked().announced.contains_key(queue)
-    }
-
     /// Whether no receiver waits at any queue.
     pub(crate) fn is_empty(&self) -> bool {
         self.locked().by_queue.is_empty()
@@ -279,23 +262,6 @@ impl Waiters {
                 () = alarm => self.locked().fire_alarms(time.now()),
                 () = self.shared.alarms_changed.notified() => {}
             }
-        }
-    }
-}
-
-/// A send of which a receiver knows before its commit. It is dropped when the send has a reply.
-#[derive(Debug)]
-pub(crate) struct Announcement {
-    waiters: Waiters,
-    queue: QueueKey,
-}
-
-impl Drop for Announcement {
-    fn drop(&mut self) {
-        let announced = &mut self.waiters.locked().announced;
-        match announced.get_mut(&self.queue) {
-            Some(count @ 2..) => *count -= 1,
-            _ => drop(announced.remove(&self.queue)),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Receives at the leader. One that would find nothing costs no log entry. A long poll waits, and is proposed in the
 //! entry of the send for which it has waited, so that the message arrives after one commit. A receiver of a spread
-//! queue waits for many partitions, so none can take its receive. It is woken before the commit instead.
+//! queue waits for many partitions, so none can take its receive. It gets an [announcement](super::announcements) instead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use zonemq_queue::state::Readiness;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_raft::{Attached, ProposeError};
 
-use super::long_polling::{Announcement, Offer, Waiter, Wakeup};
+use super::announcements::Announcement;
+use super::long_polling::{Offer, Waiter, Wakeup};
 use super::pace::Pace;
 use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
@@ -58,14 +59,13 @@ impl LeaderService {
                 LeaderReply::NothingYet
             }
         };
+        let follows_send = self.waiters.announcements.follow(&queue);
         // The log also decides on queues that do not exist, and on short polls above the in-flight limit.
         let must_be_logged = || match self.readiness(&queue) {
             Readiness::Now | Readiness::NoQueue => true,
             Readiness::At(_) | Readiness::Empty => {
                 let is_at_limit = || self.group.read(|state| state.is_at_in_flight_limit(&queue));
-                self.has_reply(request.id)
-                    || self.waiters.is_announced(&queue)
-                    || (!is_long && is_at_limit())
+                self.has_reply(request.id) || follows_send || (!is_long && is_at_limit())
             }
         };
         if attempt_id.is_none() && !must_be_logged() {
@@ -207,8 +207,14 @@ impl LeaderService {
                     }
                 }
             }
-            if messages > 0 && offers_left > 0 {
-                announcements.extend(self.waiters.announce(queue));
+            if messages > 0
+                && offers_left > 0
+                && self.waiters.at(queue) > 0
+                && !self.is_delayed(command, queue)
+                && let Some(announcement) = self.waiters.announcements.make(queue)
+            {
+                self.waiters.wake(queue, 1);
+                announcements.push(announcement);
             }
         };
         match command {
@@ -228,6 +234,16 @@ impl LeaderService {
             _ => {}
         }
         (receives, announcements)
+    }
+
+    /// Whether all messages that a command adds to this queue have a delay.
+    fn is_delayed(&self, command: &Command, queue: &QueueKey) -> bool {
+        let of_queue = self.group.read(|state| state.delay(queue));
+        let delays = |own: Option<Seconds>| own.or(of_queue) > Some(Seconds(0));
+        match command {
+            Command::SendMessages { messages, .. } => messages.iter().all(|it| delays(it.delay)),
+            _ => delays(None),
+        }
     }
 
     /// Waits in the list. The receiver has left its position afterwards.
@@ -261,7 +277,7 @@ impl LeaderService {
                 Readiness::Empty => {}
             }
             tokio::select! {
-                wakeup = waiter.woken() => if wakeup.is_some() || (node.is_none() && self.waiters.is_announced(queue)) {
+                wakeup = waiter.woken() => if wakeup.is_some() || (node.is_none() && self.waiters.announcements.tell(queue)) {
                     return Ok(End::Message(wakeup));
                 },
                 () = sleep_until(deadline) => {

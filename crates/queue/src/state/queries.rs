@@ -56,6 +56,11 @@ impl State {
         Some(partition.attributes.receive_message_wait_time)
     }
 
+    /// The queue's DelaySeconds.
+    pub fn delay(&self, queue: &QueueKey) -> Option<Seconds> {
+        Some(self.partitions.find(queue).ok()?.attributes.delay)
+    }
+
     /// The queue's VisibilityTimeout.
     pub fn visibility_timeout(&self, queue: &QueueKey) -> Option<Seconds> {
         let partition = self.partitions.find(queue).ok()?;

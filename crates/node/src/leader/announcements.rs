@@ -1,0 +1,122 @@
+//! Sends of which a waiting receiver of a spread queue learns before their commit. Its receive then follows the send into
+//! the log, instead of beginning after it.
+//!
+//! A receive in the log cannot be taken back, so that receiver depends on this group until the commit, and misses the
+//! messages of other partitions. Each queue therefore has one announcement at a time, for one receiver, and a group that
+//! has stalled makes none.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use zonemq_queue::ids::QueueKey;
+
+/// A group has stalled if an announced send takes this long.
+const STALL: Duration = Duration::from_secs(1);
+/// It then makes no announcements for this time.
+const PAUSE_AFTER_STALL: Duration = Duration::from_mins(1);
+
+/// The announcements of one group. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Announcements(Arc<Mutex<Open>>);
+
+#[derive(Debug, Default)]
+struct Open {
+    by_queue: BTreeMap<QueueKey, Stage>,
+    paused_until: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Made,
+    /// A waiting node was told.
+    Told,
+    /// A receive has followed the send.
+    Followed,
+}
+
+/// It is dropped when the send has a reply.
+#[derive(Debug)]
+pub(crate) struct Announcement {
+    all: Announcements,
+    queue: QueueKey,
+    made: Instant,
+}
+
+impl Announcements {
+    /// Announces a send that is about to be proposed, if that is allowed now.
+    pub(crate) fn make(&self, queue: &QueueKey) -> Option<Announcement> {
+        let (made, mut open) = (Instant::now(), self.0.lock());
+        if open.by_queue.contains_key(queue) || open.paused_until.is_some_and(|it| made < it) {
+            return None;
+        }
+        open.by_queue.insert(queue.clone(), Stage::Made);
+        Some(Announcement {
+            all: self.clone(),
+            queue: queue.clone(),
+            made,
+        })
+    }
+
+    /// Whether the caller is the one waiting node that learns of a send to this queue.
+    pub(crate) fn tell(&self, queue: &QueueKey) -> bool {
+        self.advance(queue, Stage::Made, Stage::Told)
+    }
+
+    /// Whether the caller is the one receive that is proposed behind it.
+    pub(crate) fn follow(&self, queue: &QueueKey) -> bool {
+        self.advance(queue, Stage::Told, Stage::Followed)
+    }
+
+    fn advance(&self, queue: &QueueKey, from: Stage, to: Stage) -> bool {
+        let mut open = self.0.lock();
+        let stage = open.by_queue.get_mut(queue).filter(|it| **it == from);
+        stage.map(|it| *it = to).is_some()
+    }
+}
+
+impl Drop for Announcement {
+    fn drop(&mut self) {
+        let (now, mut open) = (Instant::now(), self.all.0.lock());
+        open.by_queue.remove(&self.queue);
+        if now - self.made >= STALL {
+            open.paused_until = Some(now + PAUSE_AFTER_STALL);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    fn queue() -> QueueKey {
+        QueueKey::of_arn("arn:aws:sqs:us-east-1:000000000000:q").unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_receiver_follows_an_announced_send_however_many_wait() {
+        let (all, queue) = (Announcements::default(), &queue());
+        let first = all.make(queue);
+        assert!(first.is_some() && all.make(queue).is_none());
+        assert!(!all.follow(queue), "nobody was told yet");
+        assert_eq!([all.tell(queue), all.tell(queue)], [true, false]);
+        assert_eq!([all.follow(queue), all.follow(queue)], [true, false]);
+        drop(first);
+        assert!(!all.tell(queue) && all.make(queue).is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn group_announces_nothing_for_a_while_after_a_send_has_stalled() {
+        let (all, queue) = (Announcements::default(), &queue());
+        let stalled = all.make(queue);
+        advance(STALL).await;
+        drop(stalled);
+        assert!(all.make(queue).is_none());
+        advance(PAUSE_AFTER_STALL).await;
+        assert!(all.make(queue).is_some());
+    }
+}
