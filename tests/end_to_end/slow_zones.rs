@@ -27,9 +27,12 @@ async fn log_status_and_recording_say_why_leadership_has_left_a_slow_zone() {
         (&json!(test.leader), &json!(cluster.leader().await))
     );
     let commit = hand_over["commit_millis"].as_u64().expect("a number");
-    assert!(commit >= 200, "{hand_over}");
+    assert!(
+        Some(commit / 2) >= hand_over["expected_millis"].as_u64(),
+        "{hand_over}"
+    );
 
-    let reason = format!("commits took at least {commit} ms on n{}", test.leader);
+    let reason = format!("estimated at {commit} ms or more on n{}", test.leader);
     let status = cluster.stdout(&["status"]);
     let status = status.split_whitespace().collect::<Vec<_>>().join(" ");
     let log = std::fs::read_to_string(cluster.node_folder(test.leader).join("node.log"));

@@ -148,7 +148,7 @@ impl HandOver {
     /// Why leadership has moved, as a part of a sentence.
     pub fn reason(&self) -> String {
         format!(
-            "commits took at least {} ms on n{}, and were expected to take at most {} ms on its successor",
+            "a commit was estimated at {} ms or more on n{}, and at {} ms or less on its successor",
             self.commit_millis, self.from, self.expected_millis
         )
     }

@@ -267,6 +267,7 @@ impl Node {
         background.spawn(peer_queries::serve(node.clone(), inspections));
         watch(&node, settled, &mut background);
         background.spawn(measurements::run(node.slow_zones.clone(), wal.stats()));
+        background.spawn(leaders::run(node.slow_zones.clone(), wal.stats()));
         group_tasks::start(&router, &service, events, &mut background);
         let (ended, replica_ended) = watch::channel(None);
         let stored = recovered.groups;
@@ -399,7 +400,6 @@ fn watch(node: &Contexts, settled: watch::Sender<bool>, background: &mut JoinSet
     background.spawn(reconciler::run(membership.clone()));
     background.spawn(address_reset::run(membership.clone()));
     background.spawn(planner::run(node.placement.clone()));
-    background.spawn(leaders::run(node.slow_zones.clone()));
     background.spawn(survey::run(node.status.clone()));
     background.spawn(readings::run(router.clone()));
     background.spawn(repair::run(router.clone()));

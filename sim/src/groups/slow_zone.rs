@@ -22,6 +22,8 @@ const SECOND: Duration = Duration::from_secs(1);
 const MOVE_LIMIT: Duration = Duration::from_secs(20);
 /// Longer than the pause between two hand-overs of the placement.
 const WATCHED: Duration = Duration::from_secs(40);
+/// For a moment, each sync takes this much longer. That must not make the slow zone look as good as the others.
+const HICCUP: Duration = Duration::from_millis(300);
 
 /// The leader and the term of each group that has a leader.
 type Leaders = BTreeMap<GroupId, (HostIndex, u64)>;
@@ -32,7 +34,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let (size, queue_groups) = match seed % 4 {
         0 => (size(3, 1), 0),
         1 => (size(3, 1), 3),
-        2 => (size(5, 1), 0),
+        2 => (size(5, 1), 1),
         _ => (size(3, 2), 2),
     };
     let layout = Layout {
@@ -59,7 +61,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     };
     let result = equal_links(&mut operator, jittery)
         .context("equal links")
-        .and_then(|()| slow_zone(&mut operator, near, slow).context("slow zone"));
+        .and_then(|()| slow_zone(&mut operator, near, slow).context("slow zone"))
+        .and_then(|()| hub(&mut operator).context("hub"));
     let mut violations = std::mem::take(&mut operator.invariants.violations);
     violations.extend(result.err().map(|error| format!("{error:#}")));
     Ok(violations)
@@ -77,13 +80,7 @@ fn equal_links(operator: &mut Operator, rule: LinkRule) -> anyhow::Result<()> {
     operator.sqs("CreateQueue", "q", json!({}))?;
     let before = leaders(operator);
     set_all_links(operator, rule);
-    send_for(operator, WATCHED)?;
-    let after = leaders(operator);
-    ensure!(
-        after == before,
-        "leaders have moved from {before:?} to {after:?}"
-    );
-    Ok(())
+    stays_for(operator, WATCHED, &before)
 }
 
 fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow::Result<()> {
@@ -104,12 +101,11 @@ fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow:
         moved.len() == wanted.len() && moved.values().all(|(host, _)| outside.contains(host)),
         "with {slow:?}, the leaders are {moved:?} after {MOVE_LIMIT:?}"
     );
-    send_for(operator, WATCHED)?;
-    let later = leaders(operator);
-    ensure!(
-        later == moved,
-        "leaders have moved again, from {moved:?} to {later:?}"
-    );
+    send_for(operator, WATCHED / 2)?;
+    set_sync_delay(operator, HICCUP);
+    send_for(operator, 2 * SECOND)?;
+    set_sync_delay(operator, Duration::ZERO);
+    stays_for(operator, WATCHED, &moved)?;
 
     set_all_links(operator, near);
     let is_back = |operator: &Operator| {
@@ -117,6 +113,51 @@ fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow:
         queue_groups.all(|(group, (host, _))| operator.cluster.leader_of(*group) == Some(*host))
     };
     operator.wait_for("the queue groups return to their wanted leaders", is_back)
+}
+
+/// One node is near all others, which are far from each other. Among five voters, only that node has a near majority, so a
+/// queue group must stay there although its wanted leader is near.
+fn hub(operator: &mut Operator) -> anyhow::Result<()> {
+    let group = GroupId(1);
+    let (hosts, wanted) = (operator.hosts_of(group), operator.cluster.leader_of(group));
+    let Some(&hub) = hosts
+        .iter()
+        .find(|it| Some(**it) != wanted)
+        .filter(|_| hosts.len() == 5)
+    else {
+        return Ok(());
+    };
+    let far = LinkRule {
+        latency_millis: 50,
+        ..LinkRule::default()
+    };
+    set_all_links(operator, far);
+    operator.set_links(&[hub], LinkRule::default());
+    send_for(operator, MOVE_LIMIT)?;
+    let moved = leaders(operator);
+    ensure!(
+        moved.values().all(|(host, _)| *host == hub),
+        "the leaders are {moved:?}"
+    );
+    stays_for(operator, WATCHED, &moved)
+}
+
+fn stays_for(operator: &mut Operator, time: Duration, before: &Leaders) -> anyhow::Result<()> {
+    send_for(operator, time)?;
+    let after = leaders(operator);
+    ensure!(
+        after == *before,
+        "leaders have moved from {before:?} to {after:?}"
+    );
+    Ok(())
+}
+
+fn set_sync_delay(operator: &Operator, delay: Duration) {
+    for host in operator.cluster.indexes() {
+        operator
+            .disk(host)
+            .set_faults(|faults| faults.delay = delay);
+    }
 }
 
 fn set_all_links(operator: &Operator, rule: LinkRule) {

@@ -20,6 +20,8 @@ const SCHEDULING_DELAY_FACTOR: u32 = 4;
 pub(super) const NEAR: Duration = MARGIN.saturating_mul(FACTOR);
 /// For so long after a hand-over that has not helped, the new leader stays.
 const FUTILE_PAUSE_SECONDS: u64 = 600;
+/// With fewer writes, the load cannot be why a leader's links are slow.
+const LOAD_BYTES_PER_SECOND: u64 = 100_000;
 
 /// What a node has measured. It is sent as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +56,8 @@ pub(super) struct Leader {
     pub(super) term: u64,
     /// The shortest mean round trip to a majority that it has had in this term.
     pub(super) shortest_round_trip: Option<Duration>,
+    /// What its node has written to the log in this term.
+    pub(super) log_bytes_per_second: u64,
 }
 
 /// A voter that should take over.
@@ -85,7 +89,11 @@ impl Voters<'_> {
                 && self.members.is_voter(id)
                 && times.can_lead.contains(&self.group)
                 && keeps_up(id);
-            let after = self.worst_commit_time(id).filter(|_| is_able)?;
+            // It must store its vote before it leads, so its own disk counts even if a majority can do without it.
+            let after = self
+                .worst_commit_time(id)
+                .filter(|_| is_able)?
+                .max(times.sync?.worst);
             let is_faster = after.saturating_mul(FACTOR).saturating_add(margin) <= before;
             is_faster.then_some((times.leads, after, id))
         });
@@ -93,25 +101,31 @@ impl Voters<'_> {
         Some(Successor { id, before, after })
     }
 
-    /// Whether `leader` may give way to the node that the placement wants: that one is about as fast. It would have to
-    /// become much slower to hand over again, so the two rules do not undo each other.
+    /// Whether `leader` may give way to the node that the placement wants: that one is about as fast, both in its best
+    /// and in its worst period. It would have to become slower in all periods to hand over again, so a bad moment of the
+    /// leader does not send the group back and forth.
     pub(super) fn is_fast_enough(self, wanted: u64, leader: u64) -> bool {
-        let delays = [wanted, leader].map(|id| Some(self.times.get(&id)?.scheduling_delay?.worst));
-        let delay = delays.into_iter().flatten().max().unwrap_or_default();
-        let margin = MARGIN / 2 + delay.saturating_mul(SCHEDULING_DELAY_FACTOR);
-        let times = self
-            .worst_commit_time(wanted)
-            .zip(self.worst_commit_time(leader));
-        times.is_some_and(|(its, own)| its <= (own.saturating_mul(3) / 2).saturating_add(margin))
+        let Some(delay) = self.times.get(&wanted).and_then(|it| it.scheduling_delay) else {
+            return false;
+        };
+        let is_close = |time_of: fn(Self, u64) -> Option<Duration>, delay: Duration| {
+            let margin = (MARGIN + delay * SCHEDULING_DELAY_FACTOR) / 2;
+            let times = time_of(self, wanted).zip(time_of(self, leader));
+            times.is_some_and(|(its, own)| its <= own * 3 / 2 + margin)
+        };
+        is_close(Self::best_commit_time, delay.best)
+            && is_close(Self::worst_commit_time, delay.worst)
     }
 
-    /// Whether this leader has taken over from a slow one, and has not been faster at any time. Then leading is what
-    /// makes a node slow, as when the load fills its network interface, and the next one would fare no better.
+    /// Whether this leader has taken over from a slow one, is under load, and has not been faster at any time. Then
+    /// leading may be what makes a node slow, as when the load fills its network interface, and the next one would fare no
+    /// better.
     fn has_slowness_followed(self, leader: Leader) -> bool {
         let mut all = self.times.values().flat_map(|times| &times.hand_overs);
         all.any(|it| {
             let before = Duration::from_millis(it.commit_millis);
             (it.group, it.to, it.term) == (self.group, leader.id, leader.term)
+                && leader.log_bytes_per_second >= LOAD_BYTES_PER_SECOND
                 && it.seconds_ago < FUTILE_PAUSE_SECONDS
                 && leader
                     .shortest_round_trip

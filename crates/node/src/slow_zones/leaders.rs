@@ -10,6 +10,7 @@ use zonemq_admin::responses::HandOver;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_raft::{Group, GroupId, RecentTimes, time_to_majority, timing::millis};
 use zonemq_recording::EventKind;
+use zonemq_wal::Stats;
 
 use super::context::SlowZonesContext;
 use super::decision::{Leader, NEAR, Successor, Voters};
@@ -22,6 +23,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 struct Term {
     leader: Leader,
     began: Instant,
+    /// The bytes that the node had written to its log by then.
+    written_before: u64,
     /// No hand-over begins earlier, so that each rests on a whole window of this leader's own measurements.
     stays_until: Instant,
     /// The length of the log at the previous decision. A successor has at least that much.
@@ -29,7 +32,7 @@ struct Term {
 }
 
 /// Runs until the node stops.
-pub(crate) async fn run(node: Arc<SlowZonesContext>) {
+pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
     let mut terms: BTreeMap<GroupId, Term> = BTreeMap::new();
     loop {
         sleep(PAUSE).await;
@@ -43,7 +46,9 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>) {
             let known = before
                 .remove(&group.id())
                 .filter(|it| it.leader.term == number);
-            let mut term = known.unwrap_or_else(|| Term::begin(group, number));
+            let mut term = known.unwrap_or_else(|| Term::begin(group, number, &log));
+            let written = log.written_bytes() - term.written_before;
+            term.leader.log_bytes_per_second = written / term.began.elapsed().as_secs().max(1);
             if let Some(successor) = term.successor(&node, group, &chosen) {
                 term.stays_until = Instant::now() + RecentTimes::WINDOW;
                 chosen.push((group.clone(), successor));
@@ -55,15 +60,17 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>) {
 }
 
 impl Term {
-    fn begin(group: &Group, term: u64) -> Term {
+    fn begin(group: &Group, term: u64, log: &Stats) -> Term {
         let began = Instant::now();
         Term {
             leader: Leader {
                 id: group.me(),
                 term,
                 shortest_round_trip: None,
+                log_bytes_per_second: 0,
             },
             began,
+            written_before: log.written_bytes(),
             stays_until: began + RecentTimes::WINDOW,
             last_log_index: 0,
         }
@@ -159,25 +166,26 @@ impl SlowZonesContext {
         }
     }
 
-    /// Whether this leader may hand a queue group to the node that the placement wants. If that node is not near, the
-    /// caller must ask again until both have measured their times.
+    /// Whether this leader may hand a queue group to the node that the placement wants. The caller must ask again until
+    /// that node has answered, and if it is far or was slow before, until all voters have measured their times.
     pub(crate) fn may_return(self: &Arc<Self>, group: &Group, wanted: u64) -> bool {
-        let range = self
-            .router
-            .peers
-            .round_trips(wanted, |it| it.range(Instant::now()));
-        if !self.is_on()
-            || range.is_some_and(|it| it.worst < NEAR)
-            || is_injected(Bug::ReturnsToSlowZone)
-        {
+        if !self.is_on() || is_injected(Bug::ReturnsToSlowZone) {
             return true;
         }
-        let members = group.members();
+        let (members, now) = (group.members(), Instant::now());
         let voters = Voters {
             group: group.id().0,
             members: &members,
             times: &self.survey(&members.all_voters()),
         };
-        self.measures_nothing(wanted) || voters.is_fast_enough(wanted, group.me())
+        let link = self.router.peers.round_trips(wanted, |it| it.range(now));
+        let is_near = link.is_some_and(|it| it.worst < NEAR);
+        let was_never_slow = voters
+            .times
+            .get(&wanted)
+            .is_some_and(|it| it.hand_overs.is_empty());
+        self.measures_nothing(wanted)
+            || (is_near && was_never_slow)
+            || voters.is_fast_enough(wanted, group.me())
     }
 }

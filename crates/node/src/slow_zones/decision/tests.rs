@@ -5,6 +5,7 @@ const N1: Leader = Leader {
     id: 1,
     term: 7,
     shortest_round_trip: None,
+    log_bytes_per_second: LOAD_BYTES_PER_SECOND,
 };
 
 fn range(best: u64, worst: u64) -> TimeRange {
@@ -164,6 +165,11 @@ fn slowness_that_has_followed_the_leadership_moves_it_no_further() {
     };
     assert_eq!(cluster.successor_of(once_at(100)), None);
     assert_eq!(cluster.successor_of(once_at(20)), Some(2));
+    let idle = Leader {
+        log_bytes_per_second: LOAD_BYTES_PER_SECOND - 1,
+        ..once_at(100)
+    };
+    assert_eq!(cluster.successor_of(idle), Some(2));
     cluster.node(2).hand_overs[0].seconds_ago = FUTILE_PAUSE_SECONDS;
     assert_eq!(cluster.successor_of(once_at(100)), Some(2));
 }
@@ -182,4 +188,22 @@ fn wanted_leader_gets_its_group_back_only_well_below_the_time_at_which_it_leaves
             .voters()
             .is_fast_enough(1, 2)
     );
+}
+
+#[test]
+fn bad_moment_of_the_leader_or_of_the_wanted_one_does_not_send_a_group_back() {
+    let mut cluster = Cluster::with_n1_at(range(120, 120));
+    cluster.link(2, 3, range(20, 300));
+    cluster.node(1).scheduling_delay = Some(range(0, 150));
+    assert!(!cluster.voters().is_fast_enough(1, 2));
+}
+
+#[test]
+fn voter_with_a_slow_disk_is_no_successor_although_a_majority_can_do_without_that() {
+    let mut cluster = Cluster::new(5, range(2, 2));
+    for other in 2..=5 {
+        cluster.link(1, other, range(120, 120));
+    }
+    cluster.node(2).sync = Some(range(400, 400));
+    assert_eq!(cluster.successor_of(N1), Some(3));
 }

@@ -15,7 +15,7 @@ pub(crate) fn state(group: &QueueGroup) -> String {
         }
         _ if group.voters != wanted || !group.learners.is_empty() => "completes a move".to_owned(),
         (Some(leader), Some(first)) if leader != *first => {
-            format!("n{first} will lead, to spread the leaders")
+            format!("n{first} will lead unless it is slow, to spread the leaders")
         }
         _ => "as placed".to_owned(),
     }
@@ -68,7 +68,10 @@ mod tests {
         let mut group = on([1, 2, 3]);
         assert_eq!(state(&group), "as placed");
         group.leader = Some(2);
-        assert_eq!(state(&group), "n1 will lead, to spread the leaders");
+        assert_eq!(
+            state(&group),
+            "n1 will lead unless it is slow, to spread the leaders"
+        );
         group.wanted = vec![4, 2, 3];
         assert_eq!(state(&group), "moves to n4, to spread the replicas");
     }
