@@ -118,6 +118,12 @@ fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
 
 /// While one group has no majority, the other partition takes sends within five seconds, and serves them.
 fn group_lost(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
+    // In the zone of the home's leader, no send would go to the other partition.
+    let leader = operator.cluster.leader_of(HOME);
+    let mut followers = operator.hosts_of(HOME).into_iter();
+    operator.contact = followers
+        .find(|it| Some(*it) != leader)
+        .context("the home has no follower")?;
     let down = &operator.hosts_of(OTHER)[..2];
     operator.kill(down);
     let end = operator.now() + 5 * SECOND;
