@@ -17,7 +17,7 @@ async fn log_status_and_recording_say_why_leadership_has_left_a_slow_zone() {
     let hand_over = loop {
         let sent = test.send(follower, LONG_TIMEOUT).await;
         sent.expect("no send fails during the hand-over");
-        match cluster.json(&["status"])["hand_overs"][0].take() {
+        match cluster.json(&["status"])["hand_overs"][0].clone() {
             Value::Null => assert!(Instant::now() < until, "the leader stays"),
             hand_over => break hand_over,
         }

@@ -23,8 +23,10 @@ async fn cluster_with_spread_queues() -> (TestCluster, Vec<Queue>) {
     for (home, name) in (1..).zip(QUEUES) {
         let queue = cluster.create_queue(1, name).await;
         cluster.stdout(&["spread", name]);
-        for _ in 0..MESSAGES {
-            queue.send("work").await;
+        // A node prefers the partition that it leads.
+        for (_, node) in (0..MESSAGES).zip((1..=6).cycle()) {
+            let (client, url) = (cluster.client(node), queue.url.clone());
+            Queue { client, url }.send("work").await;
         }
         let is_counted =
             |it: &Value| it["visible"] == MESSAGES && it["partitions"][1]["uncounted"] == false;

@@ -41,6 +41,7 @@ pub(crate) struct ClusterStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) paused_webhooks: Option<usize>,
     /// Whether all nodes that respond hand over their leadership if they are slow.
+    #[serde(skip)]
     pub(crate) leaves_slow_zones: bool,
     /// The current leaders that have taken over from a slow one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
