@@ -51,8 +51,9 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     let mut senders = Senders::start(std::slice::from_ref(&client), &url, args.clients);
     senders.acknowledge(args.sends).await;
     let before = admin_status(&cluster, 1).await;
+    let has_wildcards = before["rules"].as_u64() >= Some(WITH_WILDCARDS);
     let settings = if before["rules"].as_u64() >= Some(WITH_TOPICS) {
-        Some(TopicSettings::store(&cluster).await)
+        Some(TopicSettings::store(&cluster, has_wildcards).await)
     } else {
         None
     };
@@ -72,7 +73,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
             let last = admin_status(&cluster, node).await["last_log_index"].as_u64();
             passes_comparison(&cluster, last.unwrap_or_default()).await;
             if let Some(settings) = &settings {
-                if before["rules"].as_u64() < Some(WITH_WILDCARDS) {
+                if !has_wildcards {
                     settings.check_new_filter_waits(&cluster, report).await;
                 }
                 settings.check_beside_earlier_nodes(&cluster, report).await;

@@ -6,7 +6,7 @@ use zonemq_tests::raw_http::Api;
 
 use crate::report::Report;
 
-/// Earlier releases stored this delivery policy, although it has too many retries.
+/// Releases before wildcards stored this delivery policy, although it has too many retries.
 const TOPIC_ATTRIBUTES: [(&str, &str); 2] = [
     (
         "DeliveryPolicy",
@@ -28,14 +28,16 @@ pub struct TopicSettings {
     topic: String,
     subscription: String,
     queue: Queue,
+    attributes: &'static [(&'static str, &'static str)],
 }
 
 impl TopicSettings {
-    /// Creates them with the earlier release.
-    pub async fn store(cluster: &TestCluster) -> TopicSettings {
+    /// Creates them with the earlier release. One that has wildcards would refuse the delivery policy.
+    pub async fn store(cluster: &TestCluster, has_wildcards: bool) -> TopicSettings {
+        let of_topic = &TOPIC_ATTRIBUTES[usize::from(has_wildcards)..];
         let queue = Queue::create(&cluster.client(1), "filtered", &[]).await;
         let api = Api::of(cluster, 1);
-        let topic = api.create_topic("files", &TOPIC_ATTRIBUTES).await;
+        let topic = api.create_topic("files", of_topic).await;
         let attributes = [
             ("RawMessageDelivery", "true"),
             ("FilterPolicyScope", "MessageBody"),
@@ -46,6 +48,7 @@ impl TopicSettings {
             topic,
             subscription,
             queue,
+            attributes: of_topic,
         }
     }
 
@@ -87,7 +90,7 @@ impl TopicSettings {
                 .find(|node| node.has_tag_name("key") && node.text() == Some(name));
             key.and_then(|key| key.next_sibling_element()?.text()) == Some(value)
         };
-        let are_kept = TOPIC_ATTRIBUTES.iter().all(is_kept);
+        let are_kept = self.attributes.iter().all(is_kept);
         report.equal("stored policies are unchanged", true, are_kept);
         self.check_filter(cluster, "the stored filter", PICTURE, report)
             .await;
