@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::responses::HandOver;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_raft::{Group, GroupId, RecentTimes, time_to_majority, timing::millis};
+use zonemq_raft::{Group, GroupId, RecentTimes, timing::millis};
 use zonemq_recording::EventKind;
 use zonemq_wal::Stats;
 
@@ -85,14 +85,8 @@ impl Term {
     ) -> Option<Successor> {
         let (now, members) = (Instant::now(), group.members());
         let required = std::mem::replace(&mut self.last_log_index, group.status().last_log_index);
-        let round_trip = time_to_majority(&members, |voter| {
-            if voter == group.me() {
-                return Some(Duration::ZERO);
-            }
-            node.router
-                .peers
-                .round_trips(voter, |times| times.mean(now))
-        });
+        let peers = &node.router.peers;
+        let round_trip = peers.round_trip_to_majority(&members, |it| it.mean(now));
         if now >= self.began + RecentTimes::LATELY - PAUSE {
             let known = self.leader.shortest_round_trip.into_iter();
             self.leader.shortest_round_trip = known.chain(round_trip).min();

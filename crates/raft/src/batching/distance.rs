@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::membership::members::{Membership, time_to_majority};
+use crate::membership::members::Membership;
 use crate::transport::peers::Peers;
 
 /// The distance is measured again after this time, if there is something to propose.
@@ -37,15 +37,11 @@ impl Distance {
             for voter in self.membership.other_voters() {
                 self.peers.measure_round_trip(voter);
             }
-            let shortest = |node| {
-                if node == self.membership.me {
-                    return Some(Duration::ZERO);
-                }
-                self.peers.round_trips(node, |times| times.shortest(now))
-            };
-            if let Some(time) = time_to_majority(&self.membership.now(), shortest) {
-                self.round_trip = time;
-            }
+            let members = self.membership.now();
+            let shortest = self
+                .peers
+                .round_trip_to_majority(&members, |it| it.shortest(now));
+            self.round_trip = shortest.unwrap_or(self.round_trip);
         }
         self.round_trip
     }

@@ -16,6 +16,7 @@ use zonemq_wal::GroupId;
 use zonemq_world::{Address, Random, World};
 
 use crate::bootstrap::cluster_id;
+use crate::membership::members::{GroupMembers, time_to_majority};
 use crate::transport::connection::PeerAddresses;
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{ExclusionReason, PeerReport};
@@ -391,6 +392,20 @@ impl Peers {
     ) -> Option<T> {
         let client = self.client(node, Service::Heartbeat).ok()?;
         read(&client.reach.round_trips.times())
+    }
+
+    /// The round trip to a majority of these voters, from what `read` takes for each of them.
+    pub fn round_trip_to_majority(
+        &self,
+        members: &GroupMembers,
+        read: impl Fn(&RecentTimes) -> Option<Duration>,
+    ) -> Option<Duration> {
+        time_to_majority(members, |node| {
+            if node == self.me.node {
+                return Some(Duration::ZERO);
+            }
+            self.round_trips(node, &read)
+        })
     }
 
     /// All known nodes, including those that have only called.
