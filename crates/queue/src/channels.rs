@@ -75,6 +75,8 @@ pub(crate) struct Channels {
     copies: Counts<QueueKey>,
     /// The number of messages for each message group of a FIFO queue, in each channel.
     ordered: Counts<(GroupId, Arc<QueueKey>, Arc<str>)>,
+    /// The same for messages from other groups, which a home has forwarded under rules 12.
+    forwarded: Counts<(GroupId, Arc<QueueKey>, Arc<str>)>,
     /// The number of items that are messages.
     messages: u64,
 }
@@ -177,12 +179,26 @@ impl Channels {
         self.leaving.change(item.message_group(), change);
         for queue in item.destinations().filter(|it| it.is_fifo()) {
             let key = (to, Arc::clone(queue), item.group().into());
+            if self.is_from_elsewhere(item) {
+                self.forwarded.change(Some(Clone::clone(&key)), change);
+            }
             self.ordered.change(Some(key), change);
         }
         match &item.kind {
             Kind::Copy(_) if to == GroupId::CLUSTER => {}
             Kind::Copy(copy) => self.copies.change(Some(copy.0.clone()), change),
             _ => self.messages = self.messages.wrapping_add_signed(change),
+        }
+    }
+
+    /// Whether the topic or the queue that a message comes from has its home in another group.
+    fn is_from_elsewhere(&self, item: &Item) -> bool {
+        match &item.kind {
+            Kind::Published(published, _) => {
+                self.directory.group_of_topic(&published.topic) != self.group
+            }
+            Kind::DeadLetter(it) | Kind::Moved(it, _) => self.other_group_of(&it.from).is_some(),
+            Kind::Copy(_) => false,
         }
     }
 

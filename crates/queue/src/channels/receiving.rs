@@ -92,7 +92,10 @@ impl State {
                 let forwards = forwards || is_injected(Bug::OwnerNotAwaited);
                 let offered = recipients.iter().map(|to| {
                     match self.add_copy(&published, to, fan_out.next_ordinal(), context) {
-                        Offered::PassedOn(owner) if forwards => {
+                        Offered::PassedOn(owner)
+                            if forwards
+                                || self.channels.still_forward(owner, &to.queue, item.group()) =>
+                        {
                             fan_out.add_remote(owner, &published, to.clone());
                             Offered::Taken
                         }
@@ -117,8 +120,9 @@ impl State {
     ) -> Offered {
         let is_dead_letter = matches!(kind, Kind::DeadLetter(_));
         let (from, to) = (&transfer.from, &transfer.to);
+        let group = transfer.message.group().unwrap_or_default();
         let added = match self.passes_on(to, transfer.message.group()) {
-            Some(owner) if forwards => {
+            Some(owner) if forwards || self.channels.still_forward(owner, to, group) => {
                 // A move task is one of the sending group, which counts the message as moved now.
                 let kind = if is_dead_letter {
                     Kind::DeadLetter(transfer)

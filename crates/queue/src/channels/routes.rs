@@ -24,6 +24,16 @@ impl Channels {
                 > 0
     }
 
+    /// Whether this home must forward a message itself, because it still has earlier ones of that message group for
+    /// their owner. The origin would deliver it sooner.
+    pub(super) fn still_forward(&self, owner: GroupId, queue: &QueueKey, group: &str) -> bool {
+        !self.forwarded.is_empty()
+            && self
+                .forwarded
+                .of(&(owner, Arc::new(queue.clone()), group.into()))
+                > 0
+    }
+
     /// Whether a full channel has messages for this FIFO queue.
     fn are_full_for(&self, queue: &QueueKey) -> bool {
         let mut full = self.outgoing.iter().filter(|(_, it)| it.is_full());

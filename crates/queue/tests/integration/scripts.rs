@@ -70,19 +70,22 @@ impl Script {
             "after" => self.after(step),
             // Only as the first step. The cluster stays at these rules.
             "by-rules" => {
-                let rules = number(step, "number").expect("a number");
-                self.groups = Groups::new(RulesVersion(u16::try_from(rules).expect("a u16")), 0);
-                format!("rules {rules}")
+                let rules = rules(step, "number").expect("a version");
+                self.groups = Groups::new(rules, 0);
+                format!("rules {}", rules.0)
             }
             // Only as the first step. The input has names, whose groups are shown.
             "in-groups" => {
-                self.groups = Groups::new(
-                    RulesVersion::NEWEST,
-                    number(step, "number").expect("a number"),
-                );
+                let rules = rules(step, "rules").unwrap_or(RulesVersion::NEWEST);
+                self.groups = Groups::new(rules, number(step, "number").expect("a number"));
                 let group =
                     |name| format!("{name} is in group {}", self.group_of(&queue_key(name)).0);
                 step.input.lines().map(group).collect::<Vec<_>>().join("\n")
+            }
+            "raise-rules" => {
+                let to = rules(step, "to").expect("a version");
+                let group = GroupId(number(step, "in").expect("a group"));
+                self.apply_in(group, Command::RaiseRules { to })
             }
             "clock-ahead" => {
                 let seconds = Seconds(number(step, "seconds").expect("seconds"));
@@ -471,4 +474,10 @@ fn print_event(event: &Event) -> String {
         Event::Dropped { queue } => format!("a message for {} is dropped", queue.name),
         Event::ClockAdvanced => "the clock was advanced".to_owned(),
     }
+}
+
+fn rules(step: &mut TestCase, name: &str) -> Option<RulesVersion> {
+    Some(RulesVersion(
+        u16::try_from(number(step, name)?).expect("a u16"),
+    ))
 }
