@@ -325,6 +325,25 @@ describe("queues", () => {
     await cluster.close(page, 400);
   });
 
+  test("an edited body keeps its CRLF and its trace header, and the original can be kept", async () => {
+    const QueueUrl = await create("traced");
+    const StringValue = "Root=1-5759e988-bd862e3fe1be46a994272793";
+    const MessageSystemAttributes = { AWSTraceHeader: { DataType: "String", StringValue } };
+    await cluster.sqs("SendMessage", { QueueUrl, MessageBody: "a\r\nb", MessageSystemAttributes });
+    const page = await open("queue=traced");
+    await bodies(page).click();
+    await press(page, "Edit and send");
+    await inDialog(page, "Body").fill("a\nb\nc");
+    await page.getByLabel("Delete the original").uncheck();
+    await confirm(page, "Send");
+    await page.getByText("The original is kept.").waitFor();
+    assert.deepEqual(
+      peek("traced").map(({ body, trace_header }) => [body, trace_header]),
+      ["a\r\nb", "a\r\nb\r\nc"].map((body) => [body, StringValue]),
+    );
+    await close(page);
+  });
+
   test("a message is found by its text, its attributes or its id", async () => {
     const QueueUrl = await create("haystack");
     const ids = [];

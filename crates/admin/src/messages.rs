@@ -69,6 +69,9 @@ pub struct PeekedMessage {
     /// By name; empty if the content cannot be read.
     #[serde(default)]
     pub message_attributes: BTreeMap<String, ShownAttribute>,
+    /// The system attribute `AWSTraceHeader`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_header: Option<String>,
 }
 
 /// A message without its content.

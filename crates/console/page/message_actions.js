@@ -33,6 +33,9 @@ async function send(queue, fields) {
     MessageAttributes: Object.fromEntries(
       attributes.map(([name, type, value]) => [name, { DataType: type, [valueName(type)]: value }]),
     ),
+    MessageSystemAttributes: fields.traceHeader && {
+      AWSTraceHeader: { DataType: "String", StringValue: fields.traceHeader },
+    },
   });
   return [
     `Sent to ${queue.name} as `,
@@ -58,7 +61,9 @@ export async function whole(message) {
 export async function askToEdit(queue, message, done) {
   const target = { ...queue, name: message.dead_letter_source ?? queue.name };
   const fields = new MessageFields({ isFifo: queue.fifo, message: await whole(message) });
-  const notes = [`The original is deleted from ${queue.name} after the send is acknowledged.`];
+  const deletes = element("input", { type: "checkbox", checked: true });
+  const choice = `Delete the original from ${queue.name} after the send is acknowledged`;
+  const notes = [];
   if (message.state === "in_flight")
     notes.push("A consumer has it now, and may process it as well.");
   if (message.topic_arn !== undefined)
@@ -67,10 +72,15 @@ export async function askToEdit(queue, message, done) {
     );
   ask(
     `Edit and send to ${target.name}`,
-    [...fields.parts, element("p", { class: "quiet" }, notes.join(" "))],
+    [
+      ...fields.parts,
+      element("label", { class: "row" }, deletes, choice),
+      element("p", { class: "quiet" }, notes.join(" ")),
+    ],
     "Send",
     async () => {
       const sent = await send(target, fields);
+      if (!deletes.checked) return done([...sent, " The original is kept."]);
       // The dialog must close now, or the copy could be sent twice.
       const original = await post(pathOf(queue, "/delete"), { messages: [message.id] }).then(
         ({ deleted }) =>

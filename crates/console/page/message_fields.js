@@ -6,12 +6,15 @@ import { randomId } from "./sqs.js";
 
 const TYPES = ["String", "Number", "Binary"];
 
-// A text area changes the ends of lines. What nobody has edited is sent as it was.
+// A text area ends all lines with LF. An unedited text is sent as it was, and an edited one with CRLF if that is how
+// most of its lines ended.
 function textArea(properties, original = "") {
   const area = element("textarea", { spellcheck: "false", ...properties });
   area.value = original;
   const shown = area.value;
-  return { area, read: () => (area.value === shown ? original : area.value) };
+  const [ends, crlf] = ["\n", "\r\n"].map((end) => original.split(end).length - 1);
+  const edited = () => (2 * crlf > ends ? area.value.replaceAll("\n", "\r\n") : area.value);
+  return { area, read: () => (area.value === shown ? original : edited()) };
 }
 
 export class MessageFields {
@@ -21,6 +24,7 @@ export class MessageFields {
   // `message` is one of a queue, which fills the fields.
   constructor({ isFifo, isTopic = false, message = {} }) {
     this.isFifo = isFifo;
+    this.traceHeader = message.trace_header;
     this.body = textArea({ rows: isTopic ? 4 : 8, required: true }, message.body);
     const group = message.message_group ?? (isFifo ? "default" : "");
     this.others = {

@@ -8,6 +8,8 @@ import { sns } from "./sqs.js";
 // So many queues are asked whether they exist.
 const MOST_CHECKED = 20;
 
+export const ON_ITS_WAY = "On its way";
+
 export function queueOfArn(arn) {
   const [region, account, name] = arn.split(":").slice(3);
   return { region, account, name };
@@ -73,7 +75,7 @@ export async function deliveries(topic, message, id) {
   return results(topic, message, ({ protocol, endpoint }) => {
     if (protocol !== "sqs") return ["Queued for the endpoint", true];
     if (has("copies", endpoint)) return ["Got it", true];
-    if (has("on_its_way_to", endpoint)) return ["On its way", true];
+    if (has("on_its_way_to", endpoint)) return [ON_ITS_WAY, true];
     return [
       "Matches, but has no copy now: a consumer has deleted it, or the queue has refused it",
       false,

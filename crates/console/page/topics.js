@@ -6,7 +6,7 @@ import { drawOutage } from "./diagnosis.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { whole } from "./message_actions.js";
 import { MessageFields } from "./message_fields.js";
-import { deliveries, publish, queueOfArn, test } from "./publish.js";
+import { deliveries, ON_ITS_WAY, publish, queueOfArn, test } from "./publish.js";
 import { linkTo, pathOf } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sns } from "./sqs.js";
@@ -134,7 +134,10 @@ function drawRow(
 async function showResults(finding, of) {
   const found = await finding;
   if (topic?.arn === of.arn) results = found;
-  return `${[...found.values()].filter(([, isGood]) => isGood).length} of ${found.size} subscribers`;
+  const good = [...found.values()].filter(([, isGood]) => isGood);
+  const waiting = good.filter(([words]) => words === ON_ITS_WAY).length;
+  const reached = `${good.length - waiting} of ${found.size} subscribers`;
+  return waiting === 0 ? reached : `${reached}, and is on its way to ${waiting} more`;
 }
 
 const testFilters = () =>

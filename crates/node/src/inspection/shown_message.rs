@@ -74,9 +74,13 @@ pub(super) fn with_content(
     message: &InspectedMessage,
     content: Result<Content, String>,
 ) -> PeekedMessage {
-    let (body, attributes) = match content {
-        Ok(content) => (shown_body(&content.body), content.attributes),
-        Err(why) => (missing_body(why), MessageAttributes::new()),
+    let (body, attributes, trace_header) = match content {
+        Ok(content) => (
+            shown_body(&content.body),
+            content.attributes,
+            content.trace_header,
+        ),
+        Err(why) => (missing_body(why), MessageAttributes::new(), None),
     };
     let attributes = attributes.into_iter();
     PeekedMessage {
@@ -85,6 +89,7 @@ pub(super) fn with_content(
         message_attributes: attributes
             .map(|(name, it)| (name, shown_attribute(it)))
             .collect(),
+        trace_header,
     }
 }
 

@@ -149,6 +149,7 @@ fn render(queue: &str, peeked: &Peeked) -> String {
         message,
         body,
         message_attributes,
+        ..
     } in &peeked.messages
     {
         let left = |until: u64| format!("{} s", until.saturating_sub(peeked.now_millis) / 1000);
